@@ -61,7 +61,7 @@ mutation: setup ## change the code in small ways, and count the changes that no 
 	$(MUTMUT) results
 
 sweep: setup tools ## the whole crash sweep on the fake hosts, and all examples of the property tests (hours)
-	$(BIN)/pytest -q -n 4 --timeout 7200 -m "sweep" --durations 30 tests
+	$(BIN)/pytest -v -s --timeout 7200 -m "sweep" --durations 30 tests
 	RUNBOOK_EXAMPLES=all $(BIN)/pytest -q -n 2 --timeout 3600 -m "hypothesis and not lab and not sweep" tests
 
 oracle: setup ## play recorded scenarios again, and print the differences to tests/oracle/recorded (1 minute)

@@ -51,7 +51,9 @@ class Fuse:
 
     def forgets(self, mount: str) -> bool:
         """Whether that file system loses, at a power cut, the changes of names that were not made durable."""
-        return self.kind == "blackout" or (self.kind == "brownout" and bool((self.at + len(mount)) % 2))
+        # A brownout hits one or two of root, data and WAL. Its moment chooses which, as three bits that are not equal.
+        bit = 1 if mount == "/" else 4 if mount.endswith("wal") else 2
+        return self.kind == "blackout" or (self.kind == "brownout" and bool((self.at % 7 % 6 + 1) & bit))
 
 
 class Job:

@@ -7,6 +7,7 @@ that goes is acted on only when somebody waits). What etcd holds is told by the 
 from __future__ import annotations
 
 import base64
+import functools
 import itertools
 import json
 from collections.abc import Callable
@@ -312,12 +313,7 @@ class FakeHost(Files):
         """A real write-ahead log for what the files of a member say: its cluster, all members, some entries."""
         text = self.read(f"{directory}/0.wal") or ""
         cluster, ids = self.world.ids(text)
-        files = LogFiles(cluster, ids.get(self.name, 1)).cut().snap(0, 0)
-        for index, member in enumerate(ids.values(), start=1):
-            files.change(index, 1, ADD_NODE, member)
-        for index in range(len(ids) + 1, ENTRIES + 1):
-            files.entry(index, 2, put(f"/k/{index}"))
-        return files.state(2, 1, self.world.committed).files
+        return dict(_log(cluster, ids.get(self.name, 1), tuple(ids.values()), self.world.committed))
 
     def _piece_of_database(self, args: list[str], out: list[str], err: list[str]) -> Step:
         """A real database that says what it has applied, and of which series it is."""
@@ -485,6 +481,16 @@ class FakeHost(Files):
         answer = next(make for key, make in self.world.etcdctl.items() if key in words)
         out.append(answer(self, argv))
         return 0
+
+
+@functools.cache
+def _log(cluster: int, own: int, members: tuple[int, ...], committed: int) -> dict[str, bytes]:
+    files = LogFiles(cluster, own).cut().snap(0, 0)
+    for index, member in enumerate(members, start=1):
+        files.change(index, 1, ADD_NODE, member)
+    for index in range(len(members) + 1, ENTRIES + 1):
+        files.entry(index, 2, put(f"/k/{index}"))
+    return files.state(2, 1, committed).files
 
 
 def _container(name: str) -> dict[str, object]:

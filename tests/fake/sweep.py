@@ -2,7 +2,8 @@
 
 A moment is each journal line, each question, and each place inside each command of each host where a crash would leave
 another state behind. An undisturbed run is played once, and branches off (``fork``) at each moment into the cases that
-have their accident there. Run as a program it prints the table of the complete sweep.
+have their accident there. Cases that leave exactly the same state are played once (``effect``).
+Run as a program it prints the table of the complete sweep.
 """
 
 from __future__ import annotations
@@ -18,16 +19,17 @@ import time
 import traceback
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
 import runbook.engine.executor
 from runbook.procedures.replay import replay
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import Life, plan
-from tests.fake.world import MANIFEST
+from tests.fake.world import MANIFEST, FakeHost
 
 KINDS = ("engine", "laptop", "power", "blackout", "brownout", "silent")
+POWER_CUTS = ("power", "blackout", "brownout")
 WAYS = ("forward", "backward")
 BACK_WAYS = ("forward", "backward", "restored")
 """Ways on after an accident in a rollback that restores: resume, the rollback again, or back to the restored data."""
@@ -107,7 +109,7 @@ def judge(life: Life, case: Case, ended: str) -> list[str]:
 
 def _ended(life: Life, case: Case, *, restored: bool) -> list[str]:
     found = life.faults(restored=restored, tidy=not case.forgetful)
-    return found or (life.after_finish() if case.forgetful else [])
+    return found or (life.after_finish() if case.forgetful or case.kind in POWER_CUTS else [])
 
 
 def _forward(life: Life, case: Case, ended: str) -> list[str]:
@@ -220,19 +222,41 @@ def doubles(count: int, seed: int, *, paces: int = 4) -> Iterator[Case]:
 # Playing them.
 
 
+def effect(case: Case, host: FakeHost | None) -> tuple[Case, frozenset[str]]:
+    """Return a value that is equal for two cases only if they leave the same state and continue the same way.
+
+    ``host`` acts at the case's moment. At a journal line no host acts, so no host has an accident. The three kinds of
+    power cut differ only in the file systems that lose changes, and often no file system has a change to lose.
+    """
+    if case.kind in ("engine", "laptop") or case.second >= 0:
+        return case, frozenset()
+    if host is None:
+        return replace(case, at=-1, kind="none"), frozenset()
+    if case.kind not in POWER_CUTS:
+        return case, frozenset()
+    fuse = Fuse(case.at, case.kind)
+    return replace(case, kind="power"), frozenset(c.mount for c in host.log if fuse.forgets(c.mount))
+
+
 class _Branching(Fuse):
     """Forks a child for each case whose moment has come; the child has the accident, the parent goes on without."""
 
-    def __init__(self, cases: Sequence[Case]) -> None:
+    def __init__(self, cases: Sequence[Case], pipe: int) -> None:
         super().__init__(seed=cases[0].pace)
+        self.pipe = pipe
+        self.played: set[tuple[Case, frozenset[str]]] = set()
         self.todo: dict[int, list[Case]] = defaultdict(list)
-        for case in cases:
+        for case in sorted(cases, key=lambda case: case.forgetful):  # of equal cases, the one with the stricter judge
             self.todo[case.at].append(case)
         self.case: Case | None = None
         self.last = max(self.todo)
 
-    def burn(self, host: object = None) -> bool:
+    def burn(self, host: FakeHost | None = None) -> bool:
         for case in () if self.case else self.todo.get(self.count, ()):
+            if effect(case, host) in self.played:
+                os.write(self.pipe, json.dumps([str(case), None]).encode() + b"\n")
+                continue
+            self.played.add(effect(case, host))
             child = os.fork()
             if not child:
                 self.case, self.at, self.kind = case, case.at, case.kind
@@ -240,7 +264,7 @@ class _Branching(Fuse):
             os.waitpid(child, 0)
         if not self.case and self.count >= self.last:
             os._exit(0)
-        return super().burn(host)  # type: ignore[arg-type]  # a FakeHost, as everywhere
+        return super().burn(host)
 
 
 def _work(ranges: Sequence[Sequence[Case]], pipe: int) -> None:
@@ -250,7 +274,7 @@ def _work(ranges: Sequence[Sequence[Case]], pipe: int) -> None:
         if child:
             os.waitpid(child, 0)
             continue
-        fuse, found = _Branching(cases), []
+        fuse, found = _Branching(cases, pipe), []
         try:
             life = cases[0].life()
             ended = life.session(cases[0].what, fuse)
@@ -292,12 +316,22 @@ def play(cases: Iterable[Case], before: Callable[[], object] | None = None) -> t
     return number, failed
 
 
+def _warm_up() -> None:
+    """Parse all scripts and fill all caches once. Otherwise each child does that again."""
+    no_checks()
+    life = Life(plan(wal=True))
+    life.until("StartEtcd")
+    life.session("backward")
+    Case(0, "engine", "", what="restored").life().session("finish")
+
+
 def play_here(todo: Sequence[Case], before: Callable[[], object]) -> tuple[int, list[str]]:
     """The same in this process, whose memory each case gets a copy of."""
     cores = os.cpu_count() or 1
     ranges = _ranges(todo, 4 * cores)
     reading, writing = os.pipe()
     workers = []
+    _warm_up()
     gc.freeze()  # or each child copies what its first collection touches
     gc.disable()  # each child ends within a second
     for core in range(cores):
@@ -318,7 +352,7 @@ def play_here(todo: Sequence[Case], before: Callable[[], object]) -> tuple[int, 
         os.waitpid(worker, 0)
     if len(answers) != len(todo):
         raise AssertionError(f"{len(answers)} of {len(todo)} cases have an answer")
-    return len(answers), [f"{case}: {'; '.join(found)}" for case, found in answers if found]
+    return sum(found is not None for _, found in answers), [f"{case}: {'; '.join(found)}" for case, found in answers if found]
 
 
 def table(cases: Iterable[Case]) -> bool:

@@ -23,7 +23,7 @@ from runbook.procedures.kubeadm.steps.prepare import RestoreAside
 from tests.fake import mutations
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, plan
-from tests.fake.sweep import KINDS, WAYS, Case, doubles, faults, moments, no_checks, play, returns, singles
+from tests.fake.sweep import KINDS, WAYS, Case, doubles, effect, faults, moments, no_checks, play, returns, singles
 from tests.fake.world import MANIFEST
 from tests.support.patching import everywhere
 
@@ -39,6 +39,7 @@ def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def all_end_well(cases: Iterable[Case]) -> None:
     number, failed = play(cases)
+    print(f"{number} different cases, {len(failed)} failed")
     assert number
     assert not failed, f"{len(failed)} of {number}:\n" + "\n".join(failed[:10])
 
@@ -419,10 +420,23 @@ def test_a_blackout_takes_back_what_was_not_synced() -> None:
     assert not host.exists("/x/d"), "the rename was not made durable"
 
 
+def test_power_cuts_count_as_one_case_only_if_they_leave_the_same_files() -> None:
+    for unsynced, different in (((), 1), (("/x",), 2), (("/x", "/var/lib/etcd/.x"), 3)):
+        trees: dict[object, object] = {}
+        for kind in ("power", "blackout", "brownout"):
+            host = Life(plan()).world.hosts["m1"]
+            for path in unsynced:
+                host.put(path, "1")
+            key = effect(Case(7, kind, "forward"), host)
+            host.reboot(Fuse(7, kind).forgets)
+            assert trees.setdefault(key, host.tree()) == host.tree()
+        assert len(trees) == different
+
+
 REGRESSIONS = [
     Case(451, "silent", "backward", wal=True, pace=2, second=100, second_kind="power"),  # WAL's restored part forgotten
     Case(243, "blackout", "forward"),  # the snapshot's figures were lost, and missed in the outage
-    Case(284, "power", "backward", wal=True, second=198, second_kind="brownout"),  # an empty directory came back
+    Case(284, "power", "backward", wal=True, second=198, second_kind="blackout"),  # an empty directory came back
 ]
 
 
