@@ -26,6 +26,7 @@ from runbook.hosts.connecting import LOCAL_FILES, LOCAL_FILES_TITLE
 from runbook.model import webhook
 from runbook.model.finding import Severity, reference
 from runbook.model.trouble import MEANINGS
+from runbook.procedures import registry
 from runbook.restore.adopt.journal_choice import Contradiction
 from runbook.runs.journal import JournalDamaged
 from tests import event_reference, man_page, plan_reference
@@ -223,6 +224,22 @@ def _reference(context: click.Context) -> Iterator[str]:
             yield f"| `{name}` | {text} |"
 
 
+def steps_page() -> str:
+    """The steps of each distribution, from their classes."""
+    lines = ["# Steps", "", "`make docs` generates this page. [Restore](restore.md) explains the steps."]
+    for procedure in map(registry.by_name, registry.names()):
+        for title, steps in (("restore", procedure.steps), ("rollback after the API servers started", procedure.back)):
+            lines += [
+                "",
+                f"## {procedure.name}: {title}",
+                "",
+                "| phase | ID in the journal | step | undo |",
+                "|---|---|---|---|",
+            ]
+            lines += [f"| {s.phase.name.lower()} | `{s.id()}` | {s.title()} | {s.undo_short or '–'} |" for s in steps]
+    return "\n".join(lines) + "\n"
+
+
 def drawing() -> str:
     """Both state tables as Mermaid diagrams and Markdown tables."""
     out = []
@@ -264,6 +281,7 @@ PAGES: dict[str, Callable[[], str]] = {
     "errors.md": errors_page,
     "events.md": event_reference.page,
     "plan-reference.md": plan_reference.page,
+    "steps.md": steps_page,
     "runbook.1": lambda: man_page.page(ordered(), summary),
 }
 PARTS = {"architecture.md": ("lifecycle", drawing), "commands.md": ("commands", commands)}

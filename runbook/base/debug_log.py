@@ -11,7 +11,6 @@ import errno
 import importlib
 import os
 import stat
-import sys
 import threading
 from collections.abc import Callable, Iterator, Mapping, MutableMapping
 from pathlib import Path
@@ -180,11 +179,5 @@ def _silence() -> None:
 
 
 def load() -> Any:
-    """Import structlog without rich, which its ``dev`` module would load for tracebacks: that only costs time here."""
-    if "structlog" in sys.modules or "rich" in sys.modules:
-        return importlib.import_module("structlog")
-    sys.modules["rich"] = None  # type: ignore[assignment]  # makes `import rich` fail, which structlog expects
-    try:
-        return importlib.import_module("structlog")
-    finally:
-        del sys.modules["rich"]
+    """Import structlog, which takes a tenth of a second."""
+    return importlib.import_module("structlog")

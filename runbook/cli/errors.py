@@ -6,6 +6,7 @@ import contextlib
 import itertools
 import shlex
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -76,7 +77,7 @@ HELP: Any = getattr(click.exceptions, "NoArgsIsHelpError", ())
 """What click 8.2 and newer raise for a group of commands without a command: the help text."""
 
 
-def misused(error: click.UsageError, command: str | None = None) -> NoReturn:
+def misused(error: click.UsageError, words: Sequence[str]) -> NoReturn:
     """Print click's message about a wrong command line, with the usage of the command, and exit."""
     if isinstance(error, HELP):
         raise error
@@ -90,10 +91,10 @@ def misused(error: click.UsageError, command: str | None = None) -> NoReturn:
     )
     error.show()
     click.echo(f"{'Reference:':15}{found.reference}", err=True)
-    _end(found, command)
+    _end(found, words)
 
 
-def fail(error: RunbookError, command: str | None = None) -> NoReturn:
+def fail(error: RunbookError, words: Sequence[str]) -> NoReturn:
     """Print the message without control characters, because it may contain text from hosts, and exit."""
     process.hurry(process.LAST)
     files = dict.fromkeys(problem.file for problem in getattr(error, "problems", ()))
@@ -101,16 +102,18 @@ def fail(error: RunbookError, command: str | None = None) -> NoReturn:
         error.true, error.means = "nothing was changed, and no host was contacted", "a plan with errors is not used"
         error.next = tuple(dict.fromkeys(map(_after_fixing, files)))
     click.echo(coloured(visible(str(error) if files else f"Error: {error}"), sys.stderr), err=True)
-    _end(error, command)
+    _end(error, words)
 
 
-def _end(error: RunbookError, command: str | None) -> NoReturn:
-    """Print the error for programs, if they are to read the output, and exit. The exit code is never lost."""
-    words = sys.argv[1:]
+def _end(error: RunbookError, words: Sequence[str]) -> NoReturn:
+    """Print the error for programs, if they are to read the output, and exit. The exit code is never lost.
+
+    ``words`` are the arguments as typed: after a usage error there are no parsed ones.
+    """
     wanted = "--output=json" in words or ("--output", "json") in itertools.pairwise(words)
     if wanted and not error.told:
         with contextlib.suppress(OSError):
-            if command in STREAMS:
+            if words[0] in STREAMS:
                 click.echo('{"format": "runbook/events/v1"}')
             click.echo(as_json({"event": "result", "message": error.message, **error.document()}))
     sys.exit(error.code)

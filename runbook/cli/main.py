@@ -5,7 +5,6 @@ Standard output carries the result, standard error the progress and the errors.
 
 from __future__ import annotations
 
-import gc
 from typing import Any, ClassVar, NoReturn
 
 import click
@@ -40,26 +39,30 @@ class _Verbs(Verbs):
     def make_context(
         self, info_name: str | None, args: list[str], parent: click.Context | None = None, **extra: Any
     ) -> click.Context:
+        words = tuple(args)  # the parser empties the list
         try:
-            return super().make_context(info_name, args, parent, **extra)
+            ctx = super().make_context(info_name, args, parent, **extra)
         except click.UsageError as error:
-            misused(error)
+            misused(error, words)
+        ctx.meta["words"] = words
+        return ctx
 
     def invoke(self, ctx: click.Context) -> Any:
+        words = ctx.meta["words"]
         try:
             return super().invoke(ctx)
         except RunbookError as error:
-            fail(error, ctx.invoked_subcommand)
+            fail(error, words)
         except KeyboardInterrupt:
-            fail(interrupted(ctx.invoked_subcommand), ctx.invoked_subcommand)
+            fail(interrupted(ctx.invoked_subcommand), words)
         except click.UsageError as error:
-            misused(error, ctx.invoked_subcommand)
+            misused(error, words)
         except (click.ClickException, click.exceptions.Exit, click.Abort):
             raise
         except process.OutputLost as error:
-            fail(unwritable(error), ctx.invoked_subcommand)
+            fail(unwritable(error), words)
         except Exception as error:
-            fail(unexpected(error), ctx.invoked_subcommand)
+            fail(unexpected(error), words)
 
 
 @click.group(cls=_Verbs, context_settings={"help_option_names": ["-h", "--help"]})
@@ -76,9 +79,8 @@ def cli() -> None:
 
 
 def main() -> NoReturn:
-    """Run the command line. Exit without the interpreter's cleanup: everything is already on disk."""
+    """Run the command line. Exit without the interpreter's cleanup, which would wait for a stalled reader."""
     process.hold()
-    gc.set_threshold(50_000, 20, 50)  # few reference cycles; searching for them took 13 % of the start
     try:
         cli(prog_name="runbook")
     except SystemExit as end:

@@ -13,7 +13,6 @@ from runbook.cli.colour import coloured
 from runbook.cli.log_options import logged
 from runbook.cli.options import OUTPUT, PLAN, WITHOUT
 from runbook.planfile import load as planfile
-from runbook.procedures import registry
 from runbook.restore import preflight
 from runbook.restore.prepare import for_preview
 from runbook.view.preview import document as preview_view
@@ -39,7 +38,7 @@ def preview(plan: Path, commands: bool, scripts: bool, check: bool, without: tup
         click.echo(visible(str(warning)), err=True)
     restore = for_preview(loaded, without, check=check)
     bound = restore.bound
-    procedure = registry.by_name()
+    procedure = restore.procedure
     verdict = preflight.check(loaded, bound) if check else None
     if output == "json":
         document = preview_view.document(loaded, bound, procedure) | (verdict.document() if verdict else {})

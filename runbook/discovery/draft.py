@@ -19,7 +19,7 @@ from runbook.model.plan import Node, Paths, Ssh, Worker, default_client_urls
 from runbook.planfile.locations import etcd_url
 from runbook.view.preview.quoting import grouped
 
-UNLISTED = "; the running members do not list this member: it was removed, or they started a new cluster"
+UNLISTED = "the running members do not list this member: it was removed, or they started a new cluster"
 
 
 @dataclass(frozen=True)
@@ -181,7 +181,7 @@ def add_nodes(draft: Draft, seen: Sequence[Seen], resolved: Mapping[str, Iterabl
         match = next((m for m in [*left, *others] if m.name and places & _places(m, seen)), None)
         worker = next((n for n in kube_nodes(seen) if places & {n.name, *n.addresses} and not n.control_plane), None)
         if match:
-            _absent(draft, s, match, "" if match in left else UNLISTED)
+            _absent(draft, s, match, "" if match in left else f"; {UNLISTED}")
             left = [m for m in left if m is not match]
             silent.remove(s)
         elif worker:

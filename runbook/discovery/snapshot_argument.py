@@ -205,7 +205,7 @@ def source(wanted: Named) -> Source:
             raise
         facts = inspect_once(path, allow_missing_trailer=True)
     found = Source(url, facts.sha256, facts.revision, raw=not facts.has_trailer, members=members(path))
-    warnings = [w for w in facts.warnings() if facts.has_trailer or "no checksum" not in w]
+    warnings = list(facts.warnings(trailer=False))
     if not facts.has_trailer:
         warnings.append(
             f"{path} has no checksum at its end: `run` refuses it unless spec.snapshot.allowMissingTrailer is true"

@@ -242,7 +242,7 @@ def _lists(made: Draft, seen: Sequence[Seen]) -> None:
             else:
                 made.warn(f"node {s.name}", f"{text}; `runbook run` accepts only etcd servers of this cluster", s.name)
         if listed_ and s.name not in listed_ and not any(set(s.peer_urls) & urls for urls in listed_.values()):
-            made.warn(f"node {s.name}", UNLISTED.removeprefix("; "), s.name)
+            made.warn(f"node {s.name}", UNLISTED, s.name)
         if s.name in listed_ and listed_[s.name] != set(s.peer_urls):
             other = listed(sorted(listed_[s.name]))
             text = f"peer URLs: the cluster has {other}, but etcd.yaml has {listed(s.peer_urls)}"

@@ -64,6 +64,11 @@ def advice(past: Replay, run: str) -> tuple[NextStep, ...]:
         return (*steps, later) if past.left else steps
     if past.finishing and past.state != "rolling-back":  # an unfinished rollback does the removal itself
         return (NextStep(f"runbook finish {run}", "continues to remove the run's files"),)
+    return _open(past, run)
+
+
+def _open(past: Replay, run: str) -> tuple[NextStep, ...]:
+    """The next steps for a run that has started, belongs to this machine, and is not being closed."""
     report = NextStep(f"runbook report {run}", "shows the timeline, for the post-mortem")
     removes = "removes the old data, so a rollback is no longer possible"
     if past.absent and past.state in ("complete", "rolled-back"):

@@ -11,13 +11,13 @@ from runbook.base.errors import UsageError
 from runbook.hosts import fleet as hosts
 from runbook.hosts.fleet import connect
 from runbook.lab import Lab
+from runbook.lab.layout import is_known_hosts
 from runbook.model.command_lines import adoption
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Binding, Target
 
 if TYPE_CHECKING:
-    from runbook.model.finding import Finding
     from runbook.model.transport import Claim, RunHosts
 
 
@@ -32,7 +32,7 @@ def enter_lab(plan: Plan) -> None:
     Strict host key checking makes this safe: only that lab's hosts have the keys in the file.
     """
     known = plan.nodes[0].ssh.known_hosts_file
-    if known.name != "known_hosts" or known.parent.parent != Path("/run/runbook-lab"):
+    if not is_known_hosts(known):
         return
     lab = Lab.of_known_hosts(known)
     if lab is None:

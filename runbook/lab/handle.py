@@ -16,7 +16,7 @@ from typing import Any, Self, TypeVar
 
 from runbook.lab.errors import LabError, LabUsageError
 from runbook.lab.guest import kernel
-from runbook.lab.layout import ROOT, Host, Layout, chosen_name, make_hosts
+from runbook.lab.layout import ROOT, Host, Layout, chosen_name, is_known_hosts, make_hosts
 from runbook.lab.process import alive, kill_file, script
 
 T = TypeVar("T")
@@ -46,7 +46,7 @@ class LabHandle:
     def of_known_hosts(cls, path: str | os.PathLike[str]) -> Self | None:
         """Return the running lab that has this known-hosts file; None for any other file."""
         real = Path(os.path.realpath(os.path.expanduser(path)))
-        if real.name != "known_hosts" or real.parent.parent != ROOT:
+        if not is_known_hosts(real):
             return None
         lab = cls(real.parent.name)
         return lab if lab.is_up else None

@@ -104,3 +104,8 @@ class Layout:
     def base(self) -> str:
         """The read-only layer all hosts share, in the holder's mount namespace."""
         return str(self.dir / "base")
+
+
+def is_known_hosts(path: Path) -> bool:
+    """Return True if this is the path of a lab's known-hosts file. The lab need not be running."""
+    return path.name == "known_hosts" and path.parent.parent == ROOT

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from runbook.model.generation import Generation
+from runbook.model.plan import Plan
 from runbook.model.step import NOTHING, Command, Probe, Step, Target
 
 
@@ -57,6 +58,8 @@ class Procedure:
     """Asked before a generation begins."""
     sweep: Callable[[Target], Sequence[Command]]
     """Removes the run's traces for ``finish``."""
+    claims: Callable[[Plan], bool] = lambda _: False
+    """True if the plan describes a cluster of this distribution. A plan that no procedure claims is kubeadm's."""
     by_hand: Callable[[Target], Sequence[str]] = lambda _: ()
     """Commands to type on a host if a rollback cannot continue."""
     kept: Callable[[Target], Probe] = lambda _: NOTHING

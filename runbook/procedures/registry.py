@@ -11,6 +11,7 @@ from runbook import procedures
 from runbook.base.errors import UsageError
 
 if TYPE_CHECKING:
+    from runbook.model.plan import Plan
     from runbook.model.procedure import Procedure
 
 DEFAULT = "kubeadm"
@@ -21,8 +22,13 @@ def names() -> list[str]:
     return sorted(found.name for found in pkgutil.iter_modules(procedures.__path__) if found.ispkg)
 
 
+def for_plan(plan: Plan) -> Procedure:
+    """Return the procedure for a new run of this plan. An existing run keeps the procedure that its journal names."""
+    return next((found for found in map(by_name, names()) if found.claims(plan)), by_name(DEFAULT))
+
+
 @cache
-def by_name(name: str = DEFAULT) -> Procedure:
+def by_name(name: str) -> Procedure:
     """Return the procedure with this name. Raises UsageError if this program does not have it."""
     if name not in names():
         raise UsageError(

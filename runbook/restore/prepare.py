@@ -10,8 +10,9 @@ from dataclasses import dataclass
 from runbook.base.errors import NextStep, UsageError
 from runbook.model.command_lines import again, typed
 from runbook.model.plan import Plan
+from runbook.model.procedure import Procedure
 from runbook.model.step import Binding
-from runbook.procedures.registry import by_name
+from runbook.procedures.registry import for_plan
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.binding import binding_for_checks, leaving_out, preview_binding
 from runbook.restore.prefetch import bound_meanwhile
@@ -37,9 +38,14 @@ class Restore:
         return typed(self.plan, self.bound)
 
     @property
+    def procedure(self) -> Procedure:
+        """The steps for the plan's distribution."""
+        return for_plan(self.plan)
+
+    @property
     def digest(self) -> str:
         """The digest of everything that the restore would do, as `preview` prints it."""
-        return preview.digest(self.plan, self.bound, by_name())
+        return preview.digest(self.plan, self.bound, self.procedure)
 
 
 def prepare(plan: Plan, without: Sequence[str] = (), approve: str | None = None, *, agreed: bool = False) -> Restore:

@@ -61,7 +61,7 @@ def resume(
         if plan_file:
             plan, typed_ = newer_settings(plan, plan_file, past), f"{typed_} --plan {shlex.quote(str(plan_file))}"
         with supply.Supply(past, bound.sha256, typed_) as bring:
-            plan = bring.at_first(plan, by_name().steps, sys.stderr)
+            plan = bring.at_first(plan, by_name(past.procedure).steps, sys.stderr)
             return carry_out(EngineSession("resume", run, journal, plan, bound, progress, without, bring), work), ""
 
 

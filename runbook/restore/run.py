@@ -12,7 +12,6 @@ from runbook.base.clock import uptime
 from runbook.hosts.connecting import hosts_of
 from runbook.model.plan import Plan
 from runbook.model.transport import Claim
-from runbook.procedures.registry import by_name
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.binding import full_binding
 from runbook.restore.prefetch import is_late
@@ -86,7 +85,7 @@ def _begin(restore: Restore, plan: Plan, progress: Progress) -> Replay:
         "plan": plan.name,
         "plan_file": str(plan.file.absolute()),
         "plan_base": str(plan.file.absolute().parent),
-        "procedure": by_name().name,
+        "procedure": restore.procedure.name,
         "plan_digest": plan.digest(),
         "plan_sha256": plan.text_sha256,
         "ticket": plan.ticket,

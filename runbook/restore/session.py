@@ -66,7 +66,7 @@ def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Rep
     """
     progress = Relay(on.progress)  # a view may block or fail; the run must not
     run, journal = on.run, on.journal
-    procedure = by_name()
+    procedure = by_name(replay(journal.lines).procedure)
     notifier = Notifier(on.plan, procedure, run.id, journal.lines)
 
     def heard(line: Line) -> None:

@@ -42,14 +42,13 @@ STEP_WORDS = {
 def document(
     lines: Sequence[Line],
     past: Replay,
-    hosts: Mapping[str, str] | None = None,
     *,
     engine: AtWork | None = None,
     others: Sequence[Mapping[str, str]] = (),
     all_closed: int = 0,
     plan: Plan | None = None,
 ) -> dict[str, Any]:
-    """Return the status for programs. ``hosts``: current answers of the hosts; by default, the journal's last ones.
+    """Return the status for programs.
 
     ``engine``: the process on this machine that works on the run. ``others``: other runs that are not closed.
     ``all_closed``: the number of runs known here, if no run was named and none is open. ``plan``: the run's plan, for
@@ -73,7 +72,7 @@ def document(
         "outage_seconds": past.outage_seconds(),
         "outage_running": past.in_outage,
         "superseded": past.outdated,
-        "hosts": dict(hosts) if hosts is not None else {host: str(fact) for host, fact in known.items()},
+        "hosts": {host: str(fact) for host, fact in known.items()},
         "seen": {host: fact.at for host, fact in known.items()},
         "silent": host_facts.silent(known),
         "engine": engine.document() if engine else None,
@@ -120,7 +119,7 @@ def text(document: Mapping[str, Any], past: Replay) -> str:
         *_labelled("waiting", _waiting(document["engine"], past)),
         ("step", _step(document, past)),
         ("outage", _outage(document, past)),
-        *((f"on {', '.join(hosts)}", said) for said, hosts in _by_state(document).items()),
+        *((f"on {', '.join(hosts)}", said) for said, hosts in _by_state(document, past).items()),
         *_labelled("absent", explanation.owed(past)),
         *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),
         *_labelled("means", document["means"].split("; ")),
@@ -193,11 +192,11 @@ def _step(document: Mapping[str, Any], past: Replay) -> str:
     return f"{step.short or step.name()}{place}: {STEP_WORDS.get(document['step_state'], document['step_state'])}"
 
 
-def _by_state(document: Mapping[str, Any]) -> dict[str, list[str]]:
+def _by_state(document: Mapping[str, Any], past: Replay) -> dict[str, list[str]]:
     """Return the hosts by their last known state: most of them have the same."""
     found: dict[str, list[str]] = {}
-    for host in document["hosts"]:
-        found.setdefault(_seen(document, host), []).append(host)
+    for host, fact in host_facts.gather(past.lines, past).items():
+        found.setdefault(_seen(fact, past), []).append(host)
     return found
 
 
@@ -207,13 +206,12 @@ def _ago(at: str) -> str:
     return f"{duration(int(seconds))} ago" if 0 <= seconds < DAY else stamp(at)
 
 
-def _seen(document: Mapping[str, Any], host: str) -> str:
+def _seen(fact: host_facts.Fact, past: Replay) -> str:
     """Return the last known state of the host, without text that the run's reason already contains."""
-    said, at = document["hosts"][host], document["seen"].get(host, "")
-    true, _, amiss = said.partition(f"; {document['step']}: ")
-    if amiss and amiss in document["why"]:
-        said = f"{true}; did not answer when last asked" if host in document["silent"] else true
-    return f"last seen {_ago(at)}: {said}" if at else said
+    said = str(fact)
+    if fact.amiss and fact.amiss.removeprefix(f"{past.current}: ") in past.why:
+        said = f"{fact.known}; did not answer when last asked" if fact.silent else fact.known
+    return f"last seen {_ago(fact.at)}: {said}" if fact.at else said
 
 
 def _accepted(manifest: Mapping[str, str]) -> str:

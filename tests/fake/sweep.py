@@ -352,7 +352,9 @@ def play_here(todo: Sequence[Case], before: Callable[[], object]) -> tuple[int, 
         os.waitpid(worker, 0)
     if len(answers) != len(todo):
         raise AssertionError(f"{len(answers)} of {len(todo)} cases have an answer")
-    return sum(found is not None for _, found in answers), [f"{case}: {'; '.join(found)}" for case, found in answers if found]
+    return sum(found is not None for _, found in answers), [
+        f"{case}: {'; '.join(found)}" for case, found in answers if found
+    ]
 
 
 def table(cases: Iterable[Case]) -> bool:

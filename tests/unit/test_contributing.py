@@ -60,7 +60,7 @@ life.until("VerifyCluster", "DONE")
 print("killed", replay(life.lines).steps.get("ToyStep"))
 print("resumed", life.session("forward"), replay(life.lines).steps["ToyStep"])
 past = replay(life.lines)
-print("status", status.document(life.lines, past, None)["hosts"]["m1"])
+print("status", status.document(life.lines, past)["hosts"]["m1"])
 print("report", read(life.lines).attempts[-1].step)
 other = Life(plan())
 other.until("SwapData", "DONE")
@@ -87,12 +87,53 @@ def hello():
 '''
 DISTRIBUTION = '''"""A distribution from scratch."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 
+from runbook.model.step import Action, Command, Phase, Probe, Step, Target, probe
+from runbook.procedures.kubeadm import host
 from runbook.procedures.kubeadm.procedure import PROCEDURE as KUBEADM
+from runbook.procedures.kubeadm.vocabulary import in_generation
 
-PROCEDURE = replace(KUBEADM, name="toy")
+STEP
+
+steps = (*KUBEADM.steps[:3], LeaveNote(), *KUBEADM.steps[3:])
+PROCEDURE = replace(KUBEADM, name="toy", steps=steps, claims=lambda plan: plan.name == "fake")
 '''
+TYPED = """
+import json, pathlib, pytest
+from tests import docs
+from tests.fake.desk import Desk
+from tests.fake.hosts import EngineKilled, Fuse
+
+desk = Desk(pathlib.Path.cwd(), pytest.MonkeyPatch())
+notes = lambda: sum(path.endswith("/note") for host in desk.world.hosts.values() for path in host.nodes)
+state = lambda: json.loads(desk.type("status", "--output", "json").out)["steps"]["LeaveNote"]
+
+class AtTheFirstNote(Fuse):
+    def burn(self, host=None):
+        if notes():
+            raise EngineKilled
+
+def killed():
+    desk.fuse = AtTheFirstNote()
+    with pytest.raises(EngineKilled):
+        desk.restore()
+    desk.fuse = Fuse()
+    assert state() == "ACTING"
+
+assert "Leave a note" in desk.type("preview", str(desk.plan_path)).out
+killed()
+assert "Leave a note" in desk.type("status").out
+desk.type("rollback")
+assert (state(), notes()) == ("UNDONE", 0)
+killed()
+desk.type("resume")
+assert (state(), notes()) == ("DONE", 3)
+assert "Leave a note" in desk.type("report").out
+assert "Leave a note" in docs.written("steps.md")
+print("passed")
+"""
 
 
 class Copy:
@@ -193,8 +234,10 @@ def test_a_command_is_one_file(copy: Copy) -> None:
     assert "Say hello" in copy.type("--help")
 
 
+@pytest.mark.slow
 def test_a_distribution_is_one_folder(copy: Copy) -> None:
     copy.add("procedures/toy/__init__.py", '"""A distribution from scratch."""\n')
-    copy.add("procedures/toy/procedure.py", DISTRIBUTION)
-    program = "from runbook.procedures.registry import by_name, names; print(names(), by_name('toy').name)"
-    assert copy.python("-c", program).strip() == "['kubeadm', 'toy'] toy"
+    copy.add("procedures/toy/procedure.py", DISTRIBUTION.replace("STEP", examples()[0]))
+    (copy.home / "tests").symlink_to(Path(__file__).parents[1])
+    assert "Leave a note" not in copy.type("preview", str(PLAN)), "the toy does not claim this plan"
+    assert copy.python("-c", TYPED) == "passed\n"

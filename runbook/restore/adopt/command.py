@@ -14,7 +14,6 @@ from runbook.hosts.fleet import connect
 from runbook.model.plan import Ssh
 from runbook.model.step import Target
 from runbook.model.transport import Claim
-from runbook.procedures.registry import by_name
 from runbook.restore.adopt import takeover
 from runbook.restore.adopt.host_copies import AdoptRequest
 from runbook.view import status
@@ -44,10 +43,8 @@ def adopt(
         enter_lab(there[0].plan)
         return connect(there, claim)
 
-    done = takeover.take_over(
-        AdoptRequest(tuple(hosts), given, workspace, wanted), ssh, connected, by_name().steps, by_name().back
-    )
-    document = status.document(done.run.lines(), done.past, None)
+    done = takeover.take_over(AdoptRequest(tuple(hosts), given, workspace, wanted), ssh, connected)
+    document = status.document(done.run.lines(), done.past)
     document |= {"from": done.choice.source, "differs": list(done.choice.differs)}
     document |= {"informed": list(done.informed), "not_informed": dict(done.silent)}
     document |= {"uncorroborated": list(done.choice.alone), "unproven": done.past.unproven}

@@ -21,6 +21,7 @@ from runbook.model.trouble import Trouble
 from runbook.planfile import load as planfile
 from runbook.planfile import writer
 from runbook.planfile.yaml_tree import as_text, parse
+from runbook.procedures.registry import by_name
 from runbook.procedures.replay import replay_run
 from runbook.restore.adopt import host_copies, journal_choice
 from runbook.restore.adopt.host_copies import PLAN, SETTINGS, AdoptRequest, HostCopy, Seen
@@ -56,17 +57,10 @@ class Adopted:
     held_back: tuple[OwnCheck, ...] = ()
 
 
-def take_over(
-    typed: AdoptRequest,
-    ssh: Ssh,
-    connect: Connect,
-    steps: Sequence[Step],
-    back: Sequence[Step] = (),
-) -> Adopted:
+def take_over(typed: AdoptRequest, ssh: Ssh, connect: Connect) -> Adopted:
     """Find the run on these hosts, choose the best copy of its journal, and raise the epoch.
 
-    ``steps`` are the steps of the procedure, ``back`` those of a rollback that restores. Raises UsageError, Halted, and
-    HostLocked if a process on this machine works on the run.
+    Raises UsageError, Halted, and HostLocked if a process on this machine works on the run.
     """
     first = targets_of(typed.words, ssh)
     with contextlib.closing(connect(first, Claim(0))) as hosts:
@@ -82,7 +76,7 @@ def take_over(
     plan, settings = _plan(run, choice, typed)
     everyone = _targets(run, plan)
     commands = {name: h.commands for name, h in copies.items() if isinstance(h, HostCopy) and not h.here}
-    steps = back if choice.past.back.number else steps
+    steps = by_name(choice.past.procedure).steps_of(choice.past.back)
     unknown = evidence.gather(commands, choice.past, steps)
     found = [*evidence.lines(unknown, choice.past, steps), *_unproven(choice, steps)]
     choice = replace(choice, differs=(*choice.differs, *unknown.told()))

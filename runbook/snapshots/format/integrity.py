@@ -80,13 +80,13 @@ class SnapshotFacts:
     has_alarms: bool
     world_readable: bool
 
-    def warnings(self) -> tuple[str, ...]:
-        """Return problems that the responder should know about, but that do not block a restore."""
+    def warnings(self, *, trailer: bool = True) -> tuple[str, ...]:
+        """Return problems that do not block a restore; a missing checksum only with ``trailer``."""
         found = []
         if self.world_readable:
             said = f"{self.path} holds every Secret of the cluster, and every user on that machine can read it"
             found.append(f"{said}: chmod 600 {shlex.quote(str(self.path))}")
-        if not self.has_trailer:
+        if trailer and not self.has_trailer:
             found.append(f"{self.path} has no checksum at its end: only the plan's sha256 can verify it")
         halts = "the run will stop in the outage, before the API servers start; type the command it shows, then resume"
         if self.asks_for_a_login:

@@ -107,7 +107,7 @@ class HostFiles(Store):
             do = "nothing was overwritten; remove that file, or try again in a second"
             raise AlreadyThere(f"{self.url} already has {name}", do)
         if not result.ok:
-            raise self._trouble(f"write {name} into", result.tail(1))
+            raise self._trouble(f"write {name} into", result.tail(1), gone=result.code == GONE)
 
     def remove(self, name: str) -> None:
         """Remove a file and sync the directory, so that the file does not reappear."""
@@ -131,7 +131,8 @@ class HostFiles(Store):
                 session.finish()
                 frame = session.next(SECONDS + size / SLOWEST)
         if frame.name != "got" or frame.code != str(size):
-            raise self._trouble(f"write {name} into", _said(frame) or f"{frame.code} of {size} bytes arrived")
+            said = _said(frame) or f"{frame.code} of {size} bytes arrived"
+            raise self._trouble(f"write {name} into", said, gone=frame.name == "gone")
         return word, digest.hexdigest(), size
 
     def _pushed(self, session: Session, piece: bytes) -> bool:
@@ -142,16 +143,16 @@ class HostFiles(Store):
         with self._mutex:
             result = self._one(text, *words)
         if not result.ok:
-            raise self._trouble(what, result.tail(1))
+            raise self._trouble(what, result.tail(1), gone=result.code == GONE)
         return result
 
     def _one(self, text: str, *words: str, seconds: float = SECONDS) -> Result:
         command = Command(("sh", "-c", text, "runbook", self._dir, *words), seconds, changes=False, large=True)
         return remote_command.ask(self._link, [command])[0]
 
-    def _trouble(self, what: str, said: str) -> StoreTrouble:
+    def _trouble(self, what: str, said: str, *, gone: bool = False) -> StoreTrouble:
         node = self._link.address
-        if "no directory" in said:
+        if gone:
             return StoreTrouble(
                 f"cannot {what} {self.url}: {said}", f"on {node.host}, create the directory: mkdir -m 700 {self._dir}"
             )

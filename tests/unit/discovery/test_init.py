@@ -186,8 +186,7 @@ def test_json_has_plan_and_warnings(desk: Desk) -> None:
     assert any("no --snapshot was given" in w for w in document["warnings"])
 
 
-def test_json_of_a_refusal(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("sys.argv", ["runbook", "init", "--output", "json"])
+def test_json_of_a_refusal(desk: Desk) -> None:
     done = desk.init("--host", "10.0.1.99", "--output", "json", code=3)
     assert json.loads(done.stdout)["exit_code"] == 3
 

@@ -349,7 +349,7 @@ class Place:
         words = [f"root@{HOSTS[name]}" for name in names or HOSTS]
         given = workspace or takeover.WORKSPACE
         typed = AdoptRequest(tuple(words), {}, given, wanted)
-        return takeover.take_over(typed, Ssh(), self.connect, kubeadm.STEPS)  # type: ignore[arg-type]
+        return takeover.take_over(typed, Ssh(), self.connect)  # type: ignore[arg-type]
 
     def begin(self) -> runs.Run:
         header = {

@@ -21,7 +21,6 @@ from runbook.cli.main import cli
 from runbook.guidance.approved_plan import bound_plan
 from runbook.model.plan import Plan, Ssh
 from runbook.planfile import load as planfile
-from runbook.procedures.kubeadm import steps as kubeadm
 from runbook.procedures.replay import replay_run
 from runbook.restore.adopt import takeover
 from runbook.restore.adopt.host_copies import SETTINGS, AdoptRequest
@@ -135,7 +134,7 @@ def begun(place: Place, text: str, work: Callable[[Journal], object] = lambda _:
 def test_local_checks_that_an_adoption_brings_do_not_run(place: Place, given: dict[str, str]) -> None:
     begun(place, PLAN + CHECKS)
     words = tuple(f"root@{host}" for host in HOSTS.values())
-    done = takeover.take_over(AdoptRequest(words, given), Ssh(), place.connect, kubeadm.STEPS)  # type: ignore[arg-type]
+    done = takeover.take_over(AdoptRequest(words, given), Ssh(), place.connect)  # type: ignore[arg-type]
     assert [check.name for check in done.held_back] == ["payments"]
     plan, bound = bound_plan(done.run, replay_run(done.run), "runbook resume")
     assert [c.on for c in plan.verify.checks] == [local_checks.WITHHELD, "m1"]

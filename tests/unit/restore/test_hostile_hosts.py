@@ -109,7 +109,7 @@ def test_a_plan_that_is_none_does_not_stop_anybody(place: Place, text: str, give
 
     def take(*names: str) -> takeover.Adopted:
         typed = AdoptRequest(tuple(f"root@{HOSTS[name]}" for name in names), given)
-        return takeover.take_over(typed, Ssh(), place.connect, kubeadm.STEPS)  # type: ignore[arg-type]
+        return takeover.take_over(typed, Ssh(), place.connect)  # type: ignore[arg-type]
 
     with pytest.raises(Halted) as stopped:
         take("m3")

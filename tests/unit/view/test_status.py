@@ -53,7 +53,7 @@ def begun() -> Life:
 
 
 def document(lines: list[Line]) -> dict[str, Any]:
-    made = status.document(lines, replay(lines), None)
+    made = status.document(lines, replay(lines))
     assert json.loads(json.dumps(made)) == made
     assert set(made) >= KEYS
     return made
@@ -76,9 +76,6 @@ def test_a_run_that_is_complete() -> None:
     assert made["hosts"]["m1"] == after("VerifyCluster")
     assert made["hosts"]["w1"] == host_facts.UNTOUCHED
     assert made["next"][1] == f"runbook finish {RUN}"
-    assert status.document(life.lines, replay(life.lines), {"m1": "asked just now"})["hosts"] == {
-        "m1": "asked just now"
-    }
 
 
 def test_every_moment_of_every_fate_has_a_status() -> None:
@@ -174,7 +171,7 @@ def test_hostile_words_stay_words() -> None:
 def test_the_table_of_runs() -> None:
     life = begun()
     life.session("forward")
-    broken = {**status.document([], replay([]), None), "run": "other-1", "why": "journal.jsonl:3: damaged"}
+    broken = {**status.document([], replay([])), "run": "other-1", "why": "journal.jsonl:3: damaged"}
     closed = document([line("run", **HEADER), line("closed")])
     rows = status.runs_table([document(life.lines), broken, closed]).splitlines()
     assert rows[0].split()[:4] == ["RUN", "STATE", "STEP", "OUTAGE"]
