@@ -9,7 +9,7 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError, Missing
-from tests.real.building import ensure
+from tests.real.building import ensure, passed_file
 from tests.real.cluster import up
 from tests.real.lab import NAME, check_machine, down
 
@@ -28,7 +28,7 @@ def main(argv: list[str]) -> int:
         each = verbs.add_parser(verb, help=what)
         each.add_argument("--etcd", choices=["3.6", "3.5"], default="3.6")
         if verb == "run":
-            each.add_argument("scenario", nargs="*", help="such as plain; default: all")
+            each.add_argument("scenario", nargs="*", help="such as plain, or rest; default: all")
     verbs.add_parser("down", help="take the cluster away")
     chosen = parser.parse_args(argv)
     try:
@@ -47,15 +47,25 @@ def main(argv: list[str]) -> int:
     return 0
 
 
+def selection(scenarios: list[str]) -> list[str]:
+    """Return pytest's arguments for these scenarios. None: all. `rest`: those that the last whole run did not pass."""
+    passed = passed_file()
+    if not scenarios:
+        passed.unlink(missing_ok=True)
+        return []
+    if scenarios == ["rest"]:
+        return [f"--deselect={test}" for test in passed.read_text().split()] if passed.exists() else []
+    return ["-k", " or ".join(f"test_{name}" for name in scenarios)]
+
+
 def run(scenarios: list[str], etcd: str) -> int:
     """Run them on the cluster that is up, or on one that is booted for them and taken away afterwards."""
     mine = not Lab(NAME).is_up
     try:
         if mine:
             up(etcd=etcd)
-        which = ["-k", " or ".join(f"test_{name}" for name in scenarios)] if scenarios else []
         argv = [sys.executable, "-m", "pytest", "-q", "-n", "0", "--timeout", "3600", "-p", "no:cacheprovider"]
-        return subprocess.run([*argv, "-m", "real", str(SCENARIOS), *which], check=False).returncode
+        return subprocess.run([*argv, "-m", "real", str(SCENARIOS), *selection(scenarios)], check=False).returncode
     finally:
         if mine:
             down()

@@ -85,6 +85,11 @@ def program(name: str) -> Path:
     return cache_dir() / "real/programs" / name
 
 
+def passed_file() -> Path:
+    """The scenarios that have passed since the last whole run began, one ID per line."""
+    return cache_dir() / "real/passed"
+
+
 def etcd_image(etcd_version: str) -> tuple[str, str]:
     """The name of the image as kubeadm writes it, and its tag alone."""
     return f"registry.k8s.io/etcd:{etcd_version}-0", f"{etcd_version}-0"

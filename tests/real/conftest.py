@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
+from tests.real.building import passed_file
 from tests.real.cluster import not_ready, up
 from tests.real.desk import RealDesk
 from tests.real.judge import NOTES
@@ -44,6 +45,13 @@ def unusable(lab: Lab, nodes: int) -> str:
         return f"{', '.join(off)} is off"
     left = [h.name for h in lab.nodes if lab.exec(h.name, ["test", "-e", "/var/lib/etcd-runbook.lock"]).returncode == 0]
     return f"a run holds {', '.join(left)}" if left else not_ready(lab)
+
+
+def pytest_runtest_logreport(report: pytest.TestReport) -> None:
+    """Remember each scenario that passes, for `make real S=rest`."""
+    if report.when == "call" and report.passed and report.nodeid.startswith("tests/real/"):
+        with passed_file().open("a") as file:
+            file.write(f"{report.nodeid}\n")
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

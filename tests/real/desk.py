@@ -18,7 +18,7 @@ from runbook.lab.errors import LabError
 from tests.lab.test_snapshot_save import Keeper
 from tests.real.api import Api, deployment, secret
 from tests.real.client import Client
-from tests.real.judge import eventually, judge, watch_from, wrong_replicas
+from tests.real.judge import eventually, judge, no_compacted_loop, watch_from, wrong_replicas
 
 RUN = "/var/lib/etcd-runbook"
 DESTROY = "rm -rf /var/lib/etcd/member && pkill -9 -x etcd"
@@ -108,7 +108,7 @@ class RealDesk(Keeper):
     def judge(self, after: str) -> None:
         """Everything that a cluster has to do, and watches that go on from what was seen before the last outage."""
         self.figures |= {f"{after}: {what}": seconds for what, seconds in judge(self.lab, self.over).items()}
-        with ThreadPoolExecutor(len(self.lab.nodes)) as pool:
+        with no_compacted_loop(self.lab), ThreadPoolExecutor(len(self.lab.nodes)) as pool:
             wrong = pool.map(lambda host: watch_from(self.lab, host, self.seen), self.lab.nodes)
             assert not any(said := list(wrong)), said
 

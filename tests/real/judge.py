@@ -6,10 +6,11 @@ where all its nodes are "Ready".
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
@@ -151,6 +152,38 @@ def differing_pods(lab: Lab, api: Api) -> str:
         ]
         wrong += [f"{known[uid]} does not run on {host.name}" for uid in known.keys() - there.keys()]
     return ", ".join(wrong)
+
+
+def compactions(lab: Lab) -> dict[str, int]:
+    """By host, how often the control plane has logged that a revision is compacted."""
+    count = "cat /var/log/pods/kube-system_kube-*/*/*.log | grep -c 'required revision has been compacted'"
+    return {host.name: int(lab.exec(host.name, ["sh", "-c", count]).stdout) for host in lab.nodes}
+
+
+@contextlib.contextmanager
+def no_compacted_loop(lab: Lab) -> Iterator[None]:
+    """Fail if a component keeps asking for a compacted revision during the block. Our own watch asks once."""
+    before = compactions(lab)
+    yield
+    looping = [host for host, number in compactions(lab).items() if number > before[host] + 1]
+    assert not looping, f"a compacted loop on {looping}"
+
+
+@contextlib.contextmanager
+def watches_end(lab: Lab) -> Iterator[None]:
+    """Open a watch on each API server. Fail if one is still open after the block."""
+    with contextlib.ExitStack() as stack:
+        watches = {}
+        for host in lab.nodes:
+            argv = [*Api(lab, host).argv, "--request-timeout=0", "get", "--raw", "/api/v1/namespaces?watch=1"]
+            watch = stack.enter_context(lab.popen_operator(argv, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+            stack.callback(watch.kill)
+            assert watch.stdout
+            assert b"ADDED" in watch.stdout.readline()
+            watches[host.name] = watch
+        yield
+        still = [name for name, watch in watches.items() if watch.poll() is None]
+        assert not still, f"watches are still open on {still}"
 
 
 def watch_from(lab: Lab, server: Host, revision: int) -> str:

@@ -12,7 +12,7 @@ from tests.lab.questions import QUESTIONS
 from tests.real import encryption
 from tests.real.api import secret
 from tests.real.desk import RealDesk, config
-from tests.real.judge import eventually, new_pods, silent_nodes, watch_from
+from tests.real.judge import eventually, new_pods, no_compacted_loop, silent_nodes, watch_from, watches_end
 
 pytestmark = pytest.mark.real
 KILLED_AT = ["StopApiServers", "StopEtcd", "SwapData", "StartEtcd", "StartApiServers", "StartControllers"]
@@ -24,6 +24,11 @@ def test_judge(desk: RealDesk) -> None:
     now = desk.revision_shown()
     assert "hears nothing" in watch_from(desk.lab, first, now + 1_000_000_000)
     assert not watch_from(desk.lab, first, now)
+    with pytest.raises(AssertionError, match="still open"), watches_end(desk.lab):
+        pass
+    loop = "yes required revision has been compacted | head -3 | tee -a /var/log/pods/kube-system_kube-sch*/*/*.log"
+    with pytest.raises(AssertionError, match="compacted loop"), no_compacted_loop(desk.lab):
+        desk.lab.exec(first.name, ["sh", "-c", loop], check=True)
     desk.lab.exec(worker.name, ["systemctl", "stop", "kubelet"], check=True)
     try:
         since = datetime.datetime.now(datetime.UTC)
@@ -49,7 +54,7 @@ def test_plain(desk: RealDesk) -> None:
         true.add("EtcdVersion")
     assert set(warnings) == true
     assert all(count in warnings["WhatIsLost"] for count in ("pods 3", "deployments 1", "configmaps 1"))
-    with desk.outage("run"):
+    with watches_end(desk.lab), desk.outage("run"):
         desk.runbook("run", desk.plan, "--yes")
     desk.judge("run")
     assert desk.era() == "kept"
@@ -67,7 +72,7 @@ def test_rollback(desk: RealDesk) -> None:
     desk.judge("run")
     assert desk.era() == "kept"
     desk.api.apply(config("discarded", "written after the restore"))
-    with desk.outage("rollback"):
+    with watches_end(desk.lab), desk.outage("rollback"):
         desk.runbook("rollback", "--discard-writes")
     desk.judge("rollback")
     assert desk.era() == "lost", "the old data, with what came after the snapshot"
