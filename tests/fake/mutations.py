@@ -97,7 +97,7 @@ def containers_only() -> None:
     at = next(i for i, line in enumerate(scripts.STOP.split("\n")) if "listed=$(crictl pods" in line)
     lines = scripts.STOP.split("\n")
     lines[at : at + 2] = ["""  listed='"items":'"""]
-    text = "\n".join(lines).replace('*" etcd"*)', '*" no name"*)')  # the watch would find it, too
+    text = "\n".join(lines).replace("first=yes", "first=")  # the watch would find it, too
     scripts.STOP = Script("STOP", text)
     vars(crictl)["sandboxes"] = lambda _: ()
 

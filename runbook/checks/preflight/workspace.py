@@ -53,7 +53,7 @@ def open_places(result: Result, path: str) -> list[str] | None:
     return [
         f"{name} (owner {user}:{group}, mode {mode})"
         for user, group, mode, name in rows
-        if user != "0" or _open(group, mode, made=made)
+        if user != "0" or _open(group, mode, made=made and name != path)
     ]
 
 

@@ -389,3 +389,14 @@ def test_the_database_of_a_running_etcd_is_not_waited_for(tmp_path: Path) -> Non
     missing = tmp_path / "missing"
     assert sh(snapshot_integrity.STATUS, missing, "cat", missing).code == 1
     assert not missing.exists()
+
+
+def test_the_directory_of_a_link_between_two_others_is_listed(tmp_path: Path) -> None:
+    for name in ("ops", "real"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "ops/link").symlink_to(tmp_path / "real")
+    (tmp_path / "workspace").symlink_to("ops/link")
+    listed = {line.split(" ", 3)[3] for line in sh(workspace.LOOK, tmp_path / "workspace").out.splitlines()}
+    assert {str(tmp_path / "ops"), str(tmp_path / "real")} <= listed
+    (tmp_path / "loop").symlink_to("loop")
+    assert not sh(workspace.LOOK, tmp_path / "loop").ok

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import time
 from collections.abc import Callable
@@ -392,3 +393,46 @@ def test_logs_that_cannot_be_kept_stop_nothing(runtime: Runtime) -> None:
     put(runtime, "saved", "etcd")
     assert runtime.stop().returncode == 0
     assert not manifest.exists()
+
+
+def parkable(runtime: Runtime, name: str) -> None:
+    put(runtime, "manifests", name)
+    put(runtime, "saved", name)
+
+
+def test_a_late_etcd_is_watched_although_another_pod_was_there(runtime: Runtime) -> None:
+    parkable(runtime, "etcd")
+    runtime.has(pod("kube-apiserver"), container("kube-apiserver"))
+    runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
+    begun = uptime()
+    assert runtime.stop("etcd", API, relist=4).returncode == 0
+    assert uptime() - begun >= 3
+
+
+def test_a_late_etcd_is_watched_although_the_script_died_before_its_first_listing(runtime: Runtime) -> None:
+    parkable(runtime, "etcd")
+    killer = runtime.place / "sync"
+    killer.write_text('#!/bin/sh\nrm "$0"; kill -9 $PPID\n')
+    killer.chmod(0o755)
+    assert runtime.stop(relist=4).returncode == -9
+    begun = uptime()
+    assert runtime.stop(relist=4).returncode == 0
+    assert uptime() - begun >= 3
+
+
+def test_an_api_server_that_starts_late_is_stopped(runtime: Runtime) -> None:
+    parkable(runtime, "kube-apiserver")
+    (runtime.place / "late").write_text(pod("kube-apiserver"))
+    runtime.when("after", '[ ! -e "$AT/late" ] || mv "$AT/late" "$AT/pods"')
+    runtime.obeys()
+    assert runtime.stop(API, limit=1).returncode == 0
+    assert runtime.asked("stopp") == ["stopp box-kube-apiserver"]
+
+
+@pytest.mark.parametrize(("value", "seconds"), [("\n  - 20s", 20), ('"\n  - "20s"', 20), ("=70s", 70), ("=1m10s", 60)])
+def test_a_shutdown_delay_is_reported_in_each_form(runtime: Runtime, value: str, seconds: int) -> None:
+    put(runtime, "saved", "kube-apiserver", f"  - --shutdown-delay-duration{value}\n  - --event-ttl=5s\n")
+    runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
+    runtime.when("after", GOES.format("ports"))
+    runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
+    assert re.findall(r"\d+", runtime.stop(API).stderr) == [str(seconds)]

@@ -14,7 +14,7 @@ if [ -n "$unless" ]; then
   fi
 fi
 for name in "$@"; do
-  if [ "$name" = kube-apiserver ]; then rm -f -- "${saved%/*}/kubelet-refuses"; fi
+  if [ "$name" = kube-apiserver ]; then rm -f -- "${saved%/*}/kubelet-refuses" "${saved%/*}/etcd-unseen"; fi
   if [ ! -e "$from/$name.yaml" ]; then
     cp -a -- "$saved/$name.yaml" "$from/.$name.yaml.$run"
     sync -- "$from/.$name.yaml.$run"

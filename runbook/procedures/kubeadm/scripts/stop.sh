@@ -15,13 +15,14 @@
 #   relist interval is over. ``kubelet-refuses`` has the start of that interval (uptime in seconds), in case this script
 #   is killed and run again.
 # - An etcd with a manifest and without a sandbox is watched in the same way: the kubelet may be about to start it, up
-#   to 90 s after the host's boot.
+#   to 90 s after the host's boot. ``etcd-unseen`` exists from before the manifest's removal until the first listing, in
+#   case this script is killed in between. Such an API server is watched for 3 s, and until 90 s after the boot.
 # - An empty list has the key ``items`` or ``containers`` in the output of every crictl; the text between the brackets
 #   differs by version.
 # - Exited containers are removed: after a crash loop, the kubelet would wait up to five minutes after the last exit
 #   before it starts a container of the same manifest again.
 # - The kubelet deletes a pod's logs half a second after its end. So the last 256 KiB of each are copied to the run's
-#   directory while the pod is still ending, which does not prolong the outage. Logs are named by birth time and inode,
+#   directory before the manifest is removed. Logs are named by birth time and inode,
 #   so that none is kept twice or replaced by the log of a later container.
 # shellcheck disable=SC2013 # the lines are numbers
 
@@ -47,10 +48,6 @@ for word in "$@"; do
 done
 for word in "$@"; do
   name=${word%/*}
-  rm -f -- "$from/$name.yaml" "$from/.$name.yaml.$run"
-done
-for word in "$@"; do
-  name=${word%/*}
   for log in /var/log/pods/kube-system_"$name"-*/"$name"/*.log; do
     if [ -e "$log" ]; then
       mkdir -p -- "$place/logs" || :
@@ -59,12 +56,18 @@ for word in "$@"; do
     fi
   done
 done
+case $parked in *" etcd"*) touch -- "$place/etcd-unseen" || : ;; esac
+for word in "$@"; do
+  name=${word%/*}
+  rm -f -- "$from/$name.yaml" "$from/.$name.yaml.$run"
+done
 sync -- "$from"
 begun=$(cut -d. -f1 /proc/uptime)
 ended=$begun
 since=$begun
 hold=5
 refused=
+reported=
 watch=
 if [ -z "$parked" ] && [ -e "$place/kubelet-refuses" ]; then
   since=$(cat -- "$place/kubelet-refuses")
@@ -107,14 +110,26 @@ while :; do
     done
   fi
   now=$(cut -d. -f1 /proc/uptime)
-  if [ -n "$first" ] && [ -z "$left" ]; then
-    case $parked in
-      *" etcd"*)
-        watch=yes
-        echo "$since" > "$place/kubelet-refuses" || : ;;
-    esac
+  if [ -n "$first" ] && [ "$listed" != unknown ]; then
+    first=
+    for word in "$@"; do
+      name=${word%/*}
+      expected=
+      case $parked in *" $name"*) expected=$name ;; esac
+      if [ "$name" = etcd ] && [ -e "$place/etcd-unseen" ]; then expected=etcd; fi
+      case $names in *" $name"*) expected= ;; esac
+      case $expected in
+        etcd)
+          watch=yes
+          since=$begun
+          echo "$since" > "$place/kubelet-refuses" || : ;;
+        kube-apiserver)
+          watch=yes
+          if [ "$relist" = 0 ]; then relist=1; fi ;;
+      esac
+      if [ "$name" = etcd ]; then rm -f -- "$place/etcd-unseen"; fi
+    done
   fi
-  if [ "$listed" != unknown ]; then first=; fi
   if [ -z "$left" ]; then
     if [ -z "$watch" ]; then break; fi
     if [ "$relist" -gt 0 ] && [ "$(( 90 - relist ))" -gt "$since" ]; then since=$(( 90 - relist )); fi
@@ -149,12 +164,19 @@ while :; do
           grace=1
           case $ports in
             unknown | *":${word##*/} "*)
-              if grep -qs "shutdown-delay-duration[= ]*0*[1-9]" "$saved/$name.yaml"; then
-                delay=
-                for each in $(sed -n 's/.*shutdown-delay-duration[= ]*0*\([1-9][0-9]*\)s.*/\1/p' "$saved/$name.yaml"); do
+              if grep -qs shutdown-delay-duration "$saved/$name.yaml"; then
+                delay=0
+                for each in $(sed -n -e '/shutdown-delay-duration[^0-9=]*$/N' \
+                  -e 's/.*shutdown-delay-duration[^0-9]*0*\([1-9][0-9]*\)s.*/\1/p' \
+                  -e 's/.*shutdown-delay-duration[^0-9]*0*[1-9].*/other/p' "$saved/$name.yaml"); do
                   delay=$each
                 done
-                wait=$(( hold + ${delay:-$limit} ))
+                if [ "$delay" = other ]; then delay=$limit; fi
+                if [ "$delay" != 0 ] && [ -z "$reported" ]; then
+                  echo "$name has --shutdown-delay-duration: waiting up to $delay s for its port to close" >&2
+                  reported=yes
+                fi
+                wait=$(( hold + delay ))
               fi ;;
             *)
               grace=0

@@ -1,0 +1,11 @@
+hosts:
+  m2:
+    answers:
+      workspace.LOOK: |
+        0 0 1777 /var/lib/etcd-runbook
+        0 0 755 /
+finds:
+- host: m2
+  severity: blocks
+  saw: /var/lib/etcd-runbook (owner 0:0, mode 1777)
+  do: spec.paths.workspace
