@@ -52,7 +52,7 @@ test-faults: setup tools ## everything that is known to go wrong, on the lab, as
 faults: test-faults ## another name of test-faults
 
 coverage: setup ## branch coverage of the unit tests, the slow ones included, by package
-	RUNBOOK_EXAMPLES=ci $(BIN)/pytest -q -n auto -m "not sweep" --cov --cov-report=json:.cache/coverage.json tests/unit
+	RUNBOOK_EXAMPLES=ci $(BIN)/python -m pytest -q -n auto -m "not sweep" -p tests.message_sample --cov --cov-report=json:.cache/coverage.json tests/unit
 	$(BIN)/python -m tests.coverage_table .cache/coverage.json
 
 # mutmut has an environment of its own: pip cannot install its dependencies by their hashes.
@@ -60,6 +60,7 @@ MUTMUT = $(BIN)/uv tool run --from "mutmut>=3.10" --with-requirements requiremen
 mutation: setup ## change the code in small ways, and count the changes that no unit test notices (hours)
 	nice -n 19 $(MUTMUT) run --max-children 1
 	$(MUTMUT) results
+	$(BIN)/python -m tests.mutation_table .cache/mutants
 
 sweep: setup tools ## the whole crash sweep on the fake hosts, and all examples of the property tests (hours)
 	$(BIN)/pytest -v -s --timeout 7200 -m "sweep" --durations 30 tests

@@ -1,7 +1,7 @@
 """The outage, measured: `runbook run` against a script that types the guide's commands, on one lab, in one run.
 
 Run as root: `python tests/bench/outage.py [--quick] [--rounds N] [--output json]`. Three hosts are restored again and
-again, from a snapshot of 1 MB and one of 500 MB, by the script (``baseline.sh``) and by runbook in turns, so that a
+again, from a snapshot of 2 MB and one of 500 MB, by the script (``baseline.sh``) and by runbook in turns, so that a
 slow moment of the machine hits both; medians are shown. Runbook restores from a plan that says the snapshot's sha256,
 as `init` writes it, and from one that does not: then the hash is taken anew before the first transfer. Only ratios
 mean anything elsewhere: here all three hosts and the responder share the cores of one machine. After each restore the
@@ -43,7 +43,7 @@ from runbook.runs.journal import read as read_journal  # noqa: E402
 from tests.bench import shares, traced  # noqa: E402
 
 NAME = "bench-outage"
-SMALL, LARGE = 1, 500
+SMALL, LARGE = 2, 500
 """MB of the two snapshots."""
 ROUNDS = 2
 GOAL_RATIOS = {SMALL: 0.8, LARGE: 0.4}

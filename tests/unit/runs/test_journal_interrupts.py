@@ -126,6 +126,7 @@ def interrupted(path: Path, moment: int) -> tuple[Journal, bool]:
 
 
 @pytest.mark.skipif(sys.gettrace() is not None, reason="something traces already")
+@pytest.mark.slow
 def test_an_interrupt_at_any_instruction(tmp_path: Path) -> None:
     path = tmp_path / "journal.jsonl"
     kept = []
