@@ -1,5 +1,5 @@
 # An image with runbook, etcdctl and etcdutl, without anything to build it. Its context is dist/, after `make dist` and
-# with etcd's release unpacked there. No step needs a network. docs/install.md has the commands.
+# with etcd's releases unpacked there. No step needs a network. docs/install.md has the commands.
 
 # An image with Python 3.11 to 3.14 and glibc.
 ARG PYTHON=docker.io/library/python:3.13-slim
@@ -10,10 +10,14 @@ COPY runbook.pyz /tmp/
 RUN PEX_TOOLS=1 python3 /tmp/runbook.pyz venv --compile /opt/runbook
 
 FROM ${PYTHON}
-# The directory with both programs, below the context: the one that `runbook init --tools` takes too.
-ARG ETCD
-COPY --chmod=0755 ${ETCD}/etcdctl ${ETCD}/etcdutl /usr/local/bin/
+# The directories with etcd's releases 3.5 and 3.6, below the context.
+ARG ETCD_3_5
+ARG ETCD_3_6
+# Which of the two is on PATH.
+ARG ETCD=3.6
+COPY --chmod=0755 ${ETCD_3_5}/etcdctl ${ETCD_3_5}/etcdutl /opt/etcd/3.5/
+COPY --chmod=0755 ${ETCD_3_6}/etcdctl ${ETCD_3_6}/etcdutl /opt/etcd/3.6/
 COPY --from=build /opt/runbook /opt/runbook
-ENV PATH=/opt/runbook/bin:$PATH
+ENV PATH=/opt/runbook/bin:/opt/etcd/${ETCD}:$PATH
 USER 65532:65532
 ENTRYPOINT ["runbook"]

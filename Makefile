@@ -69,6 +69,7 @@ oracle: setup ## play recorded scenarios again, and print the differences to tes
 	$(BIN)/python -m tests.oracle compare
 
 bench: setup tools ## measure the figures of docs/figures.md on this machine
+	$(BIN)/python -m tests.bench.cockpit
 	$(BIN)/python tests/bench/startup.py
 	$(BIN)/python tests/bench/staging.py
 	$(BIN)/python tests/bench/outage.py

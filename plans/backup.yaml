@@ -34,7 +34,7 @@ spec:
     cron: ""                    # five cron fields, instead of pace
     deadline: 30m
     namespace: kube-system
-    image: registry.example.com/runbook:1.0       # an image with runbook: docs/schedule.md
+    image: registry.example.com/runbook:0.2.0     # an image with runbook: docs/schedule.md
     etcdImage: registry.k8s.io/etcd:3.5.21-0      # the image of the cluster's own etcd
     secret: runbook-store       # a Secret with the store's credentials as environment variables
   metrics: /var/lib/node_exporter/textfile_collector

@@ -83,13 +83,16 @@ class RunbookError(Exception):
         self.next = tuple(step if isinstance(step, NextStep) else NextStep(step) for step in next)
         self.by_hand = tuple(by_hand)
         """Commands to type on the hosts if the program cannot continue."""
+        self.aftercare: Sequence[str] = ()
+        """Lines about the loss and the work by hand, if the cluster was restored."""
         self.told = False
         """True once the result, including this error, has been written to standard output."""
 
     def __str__(self) -> str:
         by_hand = ["By hand:       " + "\n               ".join(self.by_hand)] if self.by_hand else []
         reference = f"Reference:     {self.reference}"
-        return "\n".join([self.message, reference, *closing(self.true, self.means, self.next), *by_hand])
+        sentences = [*closing(self.true, self.means, ()), *self.aftercare, *closing("", "", self.next)]
+        return "\n".join([self.message, reference, *sentences, *by_hand])
 
     def document(self) -> dict[str, object]:
         """Return the error for JSON output, with the commands but not their notes."""

@@ -5,16 +5,21 @@ from __future__ import annotations
 import click
 from click.shell_completion import BashComplete, FishComplete, ShellComplete, ZshComplete
 
+from runbook.base.text import as_json
+from runbook.cli.options import OUTPUT
+
 SHELLS = {"bash": BashComplete, "zsh": ZshComplete, "fish": FishComplete}
 
 
 @click.command(epilog='Example: eval "$(runbook completion bash)"')
 @click.argument("shell", type=click.Choice(list(SHELLS)))
+@OUTPUT
 @click.pass_context
-def completion(ctx: click.Context, shell: str) -> None:
+def completion(ctx: click.Context, shell: str, output: str) -> None:
     """Print the script that completes commands, options and run IDs.
 
     Add the example to ~/.bashrc. For zsh: the same in ~/.zshrc. For fish: runbook completion fish | source
     """
     made = SHELLS[shell](ctx.find_root().command, {}, "runbook", "_RUNBOOK_COMPLETE")
-    click.echo(ShellComplete.source(made))  # BashComplete's own method starts a shell to ask for its version
+    script = ShellComplete.source(made)  # BashComplete's own method starts a shell to ask for its version
+    click.echo(as_json({"shell": shell, "script": script}) if output == "json" else script)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import json
 import os
+import subprocess
 import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
@@ -45,6 +46,16 @@ def chosen(context: click.Context) -> Lab:
     return Lab(context.obj)
 
 
+def _hosts(context: click.Context, _: click.Parameter, incomplete: str) -> list[str]:
+    """Complete the name of a host of the lab."""
+    name = context.obj or (context.parent.params.get("name") if context.parent else None)
+    try:
+        names = [host.name for host in Lab(name).hosts] + ["operator"] * (context.command.name == "exec")
+    except (LabError, OSError):
+        return []
+    return [host for host in names if host.startswith(incomplete)]
+
+
 class _Named(click.Command):
     """A verb that also takes `--name` after the verb, as most people type it."""
 
@@ -62,7 +73,7 @@ class _Verbs(click.Group):
     command_class = _Named
 
 
-@click.group("lab", cls=_Verbs)
+@click.group("lab", cls=_Verbs, epilog="Example: runbook lab up")
 @click.option("--name", metavar="NAME", help="Name of the lab. Default: $RUNBOOK_LAB, or `default`.")
 @click.pass_context
 def lab(context: click.Context, name: str | None) -> None:
@@ -134,18 +145,24 @@ def status(context: click.Context, output: str) -> None:
 @lab.command(
     "exec", context_settings={"ignore_unknown_options": True}, epilog="Example: runbook lab exec m1 -- crictl ps"
 )
-@click.argument("host")
+@click.argument("host", shell_complete=_hosts)
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED, metavar="-- CMD…")
+@OUTPUT
 @click.pass_context
 @tells
-def exec_(context: click.Context, host: str, command: tuple[str, ...]) -> None:
+def exec_(context: click.Context, host: str, command: tuple[str, ...], output: str) -> None:
     """Run a command on a host of the lab.
 
     HOST is a name (m1, cp1) or an address; the command runs as root. `operator` runs it on this machine, in the
-    network of the lab. The exit code is the command's.
+    network of the lab. The exit code is the command's. JSON has `exit_code`, `stdout` and `stderr`.
     """
     which = chosen(context)
     argv = which.argv(host, command)
+    if output == "json":
+        done = subprocess.run(argv, env=which.operator_env(), capture_output=True, errors="replace", check=False)
+        code = done.returncode if done.returncode >= 0 else 128 - done.returncode  # as a shell reports a signal
+        show({"host": host, "exit_code": code, "stdout": done.stdout, "stderr": done.stderr}, "", output)
+        sys.exit(code)
     os.execvpe(argv[0], argv, which.operator_env())  # noqa: S606 - no shell is meant
 
 
@@ -153,7 +170,7 @@ def _on_host(name: str, doc: str, said: str) -> None:
     """Create a command that takes a host and prints one message."""
 
     @lab.command(name, help=doc, epilog=f"Example: runbook lab {name} m2")
-    @click.argument("host")
+    @click.argument("host", shell_complete=_hosts)
     @OUTPUT
     @click.pass_context
     @tells
@@ -191,7 +208,13 @@ def fill(context: click.Context, objects: int, mb: int, output: str) -> None:
 
 @lab.command(epilog="Example: runbook lab snapshot snapshot.db")
 @click.argument("file", type=click.Path(dir_okay=False))
-@click.option("--from", "host", metavar="HOST", help="The member to ask. Default: the first running member.")
+@click.option(
+    "--from",
+    "host",
+    metavar="HOST",
+    shell_complete=_hosts,
+    help="The member to ask. Default: the first running member.",
+)
 @OUTPUT
 @click.pass_context
 @tells

@@ -44,6 +44,8 @@ class _Verbs(Verbs):
             ctx = super().make_context(info_name, args, parent, **extra)
         except click.UsageError as error:
             misused(error, words)
+        except process.OutputLost as error:  # --help and --version print here
+            fail(unwritable(error), words)
         ctx.meta["words"] = words
         return ctx
 
@@ -65,13 +67,18 @@ class _Verbs(Verbs):
             fail(unexpected(error), words)
 
 
-@click.group(cls=_Verbs, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(
+    cls=_Verbs,
+    context_settings={"help_option_names": ["-h", "--help"]},
+    epilog="Example: runbook preview --check plan.yaml",
+)
 @click.version_option(__version__, prog_name="runbook")
 def cli() -> None:
     """Restore etcd on self-managed Kubernetes control planes: previewed, journalled, resumable, reversible.
 
     Exit codes: 0 done · 1 a bug · 2 wrong usage or plan · 3 a check failed, no host was changed · 4 halted, resume or
-    roll back · 6 another run has locked a host · 7 restored but not verified · 130 interrupted.
+    roll back · 5 in progress (`status --exit-code`) · 6 another run has locked a host · 7 restored but not verified ·
+    130 interrupted.
 
     Environment: RUNBOOK_STATE_DIR (where runs are stored), RUNBOOK_AGE_IDENTITY (key file for encrypted snapshots),
     NO_COLOR, TMPDIR.

@@ -31,7 +31,7 @@ def show(document: dict[str, Any], text: str, output: str) -> None:
 
 def listener_for(output: str) -> Progress:
     """Return the listener that shows a run's progress."""
-    return factory.make(output, sys.stderr, sys.stdout, redraws=not is_verbose())
+    return factory.make(output, sys.stderr, sys.stdout, redraws=not is_verbose(), summary=aftercare.document)
 
 
 def ended(past: Replay, word: str, output: str, said: str = "") -> None:

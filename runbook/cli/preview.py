@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from dataclasses import asdict
 from pathlib import Path
 
 import click
@@ -16,7 +17,7 @@ from runbook.planfile import load as planfile
 from runbook.restore import preflight
 from runbook.restore.prepare import for_preview
 from runbook.view.preview import document as preview_view
-from runbook.view.preview import summary, text
+from runbook.view.preview import estimate, summary, text
 
 
 @click.command(epilog="Example: runbook preview --check plan.yaml")
@@ -40,14 +41,20 @@ def preview(plan: Path, commands: bool, scripts: bool, check: bool, without: tup
     bound = restore.bound
     procedure = restore.procedure
     verdict = preflight.check(loaded, bound) if check else None
+    earlier, octets = estimate.measured(loaded), estimate.snapshot_bytes(verdict.findings if verdict else ())
     if output == "json":
         document = preview_view.document(loaded, bound, procedure) | (verdict.document() if verdict else {})
+        document["estimate"] = (
+            {"prepare_seconds": earlier.seconds_for(octets), "measured": asdict(earlier)} if earlier else None
+        )
         click.echo(as_json(document, 2))
     elif commands or scripts:
         whole = text.render(loaded, bound, procedure, note=restore.note, checked=verdict, appendix=scripts)
         _paged(whole)
     else:
-        click.echo(coloured(summary.render(loaded, bound, procedure, note=restore.note, checked=verdict), sys.stdout))
+        takes = estimate.words(earlier, octets)
+        short = summary.render(loaded, bound, procedure, note=restore.note, checked=verdict, estimate=takes)
+        click.echo(coloured(short, sys.stdout))
     if verdict and verdict.error:
         verdict.error.told = output == "json"
         raise verdict.error

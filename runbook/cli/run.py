@@ -45,4 +45,5 @@ def _run(plan: Path, yes: bool, approve: str | None, without: tuple[str, ...], o
     if not yes and approve is None:
         only = "DIGEST: from the preview; runs exactly the commands that it shows"
         consent = confirm(False, f"runbook run {restore.typed}", only, loaded.name, at_once=True)
-    ended(start(restore, listener_for(output), consent), "", output)
+    # A stream of events describes one run, and a second question starts another.
+    ended(start(restore, lambda: listener_for(output), consent, ask_again=output != "json"), "", output)

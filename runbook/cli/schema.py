@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from runbook.cli.options import OUTPUT
 from runbook.planfile.schema import BACKUP, KINDS, RESTORE, path_of
 
 FILES = {"restore": KINDS[RESTORE], "backup": KINDS[BACKUP], "events": "events.schema.json"}
@@ -11,9 +12,10 @@ FILES = {"restore": KINDS[RESTORE], "backup": KINDS[BACKUP], "events": "events.s
 
 @click.command(epilog="Example: runbook schema restore > plan.schema.json")
 @click.argument("kind", type=click.Choice(list(FILES)))
-def schema(kind: str) -> None:
+@OUTPUT
+def schema(kind: str, output: str) -> None:
     """Print the JSON Schema of a restore or backup plan, or of the events that `--output json` prints.
 
-    Editors and other programs use it.
+    Editors and other programs use it. Both output formats are the same JSON.
     """
     click.echo(path_of(RESTORE).with_name(FILES[kind]).read_text("utf-8"), nl=False)

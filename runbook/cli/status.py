@@ -42,7 +42,9 @@ def _show(found: Run, *, named: bool, output: str, follow: bool) -> int:
     """Print the status, with ``follow`` after each change until no engine works on the run. Return the exit code."""
     shown: dict[str, Any] = {}
     while True:
-        past, engine = replay_run(found), found.engine()
+        engine = found.engine()  # first: an engine that has ended by now has written its last line
+        past = replay_run(found)
+        engine = engine or found.engine()  # one may have started meanwhile
         others = [] if named else run_selection.others(found)
         plan = known_plan(found, past)
         closed = 0 if named or others else run_selection.all_closed()

@@ -18,6 +18,9 @@ from runbook.runs.journal import Journal
 from runbook.runs.replicas import Copies
 from runbook.runs.run_state import Replay
 
+Review = Callable[[Sequence[Finding]], Sequence[Finding]]
+"""Takes the findings of checks, and returns further findings that block."""
+
 
 @dataclass(frozen=True)
 class RunContext:
@@ -40,6 +43,8 @@ class RunContext:
     excused: Collection[str] = ()
     learn: Callable[[Binding, Sequence[Finding]], Mapping[str, str]] = lambda *_: {}
     supply: Callable[[Plan], Plan] = lambda plan: plan
+    review: Review | None = None
+    """If set, the first checks run again once the hosts are locked, and it gets their findings."""
     copies: Copies = field(init=False)
     """The hosts' copies of the journal."""
 

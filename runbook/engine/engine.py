@@ -68,6 +68,7 @@ class Engine(LiveRun):
                 doubts.append(f"{current.step.title()}: {next_steps.objections(current.views)}")
             elif current.state not in FINISHED:
                 self._stopped_at(current)
+            self._review(current)
         kept = self.lock.release()
         if doubts:
             self._doubt("; ".join(doubts), "; ".join(doubts), kept)
@@ -81,6 +82,16 @@ class Engine(LiveRun):
             raise Halted(f"{done}, but {kept}", reference="locks-not-released", **self.situation())
         self.run.go("returned" if self.back.number else "complete")
         self._catch_up(patient=True)
+
+    def _review(self, done: StepRun) -> None:
+        """After the lock step, repeat the checks before it, if the context wants that. Undo the run if one blocks."""
+        if not self.context.review or done is not self.lock.run:
+            return
+        for step in (s.step for s in self.steps[: self.steps.index(done)] if s.step.checks):
+            self.executor.check_again(step, self.context.review)
+            if blocking := findings.in_the_way(self.executor.findings):
+                why = "; ".join(f"{group.where}: {group.saw}" for group in blocking)
+                self._undo_preparing(why, findings.reason("checks failed", blocking))
 
     def _catch_up(self, *, patient: bool, back: bool = False) -> None:
         """Let absent nodes catch up (``back``: undo). Raises Halted if one does not answer, unless ``patient``."""

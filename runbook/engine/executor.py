@@ -12,7 +12,7 @@ from runbook.base.clock import Clock
 from runbook.base.errors import Halted, HostLocked, NextStep
 from runbook.checks.registry import all_checks
 from runbook.checks.runner import inspect
-from runbook.engine.context import RunContext
+from runbook.engine.context import Review, RunContext
 from runbook.engine.probing import ask_before, ask_once, ask_until
 from runbook.guidance import explanation, run_commands
 from runbook.guidance.findings import decisive, telling
@@ -109,15 +109,28 @@ class Executor:
         verdict = Verdict.UNKNOWN if Verdict.UNKNOWN in (view.verdict, trouble.verdict) else Verdict.NO
         return View(verdict, (*view.reasons, *trouble.reasons))
 
-    def _inspect(self, step: Step) -> Views:
-        targets = (*self.nodes, *self.workers)
-        self.findings = decisive(inspect(step.checks, self.plan, self.bound, self.hosts, targets, self.clock))
+    def record_findings(self, step: Step, findings: Sequence[Finding]) -> None:
+        """Journal the problems, and the findings that are always shown."""
         worth = telling()
-        for f in self.findings:
+        for f in findings:
             if f.severity is not Severity.OK or f.check in worth:
                 figures = {"data": f.data} if f.data else {}
                 found = {"check": f.check, "severity": f.severity, "saw": f.saw, "do": f.do, **figures}
                 self.journal.append("finding", found, step=step.id(), host=f.host)
+
+    def check_again(self, step: Step, review: Review) -> None:
+        """Repeat the step's checks, and let ``review`` add findings. Journal only the checks with another result."""
+        before = [(f.check, f.host, f.severity, f.data) for f in self.findings]
+        targets = (*self.nodes, *self.workers)
+        found = decisive(inspect(step.checks, self.plan, self.bound, self.hosts, targets, self.clock))
+        self.findings = [*found, *review(found)]
+        changed = {f.check for f in self.findings if (f.check, f.host, f.severity, f.data) not in before}
+        self.record_findings(step, [f for f in self.findings if f.check in changed])
+
+    def _inspect(self, step: Step) -> Views:
+        targets = (*self.nodes, *self.workers)
+        self.findings = decisive(inspect(step.checks, self.plan, self.bound, self.hosts, targets, self.clock))
+        self.record_findings(step, self.findings)
         views: dict[str, View] = {n.name: View(Verdict.YES) for n in targets}
         # Once hosts are prepared, a silent host only halts the run (UNKNOWN). The responder waits for it or excludes
         # it; the preparation is not undone.

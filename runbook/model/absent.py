@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from runbook.base.errors import NextStep, UsageError
 from runbook.model.command_lines import on_survivors
-from runbook.model.plan import Plan
+from runbook.model.plan import Node, Plan
 
 
-def most_absent(plan: Plan, names: Sequence[str]) -> None:
-    """Raise UsageError if the plan lacks one of these nodes, or if they are not a minority of its nodes."""
+def most_absent(
+    plan: Plan, names: Sequence[str], way_out: Callable[[Plan, Sequence[Node]], Sequence[NextStep]] = on_survivors
+) -> None:
+    """Raise UsageError if the plan lacks one of these nodes, or if they are not a minority of its nodes.
+
+    ``way_out`` returns the commands for the nodes that are left.
+    """
     known = [n.name for n in plan.nodes]
     unknown = [name for name in names if name not in known]
     if unknown:
@@ -32,6 +37,6 @@ def most_absent(plan: Plan, names: Sequence[str]) -> None:
             means="the other nodes would have no quorum, and the nodes left out could form a second cluster",
             next=(
                 NextStep("boot one of these hosts, then type the same command with fewer --without"),
-                *(on_survivors(plan, rest) if rest else ()),
+                *(way_out(plan, rest) if rest else ()),
             ),
         )

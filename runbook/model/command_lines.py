@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from runbook.base.errors import NextStep, command
-from runbook.model.plan import Node, Paths, Plan, Worker
+from runbook.model.plan import Cluster, Node, Paths, Plan, Ssh, Timeouts, Tools, Verify, Worker
 from runbook.model.step import Binding
 
 if TYPE_CHECKING:
@@ -51,13 +52,37 @@ def on_survivors(plan: Plan, nodes: Sequence[Node]) -> tuple[NextStep, ...]:
     )
 
 
+def keys_to_copy(plan: Plan) -> list[str]:
+    """Return the plan's keys that differ from their defaults, and that `init` cannot know."""
+    source, cluster, usual = plan.snapshot, plan.cluster, Cluster()
+    differs = {
+        "metadata.ticket": plan.ticket,
+        "spec.snapshot.sha256": source.sha256,
+        "spec.snapshot.allowMissingTrailer": source.allow_missing_trailer,
+        "spec.snapshot.store.endpoint": source.store and source.store.endpoint,
+        "spec.snapshot.store.region": source.store and source.store.region,
+        "spec.snapshot.identityFile": source.identity_file,
+        "spec.cluster.token": cluster.token != usual.token,
+        "spec.cluster.bumpRevision": cluster.bump_revision != usual.bump_revision,
+        "spec.cluster.markCompacted": cluster.mark_compacted != usual.mark_compacted,
+        "spec.workers": plan.workers,
+        "spec.ssh.sudo": any(n.ssh.sudo != Ssh().sudo for n in plan.nodes),
+        "spec.ssh.connectTimeout": any(n.ssh.connect_timeout != Ssh().connect_timeout for n in plan.nodes),
+        "spec.tools": replace(plan.tools, upload=None) != Tools(),
+        "spec.paths.workspace": any(n.paths.workspace != Paths().workspace for n in plan.nodes),
+        "spec.restore.owner": plan.owner != Plan.owner,
+        "spec.timeouts": plan.timeouts != Timeouts(),
+        "spec.verify": plan.verify != Verify(),
+        "spec.notify": plan.notify,
+    }
+    return [key for key, value in differs.items() if value]
+
+
 def _unnamed(plan: Plan) -> Sequence[NextStep]:
-    """Return how to add the settings that the snapshot needs, and for which `init` has no options."""
-    source = plan.snapshot
-    reached = source.store and (source.store.endpoint or source.store.region)
-    if not (reached or source.identity_file or source.allow_missing_trailer):
-        return ()
-    return (NextStep(f"$EDITOR {SURVIVORS}", f"copy the settings of spec.snapshot from {plan.file}"),)
+    """Return how to add the settings for which `init` has no options."""
+    keys = keys_to_copy(plan)
+    same = "; the sha256 only if you restore the same snapshot" if plan.snapshot.sha256 else ""
+    return (NextStep(f"$EDITOR {SURVIVORS}", f"copy from {plan.file}: {', '.join(keys)}{same}"),) if keys else ()
 
 
 def _login(place: Node | Worker) -> dict[str, str]:

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import ClassVar
 
+from runbook.base.redaction import redact
 from runbook.base.redaction.secret import Secret
 from runbook.model.generation import FORWARD, Generation, directory, tag
 from runbook.model.plan import Node, Plan, Worker
@@ -90,6 +91,8 @@ class Upload:
 
 
 Action = Command | Upload
+SEARCHED = 16_000
+"""Characters at the end of an output in which secrets are masked for a message. The rest is never shown."""
 SCREENFUL = 2000
 """Maximum number of characters of host output in a message or a journal line."""
 
@@ -119,9 +122,14 @@ class Result:
         return self.code is None
 
     def tail(self, lines: int = 3) -> str:
-        """Return the last lines of the errors, or else of the output; at most a screenful, for messages."""
+        """Return the last lines of the errors, or else of the output; at most a screenful, for messages.
+
+        Secrets are masked first: the cut may remove the name or the beginning by which a secret is known.
+        """
         text = self.err.strip() or self.out.strip()
-        shown = " / ".join(text.splitlines()[-lines:])
+        if len(text) > SEARCHED:  # the first line is cut, so it is kept only if there is no other
+            text = text[-SEARCHED:].split("\n", 1)[-1]
+        shown = " / ".join(redact(text).splitlines()[-lines:])
         return shown if len(shown) <= SCREENFUL else f"[…]{shown[-SCREENFUL:]}"
 
 
@@ -266,6 +274,8 @@ class Step(ABC):
 
     short: ClassVar[str] = ""
     """A short title for tables and messages: at most 38 characters, without the hosts; "" for the whole title."""
+    changes_short: ClassVar[str] = ""
+    """What the step changes on a host, for the preview: at most 24 characters."""
     undo_short: ClassVar[str] = ""
     """What undoing the step does, for the preview. Required with ``undo()``, and only then."""
     phase: ClassVar[Phase]
@@ -325,6 +335,11 @@ class Step(ABC):
     def name(cls) -> str:
         """Return the short title."""
         return cls.short or cls.title()
+
+    @classmethod
+    def effect(cls) -> str:
+        """Return what the step changes, in a few words."""
+        return cls.changes_short or ("nothing" if cls.checks else "see --commands")
 
     def ready(self, n: Target) -> Probe:
         """Return the precondition: may the step start on this host?"""

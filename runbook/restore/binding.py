@@ -14,6 +14,7 @@ from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.checks.preflight.snapshot_content import begin_reading
+from runbook.guidance.survivors import save_and_restore
 from runbook.model.absent import most_absent
 from runbook.model.command_lines import typed
 from runbook.model.plan import Plan
@@ -78,7 +79,7 @@ def leaving_out(plan: Plan, bound: Binding, names: Sequence[str]) -> Binding:
 
     Raises UsageError if a node is unknown or holds the snapshot, or if there are too many.
     """
-    most_absent(plan, names)
+    most_absent(plan, names, save_and_restore)
     if plan.snapshot.node in names:
         raise UsageError(
             f"--without {plan.snapshot.node}: the snapshot is on that node's disk (spec.snapshot.from)",

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+import sys
+from contextlib import closing, suppress
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from runbook.base import untrusted
+from runbook.base.clock import uptime
 from runbook.base.errors import RunbookError
-from runbook.checks.preflight.data_loss import WhatIsLost, living, written
-from runbook.checks.words import ask
-from runbook.cluster import etcd
+from runbook.checks.preflight.data_loss import Losses, WhatIsLost, living, written
+from runbook.checks.words import is_node
 from runbook.hosts.connecting import hosts_of, targets
 from runbook.model.transport import Claim
+from runbook.procedures.kept_data import restored_revision
+from runbook.view.progress import waiting
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
@@ -19,25 +22,39 @@ if TYPE_CHECKING:
     from runbook.runs.run_state import Replay
 
 
-def counted(plan: Plan, bound: Binding, past: Replay) -> str:
-    """Return the objects that clients created and changed since the restore, by kind; "" if that is unknown.
+@dataclass(frozen=True)
+class Writes:
+    """The writes since the current data was put in place. None: could not be counted."""
 
-    The restored cluster began at the snapshot's revision plus the bump. Reads only. No answer within a few seconds is
-    no reason to refuse the question.
-    """
-    if past.back.number:  # the data is from a rollback, and its first revision is not in the plan
-        return ""
-    there = [n for n in targets(plan, bound) if n.name not in past.absent and n.name in {m.name for m in plan.nodes}]
-    asks = {n.name: [ask("cat", "--", f"{n.run_dir}/snapshot.json"), *WhatIsLost().asks(n)] for n in there}
-    with suppress(RunbookError, untrusted.ParseError):
-        hosts = hosts_of(plan, Claim(0))(bound)
-        try:
-            answers = hosts.ask(asks)
-        finally:
-            hosts.close()
-        for figures, listing in answers.values():
-            if figures.ok and listing.ok:
-                began = etcd.snapshot_status(figures.out).revision + plan.cluster.bump_revision
-                if (now := living(listing, began)) and now.whole:
-                    return written(now).words()
-    return ""
+    revisions: int | None = None
+    objects: Losses | None = None
+
+    def words(self) -> str:
+        """Return the sentences for the question."""
+        if self.revisions is None:
+            return "runbook could not count these writes."
+        if not self.revisions:
+            return "Nothing was written so far."
+        said = f"Revisions written so far: {self.revisions}."
+        if self.objects is None:
+            return f"{said} runbook could not count the objects."
+        kinds = self.objects.words() or "none created or changed"
+        rest = "Leases, events and deletions are not counted as objects. Deletions are discarded too."
+        return f"{said} Objects: {kinds}.\n{rest}"
+
+
+def counted(plan: Plan, bound: Binding, past: Replay) -> Writes:
+    """Return what clients wrote to the current data. Reads only. No answer is no reason to refuse the question."""
+    there = [n for n in targets(plan, bound) if n.name not in past.absent and is_node(n)]
+    waiting.say(sys.stderr, "counting the writes that would be discarded")
+    since = uptime()
+    with (
+        suppress(RunbookError),
+        waiting.told(sys.stderr, lambda: f"counting, {uptime() - since:.0f} s so far"),
+        closing(hosts_of(plan, Claim(0))(bound)) as hosts,
+    ):
+        if began := restored_revision(hosts, there, past.back, plan.cluster.bump_revision):
+            for (listing,) in hosts.ask({n.name: WhatIsLost().asks(n) for n in there}).values():
+                if listing.ok and (now := living(listing, began)) and now.revision >= began:
+                    return Writes(now.revision - began, written(now) if now.whole else None)
+    return Writes()

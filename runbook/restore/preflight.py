@@ -14,12 +14,13 @@ from runbook.base.errors import NextStep, Refused, RunbookError, closing
 from runbook.base.text import listed
 from runbook.checks.preflight.connectivity import SILENT
 from runbook.checks.preflight.snapshot_content import begin_reading
-from runbook.checks.preflight.snapshot_integrity import NEWEST, save_there, summed_up
+from runbook.checks.preflight.snapshot_integrity import summed_up
 from runbook.checks.runner import inspect
 from runbook.guidance import findings as finding_text
 from runbook.guidance.foreign_lock import by_another
+from runbook.guidance.survivors import save_and_restore
 from runbook.hosts.connecting import hosts_of, missing_files, targets
-from runbook.model.command_lines import on_survivors, typed
+from runbook.model.command_lines import typed
 from runbook.model.plan import Plan
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.step import Target
@@ -149,20 +150,18 @@ def _refused(plan: Plan, bound: Binding, found: Sequence[Finding]) -> Refused:
         reference="checks-failed",
         true="no host is changed",
         means="`runbook run` would refuse this plan now, without changing a host",
-        next=(NextStep(check_again(plan, bound), "after fixing the blocking findings"), *_way_out(plan, bound, found)),
+        next=(NextStep(check_again(plan, bound), "after fixing the blocking findings"), *way_out(plan, bound, found)),
     )
 
 
-def _way_out(plan: Plan, bound: Binding, found: Sequence[Finding]) -> Sequence[NextStep]:
+def way_out(plan: Plan, bound: Binding, found: Sequence[Finding]) -> Sequence[NextStep]:
     """Return the commands that restore without the silent nodes: on the others, or on the survivors alone."""
     silent = [n.name for n in plan.nodes if any(f.host == n.name and f.code in SILENT for f in found)]
     left = [n for n in plan.nodes if n.name not in {*silent, *bound.absent}]
     if not silent or not left:
         return ()
     if 2 * len(left) <= len(plan.nodes):
-        newest = f"if etcd still runs on {left[0].name}: saves its data, which is newer than any snapshot"
-        use = f"{newest}; then use --snapshot host://{left[0].name}{NEWEST} below; delete the file after the restore"
-        return (NextStep(save_there(Target(plan, bound, left[0])), use), *on_survivors(plan, left))
+        return save_and_restore(plan, left)
     words = typed(plan, replace(bound, absent=(*bound.absent, *silent)))
     those = listed(silent)
     run = NextStep(f"runbook run {words}", f"if {those} will not be back soon: `runbook resume` restores it later")

@@ -80,13 +80,14 @@ def rollback(
         return carry_out(EngineSession("rollback", run, journal, plan, bound, progress, back.without), work), ""
 
 
-def _thrown_away(past: Replay, written: str) -> str:
-    """Describe the effects of a rollback that restores, for the question. ``written``: the writes, "" if unknown."""
+def _thrown_away(past: Replay, written: discarded_writes.Writes) -> str:
+    """Describe the effects of a rollback that restores, for the question."""
     new, kept = past.back.data
     since = stamp(past.outage_to.isoformat()) if past.outage_to else "the API servers were started"
     said = [
         f"{'Roll back' if kept == OLD else 'Return'} to the {kept} data?",
-        f"All writes to the cluster since {since} are discarded{f': {written}' if written else ''}.",
+        f"All writes to the cluster since {since} are discarded.",
+        written.words(),
         "The API is down while the data is swapped.",
         f"The {new} data is kept on each host until `runbook finish`.",
     ]

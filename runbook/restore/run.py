@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from runbook import __version__
-from runbook.base.clock import uptime
+from runbook.base.errors import Refused
 from runbook.hosts.connecting import hosts_of
 from runbook.model.plan import Plan
 from runbook.model.transport import Claim
 from runbook.restore import snapshot_supply as supply
+from runbook.restore.agreed_loss import AgreedLoss
 from runbook.restore.binding import full_binding
 from runbook.restore.prefetch import is_late
-from runbook.restore.preflight import checked, require_files
+from runbook.restore.preflight import checked, require_files, way_out
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
 from runbook.runs import program_source
@@ -23,40 +24,44 @@ from runbook.runs.run_state import FOUND, Replay
 from runbook.view.preview import consent as consent_view
 
 if TYPE_CHECKING:
+    from runbook.engine.context import Review
+    from runbook.engine.engine import Engine
     from runbook.model.finding import Finding
     from runbook.restore.prepare import Restore
     from runbook.view.progress.listener import Progress
 
-FRESH = 60.0
-"""Seconds for which the evidence at the question counts as current. The run itself always repeats the checks."""
+AGAIN = (
+    "\nYou may lose more than the first summary showed. The locks were released, and no host is changed.\n"
+    "This is the last question: whatever is written from now until the outage is lost too.\n\n"
+)
 
 
-def start(restore: Restore, progress: Progress, consent: Callable[[str], None] | None = None) -> Replay:
+def start(
+    restore: Restore,
+    listener: Callable[[], Progress],
+    consent: Callable[[str], None] | None = None,
+    *,
+    ask_again: bool = True,
+) -> Replay:
     """Carry out a new run from start to end. The binding's absent nodes catch up later.
 
-    A snapshot in a store is downloaded first. With ``consent``, all checks run before it gets a summary of their
-    results and of the restore; it raises if the responder declines. The run repeats the checks when it has locked the
-    hosts. If its first checks complete the binding, the journal's first line has "" for unknown values.
+    A snapshot in a store is downloaded first. With ``consent``, all checks run before it gets a summary; it raises if
+    the responder declines. Such a run repeats the checks under the lock, and is undone if one blocks or the loss is
+    worse. After a worse loss, ``ask_again`` asks once more and starts a new run, which only reports a further loss: a
+    busy cluster never stops changing. ``listener`` returns a view for each run, so none reads keys at a question.
     """
     with supply.at_hand(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
-        if consent:
-            _ask(restore, here, consent)
-        return _begin(restore, here, progress)
-
-
-def _ask(restore: Restore, plan: Plan, consent: Callable[[str], None]) -> None:
-    """Show the evidence and ask. After a late answer, check again, and ask again if more would be lost by now."""
-    findings = _evidence(restore, plan)
-    while True:
-        began = uptime()  # a laptop may have been closed during the question
-        consent(consent_view.render(plan, restore.bound, restore.note, findings))
-        if uptime() - began < FRESH:
-            return
-        newer = _evidence(restore, plan)
-        if _lost(newer) <= _lost(findings):
-            return
-        sys.stderr.write("\nThe cluster has changed while you were reading: you would lose more now.\n\n")
-        findings = newer
+        if not consent:
+            return _begin(restore, here, listener())
+        agreed = AgreedLoss(_evidence(restore, here))
+        consent(consent_view.render(here, restore.bound, restore.note, agreed.shown))
+        try:
+            return _begin(restore, here, listener(), agreed.review)
+        except Refused:
+            if agreed.worse is None or not ask_again:
+                raise
+        consent(AGAIN + consent_view.render(here, restore.bound, restore.note, agreed.worse))
+        return _begin(restore, here, listener(), lambda _: ())
 
 
 def _evidence(restore: Restore, plan: Plan) -> list[Finding]:
@@ -67,14 +72,23 @@ def _evidence(restore: Restore, plan: Plan) -> list[Finding]:
     return verdict.findings
 
 
-def _lost(findings: Sequence[Finding]) -> int:
-    """Return the number of objects that were created, changed or deleted since the snapshot."""
-    counts = (f.data.get(what, 0) for f in findings for what in ("created", "changed", "deleted"))
-    return sum(count for count in counts if isinstance(count, int))
+def _forward(engine: Engine) -> None:
+    """Run all steps. If silent nodes are a reason for a refusal, name the commands that restore without them."""
+    try:
+        engine.forward()
+    except Refused as error:
+        if not engine.lock.begun:
+            error.message = f"refused: {error.message}"
+        if steps := way_out(engine.plan, engine.bound, engine.executor.findings):
+            error.next = (*error.next[:1], *steps)
+        raise
 
 
-def _begin(restore: Restore, plan: Plan, progress: Progress) -> Replay:
-    """``plan`` is the restore's, with the snapshot on this machine."""
+def _begin(restore: Restore, plan: Plan, progress: Progress, review: Review | None = None) -> Replay:
+    """``plan`` is the restore's, with the snapshot on this machine.
+
+    If the first checks complete the binding, the journal's first line has "" for unknown values.
+    """
     bound = restore.bound
     connect = hosts_of(plan, Claim(0))
     require_files(plan, bound)
@@ -103,5 +117,5 @@ def _begin(restore: Restore, plan: Plan, progress: Progress) -> Replay:
     }
     run = runs.create(bound.run, plan.text, header)
     with run.locked() as journal:
-        on = EngineSession("run", run, journal, plan, bound, progress, bound.absent)
-        return carry_out(on, lambda engine, _: engine.forward())
+        on = EngineSession("run", run, journal, plan, bound, progress, bound.absent, review=review)
+        return carry_out(on, lambda engine, _: _forward(engine))

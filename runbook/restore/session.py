@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING
 from runbook import __version__
 from runbook.base import debug_log
 from runbook.base.clock import RealClock
-from runbook.base.errors import Halted, Interrupted, RunbookError
+from runbook.base.errors import Halted, Interrupted, RunbookError, Unverified
 from runbook.base.process import polite_end
 from runbook.base.redaction import redact
 from runbook.engine.absent_nodes import declare
-from runbook.engine.context import RunContext
+from runbook.engine.context import Review, RunContext
 from runbook.engine.engine import Engine
 from runbook.guidance import findings, next_steps
 from runbook.hosts.connecting import hosts_of, missing_files
@@ -34,6 +34,7 @@ from runbook.runs.run_state import Replay
 from runbook.view.notify.notifier import Notifier
 from runbook.view.progress.listener import Watched
 from runbook.view.progress.relay import Relay
+from runbook.view.report import aftercare
 
 if TYPE_CHECKING:
     from runbook.engine.engine import Engine
@@ -57,6 +58,8 @@ class EngineSession:
     progress: Progress
     without: Sequence[str] = ()
     supply: Callable[[Plan], Plan] = supply.as_it_is
+    review: Review | None = None
+    """See :class:`runbook.engine.context.RunContext`."""
 
 
 def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Replay:
@@ -98,6 +101,9 @@ def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Rep
         progress.stop(failure, past)
     if failure:
         failure.told = True
+        if isinstance(failure, Unverified):
+            with contextlib.suppress(Exception):  # a bug in a text must not change the exit code
+                failure.aftercare = aftercare.text(past, on.plan)
         raise failure
     return past
 
@@ -115,7 +121,7 @@ def _engine(on: EngineSession, procedure: Procedure, progress: Progress) -> Iter
     try:
         learn = partial(learned, plan, procedure=procedure)
         context = RunContext(
-            plan, on.bound, procedure, hosts, journal, RealClock(), run.files, on.without, learn, on.supply
+            plan, on.bound, procedure, hosts, journal, RealClock(), run.files, on.without, learn, on.supply, on.review
         )
         with silent_hosts.noted(run.path):
             yield Engine(context)

@@ -25,14 +25,16 @@ from runbook.runs import regular_files, silent_hosts
 from runbook.runs.journal import Journal, Line, now, read, sync_directory
 
 
-def state_dir() -> Path:
-    """Return ``$RUNBOOK_STATE_DIR``, else ``$XDG_STATE_HOME/runbook``, else ``~/.local/state/runbook``.
-
-    Creates the directory with mode 0700. Raises RunbookError if that fails.
-    """
+def state_path() -> Path:
+    """Return ``$RUNBOOK_STATE_DIR``, else ``$XDG_STATE_HOME/runbook``, else ``~/.local/state/runbook``."""
     own = os.environ.get("RUNBOOK_STATE_DIR")
     base = os.environ.get("XDG_STATE_HOME")
-    path = Path(own) if own else (Path(base) if base else Path.home() / ".local/state") / "runbook"
+    return Path(own) if own else (Path(base) if base else Path.home() / ".local/state") / "runbook"
+
+
+def state_dir() -> Path:
+    """Return :func:`state_path`, and create it with mode 0700. Raises RunbookError if that fails."""
+    path = state_path()
     try:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
         (path / "runs").mkdir(mode=0o700, exist_ok=True)

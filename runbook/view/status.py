@@ -15,7 +15,6 @@ from runbook.procedures.registry import by_name
 from runbook.runs.run_state import FOUND, shown_state
 from runbook.view.progress import sentences
 from runbook.view.report import aftercare
-from runbook.view.report.data_loss import lost
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
@@ -82,8 +81,7 @@ def document(
         "next": [step.command for step in next_],
         "next_notes": [step.note for step in next_],
         "by_hand": list(past.by_hand),
-        "lost": lost(past.lines, past),
-        "follow_up": aftercare.to_do(past, plan),
+        **aftercare.document(past, plan),
         "closed": past.closed,
         "updated": lines[-1]["at"] if lines else "",
         "others": [dict(other) for other in others],
@@ -129,7 +127,12 @@ def text(document: Mapping[str, Any], past: Replay) -> str:
     shown = [(label, printable(said)) for label, said in rows]
     advice = _labelled("next", [visible(line) for line in _advice(document, past)])
     card = _labelled("by hand", [visible(line) for line in document["by_hand"]])
-    after = _labelled("to do", [visible(_work(todo)) for todo in document["follow_up"] if not todo["when"]])
+    work = [todo for todo in document["follow_up"] if not todo["when"]]
+    after = [
+        *_labelled("lost", [printable(aftercare.loss(document["lost"]))] if work else []),
+        *_labelled("to do", [visible(f"{number}. {_work(todo)}") for number, todo in enumerate(work, 1)]),
+        *_labelled("warnings", [printable(aftercare.warning(one)) for one in document["open_warnings"]]),
+    ]
     return "\n".join(columns([*shown, *after, *advice, *card]))
 
 

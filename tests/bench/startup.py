@@ -17,7 +17,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 ROUNDS = 11
-GOAL = 0.4
+GOALS = {"runbook --help": 0.06, "runbook validate plans/ha.yaml": 0.16}
 """CPU seconds."""
 SHOWN = 5
 
@@ -74,13 +74,13 @@ def main() -> None:
             seen[name].append(cpu(argv))
     medians = {name: statistics.median(values) for name, values in seen.items()}
     for name, median in medians.items():
-        goal = "" if name.startswith("python") else f"  (goal {GOAL})"
+        goal = f"  (goal {GOALS[name]})" if name in GOALS else ""
         print(f"{name:32} {median:.3f} s of CPU, {min(seen[name]):.3f} to {max(seen[name]):.3f}{goal}")
     for words in (HELP, VALIDATE):
         listed = ", ".join(f"{name} {seconds:.3f}" for name, seconds in imports(words))
         print(f"imports of {words[0]}, in seconds of wall time: {listed}")
     print(f"medians of {rounds}; load average {os.getloadavg()[0]:.1f}")
-    if max(medians.values()) > GOAL:
+    if any(medians[name] > most for name, most in GOALS.items()):
         raise SystemExit(1)
 
 

@@ -111,7 +111,7 @@ _ACCESS = (
     r"|hv[sbr]\.[\w-]{20,}|sk_(?:live|test)_\w{16,}|dop_v1_[0-9a-f]{40,}|npm_\w{30,}|AGE-SECRET-KEY-1[0-9A-Z]{40,}"
     r"|ya29\.[\w-]{20,}|AIza[\w-]{35}|sk-(?:ant|proj)-[\w-]{16,}|hf_[A-Za-z0-9]{30,}|pypi-[\w-]{30,}"
     r"|dckr_pat_[\w-]{20,}|SG\.[\w-]{16,}\.[\w-]{16,}|rk_(?:live|test)_\w{16,}|xapp-[\w-]{16,}"
-    r"|hooks\.slack\.com/services/[\w/]{20,}))"
+    r"|hooks\.slack(?:-gov)?\.com\\?/(?:services|workflows|triggers)(?:\\?/[\w-]+)+))"
 )
 _SAID = r"(?!(?:authentications?|authorization|credentials?|tokens?|constraints?|information|configuration)\b)"
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -44,11 +45,20 @@ IN_USE = 75
 
 NEWEST = "/root/etcd-newest.db"
 """Where :func:`save_there` puts the snapshot on its host."""
+BROUGHT = "/root/etcd-newest.etcdctl"
+"""Where :func:`save_there` puts the etcdctl of ``tools.upload``: no run has staged one yet."""
 
 
-def save_there(n: Target) -> str:
-    """Return the command to type that saves a snapshot of this host's member, which needs no quorum."""
-    return on(n.node, *clients.etcdctl(n, "snapshot", "save", NEWEST, timeout=600).words())
+def save_there(n: Target) -> list[str]:
+    """Return the commands to type that save a snapshot of this host's member, which needs no quorum."""
+    etcdctl, *words = clients.etcdctl(n, "snapshot", "save", NEWEST, timeout=600).words()
+    if not n.plan.tools.upload:
+        return [on(n.node, etcdctl, *words)]
+    copy = f"{on(n.node, 'dd', f'of={BROUGHT}', 'status=none')} < {shlex.quote(str(n.plan.tools.upload / 'etcdctl'))}"
+    return [
+        f"{copy} && {on(n.node, 'chmod', '700', BROUGHT)}",
+        f"{on(n.node, BROUGHT, *words)} && {on(n.node, 'rm', BROUGHT)}",
+    ]
 
 
 def status_there(n: Target) -> Command:
@@ -107,7 +117,7 @@ class SnapshotWhole(Check):
             yield self.blocks(host, f"{path} contains no keys", "use another snapshot")
         else:
             saw = f"{path}: {size(facts['size'])}, revision {facts['revision']}, sha256 {facts['sha256']}"
-            yield replace(self.ok(host, saw), value=facts["sha256"])
+            yield replace(self.ok(host, saw, {"bytes": facts["size"]}), value=facts["sha256"])
         for text in facts["warns"]:
             yield self.warns(host, text, MIND)
 
@@ -133,7 +143,7 @@ class SnapshotWhole(Check):
             return
         if status.code == IN_USE:
             do = f"take a snapshot first, and name it in the plan (host://{node.name}{NEWEST}): "
-            do += save_there(Target(plan, bound, node))
+            do += " && ".join(save_there(Target(plan, bound, node)))
             yield self.blocks(node.name, f"{path}: {status.tail()}", do)
             return
         facts = dict(line.split(" ", 1) for line in read.out.splitlines() if " " in line)
@@ -163,7 +173,7 @@ class SnapshotWhole(Check):
             yield self.warns(node.name, saw, MIND)
         else:
             saw = f"{path}: {size(int(facts['size']))}, sha256 {facts['whole']}"
-            yield replace(self.ok(node.name, saw), value=facts["whole"])
+            yield replace(self.ok(node.name, saw, {"bytes": int(facts["size"])}), value=facts["whole"])
 
 
 def summed_up(findings: Iterable[Finding]) -> str:

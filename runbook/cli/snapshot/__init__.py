@@ -21,7 +21,7 @@ class _Polite(Verbs):
             return super().invoke(ctx)
 
 
-@click.group(cls=_Polite)
+@click.group(cls=_Polite, epilog="Example: runbook snapshot save backup.yaml")
 def snapshot() -> None:
     """Take snapshots, verify them, store them and find them again.
 

@@ -1,4 +1,4 @@
-"""Find the events for webhooks in a run's journal: each at most once for an outage, also if the run is resumed.
+"""Find the events for webhooks in a run's journal: every halt, and each other event at most once for an outage.
 
 A notification contains only names, times and our own sentences: no text from a host, and none from the plan.
 """
@@ -72,7 +72,7 @@ class Events:
         update(self._past, line)
         event = self._event(line)
         key = (event, len(self._past.outages), self._past.outage_from)
-        if not event or key in self._seen:
+        if not event or (key in self._seen and event != "halted"):  # each halt needs a new decision
             return None
         self._seen.add(key)
         return self._notification(event, line)

@@ -6,9 +6,12 @@ import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from runbook.base.text import printable, visible
+from runbook.base.text import printable, size, visible
 from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.guidance import findings as finding_text
+from runbook.guidance.host_facts import together
+from runbook.view.preview import estimate
 
 if TYPE_CHECKING:
     from runbook.model.finding import Finding
@@ -30,11 +33,16 @@ def render(plan: Plan, bound: Binding, note: str, findings: Sequence[Finding]) -
     there = [f"{n.name} ({n.host})" for n in plan.nodes if n.name not in bound.absent]
     absent = [f"without {', '.join(bound.absent)}: the steps run there when the node is back"] if bound.absent else []
     passed = len({f.check for f in others} - {f.check for f in others if f.severity != "ok"})
+    octets = estimate.snapshot_bytes(findings)
+    room = together((f.host, f.saw) for f in findings if f.check == DiskSpace.id() and f.severity == "ok")
     rows = [
         ("Snapshot", [f"{plan.snapshot.shown} ({note})" if note else plan.snapshot.shown]),
         ("You lose", _lines(lost) or ["unknown: the changes since the snapshot could not be determined"]),
         ("Hosts", [", ".join(there), *absent]),
         ("Checks", [f"{passed} passed{'; read the warnings:' if warnings else ''}", *warnings]),
+        ("Room", room or ["not measured"]),
+        ("To copy", [f"{size(octets)} to each host, before the outage" if octets else "not measured"]),
+        ("Time", [estimate.words(estimate.measured(plan), octets)]),
         ("API outage", [OUTAGE]),
         ("Way back", [BACK]),
     ]

@@ -79,10 +79,16 @@ def follow_up(plan: Plan, bound: Binding) -> list[dict[str, str]]:
         "delete the keys of old addresses with `etcdctl del KEY`, or the `kubernetes` endpoints keep dead API servers; "
         "this command lists the keys"
     )
+    gitops = (
+        "if you use GitOps (Argo CD, Flux), check what it syncs: it applies Git to the older state, and may repeat the "
+        "accident; this command lists its controllers"
+    )
+    syncing = f"{kubectl} get deployments,statefulsets -A -l 'app.kubernetes.io/part-of in (argocd,flux)'"
     moved = "only if the address of an API server changed since the snapshot"
     return [
         {"why": proxies, "on": first.name, "command": f"{kubectl} rollout restart daemonset kube-proxy", "when": ""},
         {"why": cni, "on": first.name, "command": f"{kubectl} get daemonsets", "when": ""},
+        {"why": gitops, "on": first.name, "command": syncing, "when": ""},
         {"why": stale, "on": first.name, "command": " ".join(quote(w) for w in leases.argv), "when": moved},
     ]
 
@@ -126,6 +132,7 @@ def _step(s: StepPart, scripts: Scripts) -> dict[str, Any]:
         "title": step.title(),
         "phase": str(step.phase),
         "on": str(step.on),
+        "changes": step.effect(),
         "consent": step.consent,
         "checks": [
             {

@@ -12,6 +12,7 @@ from runbook.base.text import columns, listed, printable, visible
 from runbook.model.step import Phase
 from runbook.view.preview import collect
 from runbook.view.preview.document import NEVER_RESTORED, OUTAGE_COVERS
+from runbook.view.preview.estimate import UNKNOWN
 from runbook.view.preview.text import head
 
 if TYPE_CHECKING:
@@ -26,10 +27,19 @@ PHASES = {
     Phase.OUTAGE: "OUTAGE: stop all, swap all, start all; a barrier after each step",
     Phase.VERIFY: "VERIFY: the restored cluster serves",
 }
-BARRIER = "--- barrier: no host continues until every host is done ---"
+BARRIER = "--- barrier: every host must be done first ---"
+PAGE = 60
 
 
-def render(plan: Plan, bound: Binding, procedure: Procedure, *, note: str = "", checked: Checked | None = None) -> str:
+def render(
+    plan: Plan,
+    bound: Binding,
+    procedure: Procedure,
+    *,
+    note: str = "",
+    checked: Checked | None = None,
+    estimate: str = UNKNOWN,
+) -> str:
     """Return the short preview; its last line is ``digest: <64 hex>``. Parameters as for the whole preview."""
     whole = collect.gather(plan, bound, procedure)
     verdict = [*checked.lines(whole=False), ""] if checked else []
@@ -40,6 +50,7 @@ def render(plan: Plan, bound: Binding, procedure: Procedure, *, note: str = "", 
         *_hosts(whole),
         *_steps(whole),
         "",
+        f"Time: {estimate}.",
         "During the outage:",
         *(f"  - {line}" for line in OUTAGE_COVERS),
         "A snapshot never restores:",
@@ -51,6 +62,8 @@ def render(plan: Plan, bound: Binding, procedure: Procedure, *, note: str = "", 
         *(checked.last_lines() if checked else []),
         f"digest: {collect.digest(whole)}",
     ]
+    if len(lines) > PAGE:  # findings are never left out
+        lines = [line for line in lines if line]
     return visible("\n".join(lines))
 
 
@@ -65,13 +78,16 @@ def _hosts(whole: RunOutline) -> list[str]:
 
 
 def _steps(whole: RunOutline) -> Iterator[str]:
-    rows = [(f"{number:2}", s.step.name(), _on(whole, s), _undo(s)) for number, s in enumerate(whole.steps, start=1)]
-    heading, *lines = columns([("", "step", "on", "undo"), *rows], "  ")
+    rows = [
+        (f"{number:2}", s.step.name(), _on(whole, s), s.step.effect() if s.hosts else "nothing", _undo(s))
+        for number, s in enumerate(whole.steps, start=1)
+    ]
+    heading, *lines = columns([("", "step", "on", "what changes", "undo"), *rows], "  ")
     before: Phase | None = None
     for s, line in zip(whole.steps, lines, strict=True):
         if s.step.phase is not before:
-            yield from (("", heading) if before is None else (f"  {BARRIER}",))
-            yield f"  {PHASES[s.step.phase]}"
+            phase = f"  {PHASES[s.step.phase]}"
+            yield from ("", heading, phase) if before is None else (f"{phase}  {BARRIER}",)
         yield line
         before = s.step.phase
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TextIO
 
 from runbook.runs.run_state import Replay
@@ -24,13 +24,15 @@ if TYPE_CHECKING:
 
 FORMAT = {"format": "runbook/events/v1"}
 """The first line of every stream of events. Existing keys of an event never change their type."""
+Summary = Callable[[Replay, "Plan | None"], dict[str, Any]]
+"""Returns further fields of the ``result``."""
 
 
 class Json:
     """Print each event of the journal as one JSON line, with a message for people; the last line is the ``result``."""
 
-    def __init__(self, stream: TextIO | Outlet) -> None:
-        self.stream = stream
+    def __init__(self, stream: TextIO | Outlet, summary: Summary | None = None) -> None:
+        self.stream, self.summary = stream, summary
         self.run = ""
         self._mutex = threading.Lock()
         self._tracker: Tracker | None = None
@@ -70,6 +72,10 @@ class Json:
     def stop(self, error: RunbookError | None, past: Replay) -> None:
         """Print the result: state and exit code, and after a failure the facts, their meaning and the next commands."""
         failure: dict[str, Any] = error.document() if error else {"exit_code": 0, "error": None}
+        after: dict[str, Any] = {}
+        with contextlib.suppress(Exception):  # the result is printed in any case
+            if self.summary and self._tracker:
+                after = self.summary(past, self._tracker.plan)
         self._write(
             {
                 "at": utc_now(),
@@ -79,6 +85,7 @@ class Json:
                 "outage_seconds": past.outage_seconds(),
                 "closed": past.closed,
                 "message": error.message if error else past.shown_state,
+                **after,
                 **failure,
             }
         )

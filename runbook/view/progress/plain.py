@@ -10,14 +10,17 @@ from typing import TYPE_CHECKING, TextIO
 
 from runbook.base.clock import SteadyTime, between
 from runbook.base.text import duration, listed, printable, utc
+from runbook.model.states import FINISHED
 from runbook.runs.run_state import Replay
 from runbook.view.progress.activity import activity, answering, away, unanswered
 from runbook.view.progress.listener import PATIENCE, ending, not_shown, timer
 from runbook.view.progress.relay import Outlet, drain
+from runbook.view.progress.sentences import of_findings
 from runbook.view.progress.tracker import Tracker
 
 if TYPE_CHECKING:
     from runbook.base.errors import RunbookError
+    from runbook.model.finding import Finding
     from runbook.model.plan import Plan
     from runbook.model.procedure import Procedure
     from runbook.model.step import Binding, Command, Result
@@ -40,6 +43,9 @@ class Plain:
         """True once the hosts have accepted this engine; until then, another machine may have taken the run over."""
         self._away: frozenset[str] = frozenset()
         """Hosts that were reported because they do not answer."""
+        self._held: list[str] | None = None
+        """The lines about a new run's first checks, until their result: a refusal prints only the warnings."""
+        self._warnings: list[Finding] = []
         self._mutex = threading.RLock()
         self._over = threading.Event()
 
@@ -63,8 +69,22 @@ class Plain:
         """Print the messages for this line."""
         with self._mutex, contextlib.suppress(Exception):
             self._heard |= line["event"] in ("begin", "end", "step")
+            if line["event"] == "engine" and line.get("command") == "run":
+                self._held = []
+            elif line["event"] == "step" and line["to"] in FINISHED:
+                self._release()
+            if self.board and line["event"] != "finding" and self._held is not None:
+                self._warnings += [f for f in self.board.found if f.severity == "warns"]
             for sentence in self.board.take(line) if self.board else ():
-                self._say(sentence)
+                if self._held is None:
+                    self._say(sentence)
+                else:
+                    self._held.append(sentence)
+
+    def _release(self) -> None:
+        held, self._held = self._held or [], None
+        for sentence in held:
+            self._say(sentence)
 
     def answered(self, host: str, command: Command, result: Result) -> None:
         """Keep the answer for the next message about a long wait."""
@@ -75,6 +95,7 @@ class Plain:
     def missed(self, count: int) -> None:
         """Print the number of dropped lines."""
         with self._mutex:
+            self._release()
             self._say(not_shown(count))
 
     def moved(self) -> float:
@@ -85,7 +106,11 @@ class Plain:
         """Print the last line. Return when all lines are written, or the reader has stopped reading."""
         self._over.set()
         with self._mutex:
-            self._say(f"ended: {ending(error, past, between(self.began, self.time.now()))}")
+            if self._held is None or not (error and past.refused):
+                self._release()
+                self._say(f"ended: {ending(error, past, between(self.began, self.time.now()))}")
+            elif self._warnings:
+                self._say(printable(" ".join(of_findings(self._warnings, brief=True))))
         drain(self.stream)
 
     def tick(self, now: datetime) -> None:

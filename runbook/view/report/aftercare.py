@@ -7,10 +7,13 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from runbook.base.text import listed, stamp
-from runbook.model.finding import LATER
+from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.restore_needed import RestoreNeeded
+from runbook.model.finding import LATER, reference
 from runbook.model.step import Binding
 from runbook.view.preview.document import follow_up
 from runbook.view.report.data_loss import NOTHING, OPEN, SINCE_RESTORE, lost
+from runbook.view.report.newest_findings import newest
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
@@ -25,9 +28,7 @@ def to_do(past: Replay, plan: Plan | None) -> list[dict[str, str]]:
 
     First the commands that every restore needs, then the advice of checks that was for after the restore.
     """
-    if past.closed or not (
-        past.state in ("complete", "unverified") or (past.state == "rolled-back" and past.back.number)
-    ):
+    if not _restored(past):
         return []
     always = follow_up(plan, Binding(past.run, absent=tuple(past.absent))) if plan else []
     return [*always, *_from_checks(past)]
@@ -35,18 +36,59 @@ def to_do(past: Replay, plan: Plan | None) -> list[dict[str, str]]:
 
 def _from_checks(past: Replay) -> Iterator[dict[str, str]]:
     """Yield the advice of the newest checks, with all hosts that it is for."""
-    found = [line for line in past.lines if line["event"] == "finding" and LATER.items() <= _data(line).items()]
     hosts: dict[str, dict[str, None]] = {}
-    for line in found:
-        if line["epoch"] == found[-1]["epoch"]:
+    for line in newest(past.lines):
+        if _later(line):
             hosts.setdefault(str(line.get("do", "")), {})[str(line.get("host", ""))] = None
     for advice, on in hosts.items():
         yield {"why": advice, "on": listed(host for host in on if host), "command": "", "when": ""}
 
 
-def _data(line: Mapping[str, Any]) -> Mapping[str, Any]:
+def _later(line: Mapping[str, Any]) -> bool:
     data = line.get("data")
-    return data if isinstance(data, dict) else {}
+    return isinstance(data, dict) and LATER.items() <= data.items()
+
+
+def _restored(past: Replay) -> bool:
+    """Return True if the run has put data in place by a restore, and is not closed."""
+    returned = past.state == "rolled-back" and past.back.number > 0
+    return not past.closed and (past.state in ("complete", "unverified") or returned)
+
+
+def warnings(past: Replay) -> list[dict[str, str]]:
+    """Return the open warnings: ``reference``, ``on`` (hosts), ``saw``, ``do``, ``seen`` (before or after the restore).
+
+    The loss and the work by hand have their own lists. Whether a restore is needed is no longer a question.
+    """
+    hosts: dict[tuple[str, str, str], list[Mapping[str, Any]]] = {}
+    for line in newest(past.lines) if _restored(past) else ():
+        check = str(line.get("check", ""))
+        if line.get("severity") == "warns" and not _later(line) and check not in (WhatIsLost.id(), RestoreNeeded.id()):
+            seen = "after" if line.get("step") == past.roles.verify else "before"
+            hosts.setdefault((check, str(line.get("saw", "")), seen), []).append(line)
+    return [
+        {
+            "reference": reference(check),
+            "on": listed(str(line["host"]) for line in lines if line.get("host")),
+            "saw": saw,
+            "do": str(lines[0].get("do", "")),
+            "seen": seen,
+        }
+        for (check, saw, seen), lines in hosts.items()
+    ]
+
+
+def warning(found: Mapping[str, str]) -> str:
+    """Return one of :func:`warnings` as text, without advice that was for before the restore."""
+    said = f"{found['on'] or 'plan'}: {found['saw']}"
+    if found["seen"] == "before":
+        return f"{said} (seen before the restore)"
+    return f"{said}; do: {found['do']}" if found["do"] else said
+
+
+def document(past: Replay, plan: Plan | None) -> dict[str, Any]:
+    """Return the loss, the work by hand and the open warnings, for programs."""
+    return {"lost": lost(past.lines, past), "follow_up": to_do(past, plan), "open_warnings": warnings(past)}
 
 
 def text(past: Replay, plan: Plan | None) -> list[str]:
@@ -61,6 +103,8 @@ def text(past: Replay, plan: Plan | None) -> list[str]:
         on = f" (on {todo['on']})" if todo["on"] else ""
         lines += _wrapped("Do by hand:" if number == 1 else "", f"{number}. {todo['why']}{on}")
         lines += [f"{'':{INDENT + 3}}{todo['command']}"] if todo["command"] else []
+    for number, one in enumerate(warnings(past)):
+        lines += _wrapped("" if number else "Warnings:", f"! {warning(one)}")
     return lines
 
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.model.generation import OLD
 from runbook.model.states import FINISHED
+from runbook.view.report import newest_findings
 
 if TYPE_CHECKING:
     from runbook.runs.journal import Line
@@ -24,7 +25,7 @@ def lost(lines: Sequence[Line], past: Replay) -> dict[str, Any]:
     is the snapshot's time, ``at`` that of the check. ``from`` and ``to`` are the time in which the discarded changes
     were made. Times are RFC 3339, "" if unknown. ``saw`` has the findings of the check.
     """
-    seen = [line for line in lines if line["event"] == "finding" and line.get("check") == WhatIsLost.id()]
+    seen = [line for line in newest_findings.newest(lines) if line.get("check") == WhatIsLost.id()]
     newest = [line for line in seen if line["epoch"] == seen[-1]["epoch"]]
     figures: dict[str, Any] = next((line["data"] for line in newest if isinstance(line.get("data"), dict)), {})
     counts = {name: figures.get(name) for name in ("created", "changed", "deleted")}

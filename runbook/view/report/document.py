@@ -14,7 +14,7 @@ from runbook.runs.journal import head
 from runbook.runs.signing import MECHANICS, PUBLIC
 from runbook.view.preview.document import NEVER_RESTORED
 from runbook.view.progress.tracker import Tracker
-from runbook.view.report.aftercare import to_do
+from runbook.view.report.aftercare import to_do, warnings
 from runbook.view.report.attempts import Attempt, Ran, read
 from runbook.view.report.data_loss import lost
 from runbook.view.report.markdown import text
@@ -75,6 +75,7 @@ def document(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> d
         "remains": remains(past, plan),
         "timeline": timeline(lines, past),
         "follow_up": to_do(past, plan),
+        "open_warnings": warnings(past),
         "never_restored": list(NEVER_RESTORED),
         "next": [step.command for step in run_commands.advice(past, past.run) if step.verb != "report"],
         "journal": {"lines": len(lines), "head": head(lines)},

@@ -483,3 +483,7 @@ def test_no_text_takes_longer_than_its_length(unit: str, before: str) -> None:
     began = time.process_time()
     masked(text)
     assert time.process_time() - began < patient(2)
+
+
+def test_a_short_slack_webhook_is_masked() -> None:
+    assert "SEKRET" not in redact("curl https://hooks.slack.com/services/T0/B0/SEKRET")

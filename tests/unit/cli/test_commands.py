@@ -862,3 +862,10 @@ def test_a_revision_that_etcd_cannot_count_to_is_refused(desk: Desk) -> None:
     """One more restore above it would begin at a negative revision."""
     typed = desk.type("rollback", "--discard-writes", "--above", str(2**63 - 1), code=2)
     assert "--above" in typed.err
+
+
+def test_a_first_preview_has_no_estimate_and_creates_nothing(desk: Desk) -> None:
+    document = json.loads(desk.type("preview", str(desk.plan_path), "--output", "json").out)
+    assert document["estimate"] is None
+    assert all(step["changes"] for step in document["steps"])
+    assert not (desk.home / "state").exists()

@@ -149,3 +149,21 @@ def test_a_bug_during_a_run_leaves_a_report_too(desk: Desk) -> None:
     assert str(report) in typed.err
     assert "RuntimeError" in report.read_text()
     assert "hunter22" not in report.read_text() + typed.err
+
+
+def test_help_on_a_full_disk(tmp_path: Path) -> None:
+    with Path("/dev/full").open("w") as full:
+        done = ran(tmp_path, "--help", stdout=full)
+    assert done.returncode == 2
+    assert b"output-unwritable" in done.stderr
+
+
+def test_a_long_preview_is_paged_on_a_terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    pager = tmp_path / "pager"
+    pager.write_text('#!/bin/sh\ncat > "$0.got"\n')
+    pager.chmod(0o700)
+    monkeypatch.setenv("PAGER", str(pager))
+    leader, follower = os.openpty()
+    with os.fdopen(leader), os.fdopen(follower) as terminal:
+        assert ran(tmp_path, "preview", "--commands", PLAN, stdin=terminal, stdout=terminal).returncode == 0
+    assert (tmp_path / "pager.got").read_text().splitlines()[-1].startswith("digest: ")

@@ -6,8 +6,8 @@ import shlex
 from dataclasses import replace
 from pathlib import Path
 
-from runbook.model.command_lines import on_survivors
-from runbook.model.plan import Place, Plan, Snapshot, Tools
+from runbook.model.command_lines import keys_to_copy, on_survivors
+from runbook.model.plan import Cluster, Place, Plan, Snapshot, Timeouts, Tools, Verify, Worker
 from tests.fake.sessions import plan
 
 
@@ -37,3 +37,17 @@ def test_settings_without_an_option_are_copied_by_hand() -> None:
         "kubeadm",
     ]
     assert len(on_survivors(plan(), plan().nodes[:1])) == 3
+
+
+def test_the_keys_to_copy_are_named() -> None:
+    whole = replace(
+        plan(),
+        snapshot=replace(plan().snapshot, sha256="ab" * 32),
+        cluster=Cluster(bump_revision=5),
+        workers=(Worker("w1"),),
+        timeouts=Timeouts(stop=1),
+        verify=Verify(pods=False),
+    )
+    keys = ["spec.snapshot.sha256", "spec.cluster.bumpRevision", "spec.workers", "spec.timeouts", "spec.verify"]
+    assert keys_to_copy(whole) == keys
+    assert all(key in on_survivors(whole, whole.nodes[:1])[1].note for key in keys)

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from runbook.base.clock import uptime
 from runbook.base.errors import UsageError
+from runbook.base.text import size
 from runbook.model.finding import Finding, Severity
 from runbook.model.trouble import Cause
+from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
+from runbook.view.preview import estimate
+from tests.bench.cockpit import FULL
 from tests.fake.desk import Desk
 from tests.support.patching import everywhere
 
@@ -49,22 +53,84 @@ def test_the_question_names_the_loss_the_warnings_and_the_way_back(desk: Desk, q
     assert not all_runs()
 
 
-@pytest.mark.parametrize(("seconds", "created", "times"), [(5, 400, 1), (90, 310, 1), (90, 400, 2)])
-def test_after_a_late_answer_a_greater_loss_is_asked_about_again(
-    desk: Desk, monkeypatch: pytest.MonkeyPatch, seconds: int, created: int, times: int
-) -> None:
-    asked = []
+def loss(created: int | None, changed: int = 0) -> Finding:
+    return replace(LOST, data={} if created is None else {"created": created, "changed": changed, "deleted": 0})
 
-    def read_slowly(question: str) -> None:
+
+def under_the_lock(desk: Desk, first: Finding, *later: Finding, yes: int = 9) -> list[str]:
+    """Each time that the hosts are locked, the checks find the next of ``later``. Returns the questions asked."""
+    asked: list[str] = []
+    found = [first, *later]
+
+    def locked() -> bool:
+        return any(replay_run(run).steps.get("LockHosts") == "DONE" for run in all_runs())
+
+    def inspect(group: str, *_: Any, **__: Any) -> list[Finding]:
+        if group == "preflight" and locked() and len(found) > 1:
+            del found[0]
+        return found[:1] if group == "preflight" else []
+
+    def answer(question: str) -> None:
+        assert not locked()
         asked.append(question)
-        if len(asked) == 1:
-            desk.findings["preflight"] = [replace(LOST, data={"created": created})]
-            monkeypatch.setattr("runbook.restore.run.uptime", lambda: uptime() + seconds)
+        if len(asked) > yes:
+            raise UsageError("declined", reference="not-confirmed")
 
-    everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: read_slowly)
-    desk.findings["preflight"] = [replace(LOST, data={"created": 310})]
+    everywhere(desk.patch, "runbook.engine.executor.inspect", inspect)
+    everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: answer)
+    return asked
+
+
+@pytest.mark.parametrize(
+    ("first", "later", "times"),
+    [
+        (loss(310), [replace(loss(310), saw="more revisions, by Leases")], 1),
+        (loss(310), [loss(300)], 1),
+        (loss(310), [loss(400), loss(500)], 2),
+        (loss(310), [loss(300, 5)], 2),
+        (loss(310), [loss(None)], 2),
+        (loss(None), [loss(None)], 1),
+        (loss(None), [loss(7)], 2),
+    ],
+)
+def test_a_worse_loss_under_the_lock_asks_once_more(
+    desk: Desk, first: Finding, later: list[Finding], times: int
+) -> None:
+    asked = under_the_lock(desk, first, *later)
     desk.type("run", str(desk.plan_path))
     assert len(asked) == times
+    status = json.loads(desk.type("status", "--output", "json").out)
+    assert (status["state"], status["lost"]["created"]) == ("complete", later[-1].data.get("created"))
+
+
+@pytest.mark.parametrize(
+    ("later", "output", "code"), [(loss(400), "text", 2), (loss(400), "json", 3), (FULL, "text", 3)]
+)
+def test_a_no_or_a_blocker_under_the_lock_undoes_the_run(desk: Desk, later: Finding, output: str, code: int) -> None:
+    under_the_lock(desk, loss(310), later, yes=1)
+    desk.type("run", str(desk.plan_path), "--output", output, code=code)
+    (past,) = map(replay_run, all_runs())
+    assert (past.refused, past.closed, past.steps["LockHosts"]) == (True, True, "UNDONE")
+    assert not past.begun("SaveManifests")
+
+
+def test_room_bytes_and_a_time_that_was_measured(desk: Desk, questions: list[str]) -> None:
+    desk.findings["preflight"] = [
+        Finding("SnapshotWhole", "", Severity.OK, "whole", data={"bytes": 800 << 20}),
+        Finding("DiskSpace", "m1", Severity.OK, "12 GiB free"),
+    ]
+    desk.type("run", str(desk.plan_path), code=2)
+    assert all(part in questions[0] for part in ("12 GiB free", size(800 << 20), estimate.UNKNOWN))
+    run = desk.restore()
+    earlier = estimate.measured(desk.plan)
+    assert earlier
+    assert (earlier.run, earlier.seconds_for(1600 << 20)) == (run.id, 2 * earlier.prepare_seconds)
+    assert earlier.seconds_for(1 << 20) is None
+    assert estimate.measured(replace(desk.plan, nodes=desk.plan.nodes[:1])) is None
+    desk.type("run", str(desk.plan_path), code=2)
+    said = estimate.words(earlier, 800 << 20)
+    assert said in " ".join(questions[1].split())
+    assert said in desk.type("preview", "--check", str(desk.plan_path)).out
 
 
 def test_a_finding_that_blocks_comes_before_any_question(desk: Desk, questions: list[str]) -> None:

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import subprocess
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from runbook.base.errors import UsageError
+from runbook.checks.preflight import snapshot_integrity
 from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Snapshot
+from runbook.model.plan import Snapshot, Tools
 from runbook.model.trouble import Cause
-from runbook.restore.preflight import _way_out
+from runbook.restore.binding import leaving_out
+from runbook.restore.preflight import way_out
+from tests.bench.cockpit import dead
 from tests.fake.sessions import BOUND, plan
 
 ON_M1 = Snapshot("host://m1/s.db", Path("/s.db"), "m1")
@@ -27,5 +32,23 @@ ON_M1 = Snapshot("host://m1/s.db", Path("/s.db"), "m1")
 )
 def test_a_silent_minority(silent: Sequence[str], commands: Sequence[str]) -> None:
     found = [Finding("Reachable", name, Severity.BLOCKS, "no answer", code=Cause.UNREACHABLE) for name in silent]
-    steps = _way_out(replace(plan(), snapshot=ON_M1), BOUND, found)
+    steps = way_out(replace(plan(), snapshot=ON_M1), BOUND, found)
     assert [step.command for step in steps] == commands
+
+
+def test_too_many_left_out_have_the_same_way_out() -> None:
+    with pytest.raises(UsageError) as refused:
+        leaving_out(plan(), BOUND, ["m2", "m3"])
+    assert refused.value.next[1:] == way_out(plan(), BOUND, dead("m2", "m3"))
+
+
+def test_uploaded_tools_save_the_survivors_data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    tools, brought = tmp_path / "my tools", tmp_path / "brought"
+    tools.mkdir()
+    (tools / "etcdctl").write_text('#!/bin/sh\necho "$@"\n')
+    monkeypatch.setattr(snapshot_integrity, "BROUGHT", str(brought))
+    steps = way_out(replace(plan(), tools=Tools(upload=tools)), BOUND, dead("m2", "m3"))
+    pasted = "\n".join(['ssh() { shift; sh -c "$*"; }', *(step for step in steps if step.command.startswith("ssh "))])
+    done = subprocess.run(["sh", "-ec", pasted], capture_output=True, text=True, check=True)
+    assert done.stdout.split()[-3:] == ["snapshot", "save", snapshot_integrity.NEWEST]
+    assert not brought.exists()

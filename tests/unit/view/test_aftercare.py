@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -70,3 +71,22 @@ def test_a_count_that_may_be_too_low_says_so(created: int, deleted: int) -> None
     said = aftercare.loss({"what": data_loss.SINCE_SNAPSHOT, **SNAPSHOT, **counts})
     assert said.endswith("; there may be more")
     assert "nothing" not in said
+
+
+def test_an_unverified_run_and_its_resume_tell_everything(desk: Desk) -> None:
+    gone = Finding("Pods", "", Severity.WARNS, "a pod starts", "wait")
+    desk.findings["verify"] = [Finding("NodesReady", "", Severity.BLOCKS, "not ready"), gone]
+    said = desk.type("run", str(desk.plan_path), "--yes", code=7).err.partition("not-verified")[2]
+    assert all(part in said for part in ("310", "daemonset kube-proxy", "argocd", UPGRADE, "9 s behind", gone.saw))
+    desk.findings["verify"] = [
+        Finding("NodesReady", "", Severity.WARNS, "dead", "delete the node", data=LATER),
+        Finding("Rbac", "m1", Severity.WARNS, "an odd role", "look"),
+    ]
+    (result,) = desk.results(desk.type("resume", "--output", "json"))
+    for found in (result, json.loads(desk.type("status", "--output", "json").out)):
+        assert found["lost"]["created"] == 310
+        assert [todo["why"] for todo in found["follow_up"][-2:]] == [UPGRADE, "delete the node"]
+        assert [(w["reference"], w["seen"]) for w in found["open_warnings"]] == [("clock", "before"), ("rbac", "after")]
+    status = desk.type("status").out
+    assert f"4. {UPGRADE}" in status
+    assert "an odd role" in status

@@ -235,6 +235,7 @@ def test_what_is_never_restored_covered_and_left_to_people() -> None:
     by_hand = preview.follow_up(plan(3), BOUND)
     assert all(set(todo) == {"why", "on", "command", "when"} for todo in by_hand)
     assert shlex.split(by_hand[0]["command"])[0] == "kubectl"
+    assert any("argocd" in todo["command"] for todo in by_hand)
 
 
 def test_the_plans_own_checks_are_marked_as_its_shell_text() -> None:

@@ -54,3 +54,8 @@ def test_workers_and_absent_nodes_are_named() -> None:
     assert "without m3" in told
     assert "w1" in told
     assert "all nodes" in told
+
+
+def test_every_step_says_what_it_changes() -> None:
+    told = summary.render(plan(3), BOUND, PROCEDURE)
+    assert all(step.checks or (step.changes_short and step.changes_short in told) for step in PROCEDURE.steps)

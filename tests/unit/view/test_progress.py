@@ -593,3 +593,9 @@ def test_without_a_plan_only_real_undos_are_reported() -> None:
     board = Tracker(None, PROCEDURE)
     assert board.take(step("UNDOING", step="CheckEverything")) == []
     assert board.take(step("UNDOING", step="StartEtcd")) == ["[10/15] undo: stop etcd (Start etcd)"]
+
+
+@pytest.mark.parametrize("to", ["DONE", "UNKNOWN"])
+def test_the_first_checks_are_shown_unless_they_refuse(to: str) -> None:
+    found = line("finding", step="CheckEverything", host="m1", severity="warns", check="Swap", saw="swap is on", do="")
+    assert "swap is on" in plain([line("engine", command="run"), found, step(to, step="CheckEverything")])

@@ -69,9 +69,12 @@ def begin(second: int) -> Line:
 DOWN = [state("planned", "preparing"), state("preparing", "outage"), begin(1)]
 
 
-def test_a_run_that_halts_twice_in_an_outage_says_so_once() -> None:
+def test_every_halt_in_an_outage_is_told() -> None:
     halts = [state("outage", "halted", 9), state("halted", "outage", 10), state("outage", "halted", 20)]
-    assert names([*DOWN, *halts]) == ["outage", "halted"]
+    assert names([*DOWN, *halts]) == ["outage", "halted", "halted"]
+    assert names([state("halted", "rolling-back", 21), state("rolling-back", "stuck", 22)], [*DOWN, *halts]) == [
+        "halted"
+    ]
 
 
 def test_a_run_that_halts_before_and_in_the_outage_says_so_twice() -> None:

@@ -22,6 +22,7 @@ class StopApiServers(Step):
     """
 
     short = "Stop API servers and controllers"
+    changes_short = "3 manifests are removed"
     undo_short = "start them again"
     phase = Phase.OUTAGE
     after = "the controllers and the API server were stopped; etcd is unchanged and has the {kept} data"
@@ -60,6 +61,7 @@ class StopEtcd(Step):
     """
 
     short = "Stop etcd"
+    changes_short = "etcd.yaml is removed"
     undo_short = "start etcd again"
     phase = Phase.OUTAGE
     after = "the control plane was stopped; etcd's data directory has the {kept} data"
@@ -95,6 +97,7 @@ class SwapData(Step):
     """
 
     short = "Swap the data"
+    changes_short = "etcd's data directory"
     undo_short = "swap the data back"
     phase = Phase.OUTAGE
     lasts = ("done",)
@@ -130,6 +133,7 @@ class StartEtcd(Step):
     """
 
     short = "Start etcd"
+    changes_short = "etcd.yaml is back"
     undo_short = "stop etcd"
     phase = Phase.OUTAGE
     lasts = ("done",)
@@ -169,6 +173,7 @@ class StartApiServers(Step):
     """
 
     short = "Start the API servers"
+    changes_short = "1 manifest is back"
     undo_short = "restore the old data (discards new writes)"
     phase, consent = Phase.OUTAGE, True
     lasts = ("done",)
@@ -205,6 +210,7 @@ class StartControllers(Step):
     """Start schedulers and controller-managers once the plan's Secrets can be read."""
 
     short = "Start the controllers"
+    changes_short = "2 manifests are back"
     undo_short = "stop them"
     phase = Phase.OUTAGE
     lasts = ("done",)

@@ -39,6 +39,7 @@ class LockHosts(Step):
     """
 
     short = "Lock the hosts"
+    changes_short = "lock, run's directory"
     undo_short = "release the locks"
     phase = Phase.PREPARE
     lasts = ("undone",)
@@ -66,6 +67,7 @@ class SaveManifests(Step):
     """
 
     short = "Save the manifests"
+    changes_short = "files in run's directory"
     undo_short = "remove the copies"
     phase = Phase.PREPARE
     lasts = ("undone",)
@@ -144,6 +146,7 @@ class StageSnapshot(Step):
     """
 
     short = "Copy the snapshot to the hosts"
+    changes_short = "files in run's directory"
     undo_short = "remove the snapshot"
     phase, supplied = Phase.PREPARE, True
     lasts = ("undone",)
@@ -179,6 +182,7 @@ class RestoreAside(Step):
     """
 
     short = "Restore next to the current data"
+    changes_short = "a new hidden directory"
     undo_short = "remove the restored data"
     phase = Phase.PREPARE
     lasts = ("undone",)

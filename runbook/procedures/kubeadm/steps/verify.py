@@ -15,6 +15,7 @@ class RestartKubelets(Step):
     """
 
     short = "Restart the kubelets"
+    changes_short = "the kubelet's process"
     phase, again = Phase.VERIFY, True
     after = "the control plane was started with the {new} data, and the kubelet was restarted"
     keeps = "the {kept} data is kept next to it"
@@ -34,6 +35,7 @@ class RestartWorkerKubelets(Step):
     """
 
     short = "Restart the workers' kubelets"
+    changes_short = "the kubelet's process"
     phase, on, again = Phase.VERIFY, Scope.WORKERS, True
     after = "the kubelet was restarted"
     doing = "runbook was restarting the kubelet"

@@ -1,0 +1,85 @@
+"""How long a restore will take, from the journal of an earlier run of the same plan. Nothing is guessed."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from runbook.base.clock import between
+from runbook.base.errors import RunbookError
+from runbook.base.text import duration, size
+from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.procedures.replay import replay_run
+from runbook.runs.directory import all_runs, state_path
+from runbook.runs.run_state import Replay, at
+
+if TYPE_CHECKING:
+    from runbook.model.finding import Finding
+    from runbook.model.plan import Plan
+
+RUNS = 10
+"""Maximum number of journals to read."""
+SIMILAR = 4
+"""A rate is used for snapshots up to this factor larger or smaller. Fixed costs dominate the time of a small one."""
+UNKNOWN = "no estimate: no earlier run of this plan on this machine has measured a rate"
+
+
+@dataclass(frozen=True)
+class Measured:
+    """The figures of an earlier run. ``prepare_seconds``: to copy the snapshot and restore it, before the outage."""
+
+    run: str
+    snapshot_bytes: int
+    prepare_seconds: float
+    outage_seconds: float
+
+    def seconds_for(self, octets: int | None) -> float | None:
+        """Return the time to prepare a snapshot of this size; None if the size is unknown or too different."""
+        factor = (octets or 0) / self.snapshot_bytes
+        return self.prepare_seconds * factor if 1 / SIMILAR <= factor <= SIMILAR else None
+
+
+def snapshot_bytes(findings: Sequence[Finding]) -> int | None:
+    """Return the snapshot's size as the checks found it; None if they did not."""
+    return next((f.data["bytes"] for f in findings if f.check == SnapshotWhole.id() and "bytes" in f.data), None)
+
+
+def measured(plan: Plan) -> Measured | None:
+    """Return the figures of the newest run with this plan's name and nodes that got through its outage in one go."""
+    same = (plan.name, [n.name for n in plan.nodes])
+    with suppress(RunbookError, OSError):
+        known = all_runs() if (state_path() / "runs").is_dir() else []  # a preview creates nothing
+        for run in [run for run in known if run.id.startswith(f"{plan.name}-")][:RUNS]:
+            with suppress(RunbookError, OSError):
+                past = replay_run(run)
+                if (past.header.get("plan"), past.header.get("nodes")) == same and (found := _figures(past)):
+                    return found
+    return None
+
+
+def _figures(past: Replay) -> Measured | None:
+    """Only the first engine's lines count: the time of a halt is no measurement."""
+    first = next((line["epoch"] for line in past.lines if line["event"] == "engine"), None)
+    lines = [line for line in past.lines if line["epoch"] == first]
+    times = {(x["step"], x["to"]): at(x) for x in lines if x["event"] == "step" and "joining" not in x}
+    data = (line.get("data") for line in lines if line.get("check") == SnapshotWhole.id())
+    octets = next((one.get("bytes") for one in data if isinstance(one, dict)), None)
+    began, ended = times.get((past.roles.stage, "ACTING")), times.get((past.roles.restore, "DONE"))
+    down, up = past.outages[0] if past.outages and (past.roles.start_api, "DONE") in times else (None, None)
+    if not (began and ended and down and up and began < ended and isinstance(octets, int) and 0 < octets < 2**63):
+        return None
+    return Measured(past.run, octets, between(began, ended), between(down, up))
+
+
+def words(earlier: Measured | None, octets: int | None) -> str:
+    """Return the estimate for a snapshot of this size, or else what was measured."""
+    if not earlier:
+        return UNKNOWN
+    outage = f"its outage took {duration(earlier.outage_seconds)}"
+    if (seconds := earlier.seconds_for(octets)) is None:
+        took = f"{size(earlier.snapshot_bytes)} in {duration(earlier.prepare_seconds)}"
+        return f"{'no estimate for this size: ' if octets else ''}an earlier run copied and restored {took}; {outage}"
+    rate = size(round(earlier.snapshot_bytes / earlier.prepare_seconds))
+    return f"about {duration(seconds)} to copy and restore, at the {rate}/s of an earlier run; {outage}"

@@ -1,0 +1,89 @@
+"""What a responder is shown: the figures of the first usability trial, and the same figures now.
+
+Run: `python -m tests.bench.cockpit`. The hosts are fake, and the findings of their checks are given.
+"""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+import pytest
+
+from runbook.base.text import columns
+from runbook.cli.main import cli
+from runbook.model.finding import Finding, Severity
+from runbook.model.trouble import Cause
+from tests.fake.desk import Desk
+
+ROOT = Path(__file__).resolve().parents[2]
+USUAL = [
+    *(Finding(check, "", Severity.OK, check) for check in ("SnapshotWhole", "SnapshotContent", "WhatIsLost")),
+    Finding("Clocks", "m2", Severity.WARNS, "its clock is 9 s behind", "start chronyd"),
+    Finding("RestoreNeeded", "", Severity.WARNS, "the cluster is healthy", "think again"),
+]
+"""Findings that are always shown, and two warnings."""
+FULL = Finding("DiskSpace", "m3", Severity.BLOCKS, "1 MiB free", "free disk space")
+
+
+def commands(command: click.Command = cli) -> Iterator[click.Command]:
+    """All commands and groups."""
+    yield command
+    if isinstance(command, click.Group):
+        context = click.Context(command)
+        for name in command.list_commands(context):
+            if found := command.get_command(context, name):
+                yield from commands(found)
+
+
+def dead(*names: str) -> list[Finding]:
+    return [Finding("Reachable", name, Severity.BLOCKS, "no answer", "boot", code=Cause.UNREACHABLE) for name in names]
+
+
+def lines(desk: Desk, findings: list[Finding], verb: str, *options: str, code: int = 0) -> int:
+    """The number of lines that a command prints."""
+    desk.findings["preflight"] = findings
+    typed = desk.type(verb, str(desk.plan_path), *options, code=code)
+    return len((typed.out + typed.err).splitlines())
+
+
+def ways_out(desk: Desk, way: str, *names: str) -> str:
+    """How many of `preview --check`, `run` and `run --yes` name this way out."""
+    desk.findings["preflight"] = dead(*names)
+    desk.patch.setattr("runbook.cli.run.confirm", lambda *_, **__: print)
+    typed = [
+        desk.type(*words, str(desk.plan_path), code=3) for words in (["preview", "--check"], ["run"], ["run", "--yes"])
+    ]
+    return f"{sum(any(way in step for step in one.next) for one in typed)} of {len(typed)}"
+
+
+def figures(desk: Desk) -> Iterator[tuple[str, str, str, object]]:
+    """Each figure: its name, before, the goal, now."""
+    yield "lines of the preview", "1502", "60", lines(desk, [], "preview")
+    yield "  with --check and two warnings", "-", "60", lines(desk, USUAL, "preview", "--check")
+    before = (ROOT / "README.md").read_text().partition("$ runbook init")[0]
+    yield "words in the README before `init`", "2467", "300", len(before.split())
+    yield "lines of a run that one check refuses", "-", "8", lines(desk, [FULL], "run", "--yes", code=3)
+    yield "  with two warnings", "21", "8", lines(desk, [*USUAL, FULL], "run", "--yes", code=3)
+    yield "commands with the way out, 1 of 3 dead", "1 of 3", "all", ways_out(desk, "--without m3", "m3")
+    yield "commands with the way out, 2 of 3 dead", "0 of 3", "all", ways_out(desk, "survivors.yaml", "m2", "m3")
+    yield "seconds until a dead host is told", "65", "3", "needs a lab: tests/lab/test_hosts_silence.py"
+    promised = {"drill": ("drill", "--help"), "HTML": ("report", desk.restore(code=3).id, "--output", "html")}
+    missing = [name for name, words in promised.items() if desk.type(*words, code=None).code]
+    yield "missing, of `drill` and the HTML report", "both", "none", ", ".join(missing) or "none"
+    examples = [bool(command.epilog) for command in commands()]
+    yield "help texts with an example", "0 of 30", "all", f"{sum(examples)} of {len(examples)}"
+    yield "silent seconds before the question, 0.8 GiB", "4.5", "1", "not measured: needs a lab, and has no test there"
+
+
+def main() -> None:
+    """Measure and print."""
+    with tempfile.TemporaryDirectory() as home, pytest.MonkeyPatch.context() as patch:
+        rows = [tuple(map(str, row)) for row in figures(Desk(Path(home), patch))]
+    print("\n".join(columns([("figure", "before", "goal", "now"), *rows])))
+
+
+if __name__ == "__main__":
+    main()

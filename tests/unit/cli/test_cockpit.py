@@ -1,0 +1,93 @@
+"""What a responder is shown: how much, with which help, and while a run moves."""
+
+from __future__ import annotations
+
+import json
+import re
+from contextlib import ExitStack
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import click
+import pytest
+from click.shell_completion import ShellComplete
+
+from runbook.cli.main import cli
+from runbook.runs.directory import Run
+from tests.bench.cockpit import FULL, ROOT, USUAL, commands, dead, lines, ways_out
+from tests.fake.desk import Desk
+
+
+@pytest.fixture
+def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
+    return Desk(tmp_path, monkeypatch)
+
+
+def test_a_checked_preview_fits_on_a_page(desk: Desk) -> None:
+    assert lines(desk, USUAL, "preview", "--check") <= 60
+
+
+def test_a_refusal_is_short_and_has_the_way_out(desk: Desk) -> None:
+    for found in (FULL, *dead("m3")):
+        assert lines(desk, [found], "run", "--yes", code=3) <= 8
+        assert lines(desk, [*USUAL, found], "run", "--yes", code=3) <= 9, "all warnings share one line"
+    assert ways_out(desk, "--without m3", "m3") == ways_out(desk, "survivors.yaml", "m2", "m3") == "3 of 3"
+
+
+def test_every_command_has_an_example_and_json(desk: Desk) -> None:
+    for command in commands():
+        assert command.epilog, command.name
+        assert isinstance(command, click.Group) or any("--output" in p.opts for p in command.params), command.name
+    assert re.findall(r"\d+", cli.help or "") == [*"01234567", "130"]
+    assert json.loads(desk.type("completion", "zsh", "--output", "json").out)["shell"] == "zsh"
+
+
+def test_lab_exec_completes_hosts_and_prints_json(desk: Desk) -> None:
+    lab = SimpleNamespace(
+        hosts=[SimpleNamespace(name=name) for name in ("m1", "w1")], argv=lambda _, words: words, operator_env=dict
+    )
+    desk.patch.setattr("runbook.cli.lab.Lab", lambda _: lab)
+    assert [one.value for one in ShellComplete(cli, {}, "runbook", "").get_completions(["lab", "exec"], "m")] == ["m1"]
+    typed = desk.type("lab", "exec", "--output", "json", "m1", "--", "sh", "-c", "echo hi; exit 9", code=9)
+    assert json.loads(typed.out) == {"host": "m1", "exit_code": 9, "stdout": "hi\n", "stderr": ""}
+
+
+def moving(desk: Desk) -> ExitStack:
+    """A run in its outage, with an engine. Closing the stack completes the run and ends the engine."""
+    run, stack = desk.restore(), ExitStack()
+    whole = run.journal_path.read_bytes()
+    cut = next(i for i, line in enumerate(run.lines()) if line.get("step") == "StartEtcd")
+    run.journal_path.write_bytes(b"".join(whole.splitlines(keepends=True)[:cut]))
+    stack.enter_context(run.locked())
+    stack.callback(run.journal_path.write_bytes, whole)
+    return stack
+
+
+def test_status_follows_a_moving_run(desk: Desk) -> None:
+    with moving(desk) as engine:
+        desk.type("status", "--exit-code", code=5)
+        desk.patch.setattr("runbook.cli.status.time", SimpleNamespace(sleep=lambda _: engine.close()))
+        typed = desk.type("status", "--follow", "--exit-code", "--output", "json")
+    assert [json.loads(line)["state"] for line in typed.out.splitlines()] == ["outage", "complete"]
+
+
+def test_a_run_that_completes_while_status_looks_has_not_halted(desk: Desk) -> None:
+    with moving(desk) as engine:
+
+        def gone(_: Any) -> None:
+            engine.close()
+
+        desk.patch.setattr(Run, "engine", gone)
+        desk.type("status", "--exit-code")
+
+
+def test_the_cronjob_names_the_image_with_both_etcd_versions(desk: Desk) -> None:
+    recipe, page = (ROOT / "Containerfile").read_text(), (ROOT / "docs/install.md").read_text()
+    assert (
+        re.findall(r"^ARG (\w+)$", recipe, re.MULTILINE)
+        == re.findall(r"--build-arg (\w+)=etcd", page)
+        == ["ETCD_3_5", "ETCD_3_6"]
+    )
+    (image,) = re.findall(r"podman push (\S+)", page)
+    assert image in desk.type("snapshot", "schedule", str(ROOT / "plans/backup.yaml")).out
