@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from runbook.hosts import openssh, remote_command, remote_script, small_files, traffic
+from runbook.hosts import copy_progress, openssh, remote_command, remote_script, small_files, traffic
 from runbook.hosts import upload as transfer
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link, dial, link_to
@@ -144,9 +144,10 @@ class Fleet:
         else:
             guarded, intent = self._guarded(link), self._intent(key, action)
             where = f"{self._targets[link.address.name].run_dir}/commands/{key}"
-            result = remote_command.Errand(link, action.timeout, call.stop).run(
-                lambda word: guarded.run(word, key, intent, action), where
-            )
+            with copy_progress.measured(link, action):
+                result = remote_command.Errand(link, action.timeout, call.stop).run(
+                    lambda word: guarded.run(word, key, intent, action), where
+                )
             result = remote_command.scrubbed(action, result)
         if result.unknown:
             # The script may still arrive there, so the next script on that host must bar it first.

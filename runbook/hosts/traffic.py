@@ -26,6 +26,8 @@ class Upload:
     size: int = 0
     sent: int = 0
     began: float = field(default_factory=time.monotonic)
+    on_host: bool = False
+    """The host itself makes the copy, as the first part of a restore."""
 
     @property
     def rate(self) -> float:

@@ -66,6 +66,8 @@ class Command:
     """Much depends on the answer, so the question is always asked again after a time-out."""
     waits: str = ""
     """What the command waits for on the host, for the responder; "" if its own text is enough."""
+    copies: tuple[str, str] | None = None
+    """A large file on the host, and the copy that the command makes of it. Their sizes show the progress."""
 
     def words(self) -> tuple[str, ...]:
         """Return the real arguments, secrets included. Only for sending to a host."""

@@ -123,7 +123,7 @@ def checked(plan: Plan, bound: Binding) -> Verdict:
         return Verdict(plan, bound, lacking, error=_refused(plan, bound, lacking), asked=False)
     hosts, there = connect(bound), _present(plan, bound)
     try:
-        with waiting.told(sys.stderr):
+        with waiting.busy(sys.stderr, "checking the hosts"):
             say = partial(waiting.say, sys.stderr)
             found = inspect("preflight", plan, bound, hosts, there, RealClock(), tell=say)
         missed = finding_text.not_asked(plan, there, found)

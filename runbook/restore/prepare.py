@@ -17,6 +17,9 @@ from runbook.restore import snapshot_supply as supply
 from runbook.restore.binding import binding_for_checks, leaving_out, preview_binding
 from runbook.restore.prefetch import bound_meanwhile
 from runbook.view.preview import document as preview
+from runbook.view.progress import waiting
+
+HASHING = "verifying the snapshot"
 
 
 @dataclass(frozen=True)
@@ -55,7 +58,8 @@ def prepare(plan: Plan, without: Sequence[str] = (), approve: str | None = None,
     Refused if the snapshot cannot be found, or is damaged.
     """
     plan = supply.located(plan, again("run", str(plan.file), without), sys.stderr)
-    bound, note = bound_meanwhile(plan, agreed=agreed)
+    with waiting.busy(sys.stderr, HASHING):
+        bound, note = bound_meanwhile(plan, agreed=agreed)
     made = Restore(plan, leaving_out(plan, bound, without) if without else bound, note, agreed)
     if approve is not None:
         _approved(made, approve)
@@ -64,7 +68,8 @@ def prepare(plan: Plan, without: Sequence[str] = (), approve: str | None = None,
 
 def for_preview(plan: Plan, without: Sequence[str] = (), *, check: bool = False) -> Restore:
     """Return the restore as known without a connection. With ``check``, the checks report a damaged snapshot."""
-    bound, note = binding_for_checks(plan) if check else preview_binding(plan)
+    with waiting.busy(sys.stderr, HASHING):
+        bound, note = binding_for_checks(plan) if check else preview_binding(plan)
     return Restore(plan, leaving_out(plan, bound, without) if without else bound, note)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from runbook.base import untrusted
 from runbook.cluster import etcd
@@ -69,7 +70,9 @@ def restore(n: Target) -> Command:
     if n.plan.snapshot.allow_missing_trailer:
         words += ["--skip-hash-check"]
     before = (*restore_words(n), n.bound.sha256, n.plan.owner)
-    return script(scripts.RESTORE, *before, *words, timeout=n.plan.timeouts.restore)
+    _, data_dir, _, tag = restore_words(n)
+    copies = in_generation(n, "snapshot.db"), f"{data_dir}/.{tag}.restoring/data/member/snap/db"
+    return replace(script(scripts.RESTORE, *before, *words, timeout=n.plan.timeouts.restore), copies=copies)
 
 
 def restored(n: Target) -> Probe:

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 SAFE = "Ctrl-C is safe"
 LEAST = 1 << 20
 """Size in bytes from which on the progress of an upload is shown."""
+TRAILER = 32
+"""Bytes of the checksum that etcdutl cuts off its copy of a snapshot."""
 PHASES = {
     "planned": "starting",
     "outage": "restoring",
@@ -89,15 +91,16 @@ def sending(files: Mapping[str, Upload]) -> str:
 
     The hosts then verify the checksum, which takes a while for a large file.
     """
-    under_way = {host: one for host, one in files.items() if one.sent + 1 < one.size}
+    under_way = {host: one for host, one in files.items() if one.sent + (TRAILER if one.on_host else 1) < one.size}
     if not under_way:
         return ""
     slowest = min(under_way, key=lambda host: under_way[host].sent / under_way[host].size)
     one = under_way[slowest]
-    said = f"uploading {so_far(one.sent, one.size)} ({100 * one.sent // one.size} %)"
+    doing = "restoring: copied" if one.on_host else "uploading"
+    said = f"{doing} {so_far(one.sent, one.size)} ({100 * one.sent // one.size} %)"
     if one.rate:
         said += f", {size(round(one.rate))}/s, {duration(round((one.size - one.sent) / one.rate))} left"
-    return f"{said}; slowest: {slowest}" if len(files) > 1 else f"{said}, to {slowest}"
+    return f"{said}; slowest: {slowest}" if len(files) > 1 else f"{said}, {'on' if one.on_host else 'to'} {slowest}"
 
 
 def if_interrupted(past: Replay, run: str) -> list[str]:

@@ -13,7 +13,7 @@ from runbook.base.text import printable
 from runbook.snapshots.format.reader import coming
 
 FIRST = 2.0
-"""Seconds of waiting before the first message."""
+"""Seconds of waiting before the first message on a separate line."""
 EVERY = 10.0
 """Seconds between two messages on separate lines."""
 REDRAWN = 0.5
@@ -37,6 +37,14 @@ def told(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[None
         teller.join(1.0)
 
 
+def busy(stream: TextIO, doing: str) -> contextlib.AbstractContextManager[None]:
+    """Like :func:`told`. A terminal is never silent: without other news, it shows ``doing`` and the seconds so far."""
+    if not is_terminal(stream):
+        return told(stream)
+    began = time.monotonic()
+    return told(stream, lambda: _reading() or f"{doing}, {time.monotonic() - began:.0f} s")
+
+
 def say(stream: TextIO, text: str) -> None:
     """Print one line that stays, even during such messages. Write errors are ignored."""
     with contextlib.suppress(OSError, ValueError):
@@ -50,11 +58,11 @@ def _reading() -> str:
 
 
 def _tell(stream: TextIO, over: threading.Event, says: Callable[[], str]) -> None:
-    if over.wait(FIRST):
-        return
     spoke = -EVERY
     with contextlib.suppress(OSError, ValueError):
         drawn = is_terminal(stream)
+        if over.wait(REDRAWN / 2 if drawn else FIRST):
+            return
         while True:
             text = printable(says())
             if drawn:

@@ -1,0 +1,89 @@
+"""A restore as a person types it, on a terminal: no long silence, the questions, and the progress of the restore."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import select
+import subprocess
+import sys
+import termios
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from runbook.lab import Lab
+from runbook.view.progress import waiting
+from tests.lab.kit import Desk
+from tests.patience import patient
+
+pytestmark = pytest.mark.lab
+QUESTION = "Type test to continue"
+LATE = "/registry/configmaps/default/late"
+SLOW_DISK = """#!/bin/sh
+# A stand-in for a slow disk: the file that the real etcdutl wrote has half its size for some seconds.
+etcdutl "$@" || exit
+cd /proc/self/fd/7/data/member/snap 2> /dev/null || exit 0
+mv db whole && head -c $(($(stat -c %s whole) / 2 + 64)) whole > db && sleep {seconds} && mv whole db
+"""
+
+
+class Terminal:
+    """``silence`` is the longest wait for output so far, in seconds."""
+
+    def __init__(self, fd: int) -> None:
+        self.fd, self.silence = fd, 0.0
+
+    def until(self, text: str) -> None:
+        shown = b""
+        while text.encode() not in shown:
+            began = time.monotonic()
+            assert select.select([self.fd], [], [], patient(30))[0], shown[-3000:].decode(errors="replace")
+            self.silence = max(self.silence, time.monotonic() - began)
+            shown += os.read(self.fd, 1 << 16)
+
+    def answer(self) -> None:
+        self.until(QUESTION)
+        os.write(self.fd, b"test\n")
+
+
+@contextlib.contextmanager
+def typed_run(desk: Desk) -> Iterator[Terminal]:
+    ours, theirs = os.openpty()
+    termios.tcsetwinsize(theirs, (40, 160))
+    env = {**os.environ, "RUNBOOK_STATE_DIR": str(desk.home / "state"), "TERM": "xterm"}
+    env.pop("NO_COLOR", None)
+    argv = [sys.executable, "-m", "runbook", "run", str(desk.plan)]
+    with subprocess.Popen(argv, env=env, stdin=theirs, stdout=theirs, stderr=theirs) as process:
+        try:
+            yield Terminal(ours)
+            while process.poll() is None:
+                if select.select([ours], [], [], 0.1)[0]:
+                    os.read(ours, 1 << 16)
+        finally:
+            process.kill()
+            os.close(ours)
+            os.close(theirs)
+    assert process.returncode == 0
+
+
+def test_a_write_during_the_question_is_asked_about(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    desk = Desk(fresh_lab(nodes=1), tmp_path)
+    desk.lab.fill(mb=2)
+    slow = SLOW_DISK.format(seconds=int(patient(2)) + 3)
+    desk.lab.exec("m1", ["sh", "-c", "cat > /root/slow && chmod +x /root/slow"], input=slow, check=True)
+    desk.write_plan(tools={"etcdutl": "/root/slow"})
+    desk.take_snapshot()
+    with typed_run(desk) as terminal:
+        terminal.until(waiting.CLEAR)
+        first, terminal.silence = terminal.silence, 0
+        terminal.until(QUESTION)
+        print(f"longest silence before the question: {terminal.silence:.2f} s; first output after {first:.2f} s")
+        assert terminal.silence < patient(1) + waiting.REDRAWN
+        desk.put(LATE, "written during the question")
+        os.write(terminal.fd, b"test\n")
+        terminal.answer()
+        terminal.until("(50 %)")
+    assert (desk.get("m1", "era"), desk.get("m1", LATE)) == ("kept", "")
