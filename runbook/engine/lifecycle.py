@@ -233,8 +233,7 @@ class RunState:
     def record(self, event: EventData) -> None:
         """Journal the transition before the state changes."""
         source, dest = _ends(event)
-        said = event.kwargs
-        self.crew.record_run(source, dest, str(said.get("why", "")), str(said.get("reason", "")))
+        self.crew.record_run(source, dest, event.kwargs["why"], event.kwargs["reason"])
         if dest == "halted" and source != "rolling-back":  # an undone rollback leaves this value unchanged
             self.halted_from = source
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+from unittest.mock import Mock, call
 
 import pytest
 
@@ -256,6 +257,33 @@ def test_starting_a_run_in_a_state_fires_nothing(state: str) -> None:
     crew = Crew()
     assert RunState(crew, state).state == state
     assert not crew.heard
+
+
+def test_the_crew_gets_the_step_and_the_journal_gets_the_reasons() -> None:
+    step, views = StopEtcd(), {"m1": READY}
+    crew = Mock(wraps=Crew(views))
+    current = StepRun(step, crew)
+    assert current.views == {}
+    current.proceed()
+    current.rollback()
+    RunState(crew, "outage").go("halt", "why", "code")
+    assert crew.mock_calls == [
+        call.observe(step, "PENDING"),
+        call.record_step(step, "PENDING", "ACTING", "proceed", views),
+        call.act(step),
+        call.record_step(step, "ACTING", "UNDOING", "rollback", {}),
+        call.undo(step),
+        call.record_run("outage", "halted", "why", "code"),
+    ]
+
+
+def test_a_table_has_one_row_for_each_source() -> None:
+    rows = lifecycle._rows("go", (("one", "two"), "end", "guard"), ("one", "other", ""))
+    assert [tuple(row.values()) for row in rows] == [
+        ("go", "one", "end", ["guard"]),
+        ("go", "two", "end", ["guard"]),
+        ("go", "one", "other", []),
+    ]
 
 
 def test_no_way_around_the_tables() -> None:
