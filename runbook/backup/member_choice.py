@@ -164,7 +164,7 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
         found.why, found.do = f"the owner of {path} cannot be read", on(target.node, "ls", "-ld", path)
     elif loose:  # root runs etcdctl from there
         found.why = f"users other than root can change programs that run as root in {path}: {', '.join(loose)}"
-        found.do = "set spec.paths.workspace to a directory owned by root, such as /var/lib/etcd-runbook"
+        found.do = workspace.MAKE_PRIVATE
     elif missing:
         found.why = f"{' and '.join(missing)} not found"
         found.do = (

@@ -271,7 +271,10 @@ def _meanwhile(jobs: Sequence[Callable[[], None]]) -> Iterator[None]:
 
 def _failed(check: Check, error: Exception) -> Finding:
     saw = f"the check itself failed: {type(error).__name__}: {brief(error, 500)}"
-    do = "this is a bug in runbook: please report it, with this message"
+    do = (
+        "this is a bug in runbook: please report it, with this message; fix any other findings and try again; if it "
+        "still blocks, `runbook preview --scripts PLAN` prints the commands for a restore by hand"
+    )
     return check.warns("", saw, do) if check.severity is Severity.WARNS else check.blocks("", saw, do)
 
 

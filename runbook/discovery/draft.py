@@ -109,6 +109,8 @@ class Known:
 def run_command(draft: Draft, seen: Sequence[Seen], file: str) -> str:
     """Return the command that runs the plan, without the silent hosts if a run can continue without them."""
     spare = _spare(draft, seen)
+    if not spare and {s.place.host for s in seen if s.silent} & {n.host for n in draft.nodes}:
+        return NextStep(f"runbook run {file}", "only once most hosts answer; otherwise the preview prints the way out")
     return f"runbook run {file}{_without(spare)}" + (NextStep("", f"if {listed(spare)} stays down") if spare else "")
 
 
@@ -251,7 +253,7 @@ def _stranger(draft: Draft, m: Known) -> None:
     elif m.living is False:
         text = f"{who} does not answer, and is not given with --host: {add}, or make sure that it never starts again"
     else:
-        text = f"{who} is not given with --host ({m.by}): {add}, unless it was removed from the cluster"
+        text = f"{who} is not given with --host ({m.by}): {add}, unless it was removed or is gone for good"
     draft.warn("nodes", text)
 
 

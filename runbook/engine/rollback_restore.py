@@ -93,7 +93,8 @@ class RollbackRestore:
         left = self.abandon(why)
         after = self.live.situation()
         after["true"] = "\n".join([LEFT_ALONE, *([left] if left else []), after["true"]])
-        after["next"] = (*more, *after["next"])
+        refused = run_commands.back(self.live.past, self.live.bound.run).command if more else ""
+        after["next"] = (*more, *(step for step in after["next"] if NextStep(step).command != refused))
         raise Refused(message, reference="rollback-refused", **after)
 
     def _shared(self) -> Sequence[Step]:

@@ -190,7 +190,7 @@ def table(
     groups = grouped(findings)
     legend = [f"{NOT_ASKED} not checked: the host does not answer"] if missed else []
     said = [*well(findings), *told(groups)]
-    count = [] if whole else [f"{len(passed)} check{_s(passed)} passed"]
+    count = [] if whole else [f"{len(passed)} check{_s(passed)} passed{' on every host' if missed else ''}"]
     return [*(lines if len(made) > 1 else []), *legend, *count, "", *said, *([""] if said else []), counted(groups)]
 
 

@@ -244,7 +244,7 @@ def test_a_check_of_the_plans_own(lab: Lab, plan: Plan, tmp_path: Path) -> None:
     )
     found = asked(lab, replace(plan, verify=Verify(checks=mine)), "OwnChecks", group="verify")
     assert told(found) == {("OwnChecks", "m2", "blocks")}
-    assert "wrong: exit code 3: it is 42" in saws(found, "OwnChecks")
+    assert "`wrong` failed with exit code 3: it is 42" in saws(found, "OwnChecks")
     assert (tmp_path / "ran").exists()
 
 

@@ -96,7 +96,10 @@ def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] =
                 yield replace(say(place.name, saw, _advice(place, SUDO) + more), code=SUDO.cause)
             elif result.out.strip() != "0":
                 saw = f"commands on this host run with the user ID {brief(result.out)}, not as root (0)"
-                yield replace(say(place.name, saw, _advice(place, SUDO) + more), code=SUDO.cause)
+                do = (
+                    f"set spec.ssh.sudo to always, and allow this login to use sudo without a password (NOPASSWD){more}"
+                )
+                yield replace(say(place.name, saw, do), code=SUDO.cause)
             else:
                 yield check.ok(place.name, f"{place.ssh.user}@{place.host} answers, and runs commands as root")
 

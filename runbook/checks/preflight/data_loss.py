@@ -144,7 +144,7 @@ def _by_kind(places: Mapping[str, int]) -> Counter[str]:
 
 
 class WhatIsLost(OfContent):
-    """Nothing was written since the snapshot was taken."""
+    """Writes since the snapshot, which a restore loses."""
 
     advice = "Use a newer snapshot, or save the new objects first."
     severity, tells = Severity.WARNS, True

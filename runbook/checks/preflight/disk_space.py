@@ -116,7 +116,10 @@ class DiskSpace(Check):
                 short = True
                 yield self.blocks(node.name, f"{where}: {fs.free_inodes} inodes free, {INODES} needed", do)
         if not short:
-            rooms = (f"{listed(paths[d])}: {size(fs.free)} free, {size(wanted[d])} needed" for d, fs in systems.items())
+            rooms = (
+                f"{listed(paths[d])}: {size(fs.free)} free, {size(wanted[d] + reserve(fs.total))} needed"
+                for d, fs in systems.items()
+            )
             yield self.ok(node.name, "; ".join(rooms))
 
 

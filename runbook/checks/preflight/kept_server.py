@@ -40,8 +40,6 @@ class KeptServer(Check):
                 do = "install the `etcd` program, in the version of the cluster's etcd, on this host's PATH"
                 yield self.warns(name, saw, do)
             else:
-                saw = (
-                    "no host has a copy of the etcd program: no rollback will be possible once API servers have started"
-                )
-                do = "to keep it possible: press Ctrl-C, type `runbook rollback`, set spec.tools.etcd, start a new run"
+                saw = "no host has a copy of the etcd program: a rollback needs one once API servers have started"
+                do = "before a rollback, install `etcd` in the cluster's version on the PATH of each host"
                 yield self.warns(name, saw, do)

@@ -127,7 +127,8 @@ class OnManifests(Check):
                 yield from self.host(plan, node, found, *more)
             elif isinstance(self, Manifests):
                 saw = f"cannot read {node.paths.manifests}: {result.tail() or 'the listing is incomplete'}"
-                do = "set spec.paths.manifests in the plan to the kubelet's staticPodPath"
+                do = "set spec.paths.manifests to the kubelet's staticPodPath; if it is that already, "
+                do += f"look at the files: {on(node, 'ls', '-la', node.paths.manifests)}"
                 yield self.blocks(node.name, saw, do)
 
     @abstractmethod

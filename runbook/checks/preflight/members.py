@@ -37,7 +37,7 @@ REFUSED = re.compile(r"x509: [^\"\\]{1,120}|tls: [^\"\\]{1,120}|etcdserver: perm
 """etcdctl errors if the server rejects the client's certificate, or the client rejects the server's."""
 LEAVES = (
     "on that host, move etcd.yaml and kube-apiserver.yaml out of the manifests directory and keep both stopped; "
-    "after the rollback, join the host to the cluster again"
+    "then repeat this rollback; afterwards, join the host to the cluster again"
 )
 ADD_MEMBER = "add the member to spec.nodes; otherwise there would be two clusters after the restore"
 NEVER_START = "make sure that this member never starts again with its old data"

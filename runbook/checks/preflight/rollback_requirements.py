@@ -26,7 +26,7 @@ KINDS = ("bytes", "room")
 
 
 class WayBack(Check):
-    """A rollback stays possible after the API servers have started."""
+    """What a rollback needs after the API servers have started."""
 
     advice = "Install an etcd server of the same version, or free disk space."
     severity = Severity.WARNS

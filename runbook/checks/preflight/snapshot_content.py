@@ -167,7 +167,8 @@ class SnapshotContent(OfContent):
             yield self.blocks("", f"{path} contains no keys, so there is nothing to restore", "use another snapshot")
             return
         version = content.storage_version or content.cluster_version
-        summary = f"{content.keys} keys ({shown(content.kinds)}), from etcd {version or 'of an unknown version'}"
+        minor = ".".join((version or "").split(".")[:2])  # etcd stores no patch version
+        summary = f"{content.keys} keys ({shown(content.kinds)}), from etcd {minor or 'of an unknown version'}"
         if version:
             yield from self._versions(plan, version, answers)
         theirs = {m.name for m in content.members} | {url for m in content.members for url in m.peer_urls}

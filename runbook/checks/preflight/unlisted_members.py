@@ -200,7 +200,8 @@ class Peers(Check):
                     self._take(it, k, seen.node, more, planned)
             if len(strangers) > LIMIT:
                 saw = f"this host's files name more than {LIMIT} etcd members outside the plan; not all were checked"
-                yield self.warns(seen.node.name, saw, "make sure that none of these members is running")
+                rest = listed(url for k in strangers[LIMIT:] for url in k.peer_urls or k.client_urls)
+                yield self.warns(seen.node.name, saw, f"make sure that these are not running either: {rest}")
         yield from self._findings(plan, bound, [it for it in found.values() if it.answers or not it.planned])
 
     def _take(self, it: _Stranger, k: Known, node: Node, more: Sequence[Result], planned: set[int]) -> None:

@@ -14,6 +14,10 @@ from runbook.model.step import Binding, Command, Result, Target
 
 LOOK = shell("owners_of_parents", "workspace.LOOK")
 EVERYBODY, GROUP, STICKY = 0o002, 0o020, 0o1000
+MAKE_PRIVATE = (
+    "set spec.paths.workspace to another directory, below directories that only root can change; or, if only runbook "
+    "uses the listed ones, check their content, then apply `chown root:` and `chmod go-w` to them"
+)
 
 
 class WorkspaceOwner(Check):
@@ -37,8 +41,7 @@ class WorkspaceOwner(Check):
                 continue
             if loose:
                 saw = f"users other than root can change the files of a run in {path}: {', '.join(loose)}"
-                do = "set spec.paths.workspace to a directory that belongs to root, such as /var/lib/etcd-runbook"
-                yield self.blocks(node.name, saw, do)
+                yield self.blocks(node.name, saw, MAKE_PRIVATE)
             else:
                 yield self.ok(node.name, f"only root can write to {path}")
 

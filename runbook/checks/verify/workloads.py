@@ -121,8 +121,8 @@ class NodesReady(OnCluster):
             but = f", except {listed(bound.absent)}: the run continues without it" if bound.absent else ""
             yield self.ok("", f"{sum(not why for why in nodes.values())} nodes Ready{but}")
         if gone:
-            saw = f"control planes outside the plan are not Ready: {listed(gone)}"
-            delete = shlex.join(("kubectl", "delete", "node", *gone))
+            saw = f"control planes outside the plan have not reported Ready since the restore: {listed(gone)}"
+            delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", plan.nodes[0].paths.kubeconfig))
             do = f"if {listed(gone)} will not be back: {delete}; then join new ones: kubeadm join --control-plane"
             yield self.warns("", saw, do, LATER)
 
@@ -259,7 +259,8 @@ class _Objects(OnCluster):
             if bad:
                 do = (
                     "correct spec.verify in the plan if it names a wrong object; if a Secret cannot be decrypted, put "
-                    "back the encryption configuration from the time of the snapshot"
+                    "back the encryption configuration from the time of the snapshot; if access is forbidden, set "
+                    "spec.paths.kubeconfig to an administrator's file, or repair its ClusterRoleBinding"
                 )
                 yield self.blocks(node.name, f"the API server on this host cannot read {'; '.join(bad)}", do)
             else:
@@ -349,8 +350,9 @@ class OwnChecks(OnCluster):
             if result.ok:
                 yield self.ok(host, name)
             else:
-                saw = f"{name}: exit code {result.code}: {result.tail() or 'no output'}"
-                yield self.blocks(host, saw, "run the check manually; it is in spec.verify.checks of the plan")
+                saw = f"your check `{name}` failed with exit code {result.code}: {result.tail() or 'no output'}"
+                do = f"run the check manually on {host or 'this machine'}; it is in spec.verify.checks of the plan"
+                yield self.blocks(host, saw, do)
 
 
 class HeldBack(OnCluster):

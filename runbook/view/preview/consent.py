@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from runbook.base.text import printable, size, visible
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.disk_space import DiskSpace
+from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.guidance import findings as finding_text
 from runbook.guidance.host_facts import together
 from runbook.view.preview import estimate
@@ -21,8 +22,9 @@ if TYPE_CHECKING:
 WIDTH = 98
 """Lines are wrapped at words, so that no part of a loss or a warning is cut off."""
 LABEL = 16
-OUTAGE = "begins when every host is prepared; took 12 s on a test cluster of three hosts"
+OUTAGE = "begins when every host is prepared; took 12 s on a healthy test cluster, 40 s on a dead one"
 BACK = "`runbook rollback`, until you type `runbook finish`"
+DOUBTFUL = "but perhaps only until the restored API servers start: see the warning above"
 
 
 def render(plan: Plan, bound: Binding, note: str, findings: Sequence[Finding]) -> str:
@@ -38,13 +40,17 @@ def render(plan: Plan, bound: Binding, note: str, findings: Sequence[Finding]) -
     rows = [
         ("Snapshot", [f"{plan.snapshot.shown} ({note})" if note else plan.snapshot.shown]),
         ("You lose", _lines(lost) or ["unknown: the changes since the snapshot could not be determined"]),
+        ("You get back", [f"the deleted objects ({f.data['deleted']})" for f in lost if f.data.get("deleted")]),
         ("Hosts", [", ".join(there), *absent]),
         ("Checks", [f"{passed} passed{'; read the warnings:' if warnings else ''}", *warnings]),
         ("Room", room or ["not measured"]),
         ("To copy", [f"{size(octets)} to each host, before the outage" if octets else "not measured"]),
         ("Time", [estimate.words(estimate.measured(plan), octets)]),
         ("API outage", [OUTAGE]),
-        ("Way back", [BACK]),
+        (
+            "Way back",
+            [BACK, *([DOUBTFUL] if any(f.check == WayBack.id() and f.severity != "ok" for f in others) else [])],
+        ),
     ]
     lines = [line for name, texts in rows for line in _paragraph(name, texts)]
     return visible("\n".join([f"Restore the cluster {plan.name}?", "", *lines]))

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from runbook.view.preview.text import Checked
 
 PHASES = {
-    Phase.PREPARE: "PREPARE: the old cluster keeps serving",
+    Phase.PREPARE: "PREPARE: nothing is stopped yet",
     Phase.OUTAGE: "OUTAGE: stop all, swap all, start all; a barrier after each step",
     Phase.VERIFY: "VERIFY: the restored cluster serves",
 }

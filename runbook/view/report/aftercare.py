@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base.text import listed, stamp
 from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.members import Members
 from runbook.checks.preflight.restore_needed import RestoreNeeded
+from runbook.checks.preflight.unlisted_members import Peers
 from runbook.model.finding import LATER, reference
 from runbook.model.step import Binding
 from runbook.view.preview.document import follow_up
@@ -19,6 +21,8 @@ if TYPE_CHECKING:
     from runbook.model.plan import Plan
     from runbook.runs.run_state import Replay
 
+LASTING = {reference(check.id()) for check in (Members, Peers)}
+"""Checks for members outside the plan. Their advice also holds after the restore."""
 WIDTH, INDENT = 100, 15
 """Of the text at the end of a command; the indent is that of ``What it means:``."""
 
@@ -82,7 +86,8 @@ def warning(found: Mapping[str, str]) -> str:
     """Return one of :func:`warnings` as text, without advice that was for before the restore."""
     said = f"{found['on'] or 'plan'}: {found['saw']}"
     if found["seen"] == "before":
-        return f"{said} (seen before the restore)"
+        lasts = f"; do: {found['do']}" if found["reference"] in LASTING else ""
+        return f"{said} (seen before the restore){lasts}"
     return f"{said}; do: {found['do']}" if found["do"] else said
 
 
@@ -97,7 +102,11 @@ def text(past: Replay, plan: Plan | None) -> list[str]:
     if not work:
         return []
     found = lost(past.lines, past)
-    kept = "; the old data still has them, until `runbook finish`" if found["created"] or found["changed"] else ""
+    kept = (
+        "; the old data still has the lost changes, until `runbook finish`"
+        if found["created"] or found["changed"]
+        else ""
+    )
     lines = _wrapped("You lost:", f"{loss(found)}{kept}")
     for number, todo in enumerate(work, 1):
         on = f" (on {todo['on']})" if todo["on"] else ""

@@ -167,7 +167,7 @@ def test_own_checks_run_where_the_plan_says() -> None:
     plan = replace(PLAN, verify=replace(PLAN.verify, checks=own))
     found = [f for f in findings(group="verify", plan=plan) if f.check == "OwnChecks"]
     assert [(f.host, f.saw, f.severity.value) for f in found] == [
-        ("", "here: exit code 3: on stderr", "blocks"),
+        ("", "your check `here` failed with exit code 3: on stderr", "blocks"),
         ("", "good", "ok"),
         ("m1", "everywhere", "ok"),
         ("m2", "everywhere", "ok"),

@@ -15,7 +15,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.trouble import Cause
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
-from runbook.view.preview import estimate
+from runbook.view.preview import consent, estimate
 from tests.bench.cockpit import FULL
 from tests.fake.desk import Desk
 from tests.support.patching import everywhere
@@ -159,3 +159,25 @@ def test_without_a_question_nothing_is_checked_twice(desk: Desk, questions: list
     desk.type("run", str(desk.plan_path), "--yes")
     assert not questions
     assert len(all_runs()) == 1
+
+
+@pytest.mark.parametrize(("seconds", "times"), [(1, 3), (25, 2)])
+def test_checks_that_wait_for_a_dead_cluster_run_once_after_the_consent(desk: Desk, seconds: int, times: int) -> None:
+    groups: list[str] = []
+
+    def inspect(group: str, *_: Any, **__: Any) -> list[Finding]:
+        groups.append(group)
+        desk.world.now += seconds
+        return []
+
+    everywhere(desk.patch, "runbook.engine.executor.inspect", inspect)
+    everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: lambda _: None)
+    desk.type("run", str(desk.plan_path))
+    assert groups.count("preflight") == times
+
+
+def test_a_doubtful_way_back_is_not_promised(desk: Desk, questions: list[str]) -> None:
+    for severity in (Severity.OK, Severity.WARNS):
+        desk.findings["preflight"] = [Finding("WayBack", "m1", severity, "seen")]
+        desk.type("run", str(desk.plan_path), code=2)
+    assert [consent.DOUBTFUL in question for question in questions] == [False, True]

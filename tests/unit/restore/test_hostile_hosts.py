@@ -208,6 +208,7 @@ def test_a_large_journal_is_read_quickly(make: Callable[[], bytes]) -> None:
     cheaply(lambda: host_copies.held({JOURNAL: raw}))
 
 
+@pytest.mark.no_cover  # tracing would count as its CPU time
 def test_a_listing_without_end_is_judged_quickly() -> None:
     words = [["claim", str(n), f"w{n}", EVIL_KEY.public] for n in range(60_000)]
     words += [["command", f"{'a' * (n % 50)}{chr(97 + n % 26)}Step.do.1.{n}.1.intent"] for n in range(100_000)]

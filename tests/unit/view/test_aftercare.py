@@ -90,3 +90,9 @@ def test_an_unverified_run_and_its_resume_tell_everything(desk: Desk) -> None:
     status = desk.type("status").out
     assert f"4. {UPGRADE}" in status
     assert "an odd role" in status
+
+
+def test_advice_on_a_member_outside_the_plan_outlasts_the_restore() -> None:
+    found = {"on": "", "saw": "seen", "do": "ADVICE", "seen": "before"}
+    assert "ADVICE" in aftercare.warning({**found, "reference": "members"})
+    assert "ADVICE" not in aftercare.warning({**found, "reference": "clock"})
