@@ -129,8 +129,8 @@ class Result:
         Secrets are masked first: the cut may remove the name or the beginning by which a secret is known.
         """
         text = self.err.strip() or self.out.strip()
-        if len(text) > SEARCHED:  # the first line is cut, so it is kept only if there is no other
-            text = text[-SEARCHED:].split("\n", 1)[-1]
+        if len(text) > SEARCHED:  # the line that is cut keeps its beginning, which may name a secret
+            text = text[:-SEARCHED].rpartition("\n")[2][:SCREENFUL] + text[-SEARCHED:]
         shown = " / ".join(redact(text).splitlines()[-lines:])
         return shown if len(shown) <= SCREENFUL else f"[…]{shown[-SCREENFUL:]}"
 

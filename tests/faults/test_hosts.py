@@ -165,7 +165,7 @@ def test_a_static_pod_does_not_come_back(row: Row) -> None:
     row.later(lambda: row.sh("m2", "systemctl start kubelet"))
     starting = reaches("StartApiServers", "ACTING")
     said = row.during(("run", row.plan, "--yes"), starting, lambda: row.sh("m2", "systemctl stop kubelet"), code=4)
-    assert "m2: no container kube-apiserver runs" in said.stderr
+    assert "m2: kube-apiserver is not running" in said.stderr
     assert f"runbook rollback {run_of(row)} --discard-writes" in said.stderr
     row.sh("m2", "systemctl start kubelet")
     row.runbook("rollback", "--discard-writes")

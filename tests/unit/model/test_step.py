@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 import pytest
 
-from runbook.model.step import Action, Irreversible, Phase, Step, Target
+from runbook.model.step import Action, Irreversible, Phase, Result, Step, Target
 
 
 def undo(self: Step, n: Target) -> Sequence[Action]:
@@ -37,3 +37,7 @@ def test_a_text_without_an_undo_is_a_promise_that_nobody_keeps() -> None:
 def test_what_every_step_must_say(name: str) -> None:
     with pytest.raises(TypeError, match=f"Toy .*{name}"):
         type("Toy", (Step,), {key: "said" for key in ("phase", "after") if key != name})
+
+
+def test_the_end_of_a_huge_line_is_shown_although_a_note_follows() -> None:
+    assert "eeee / [cut]" in Result(3, err="e" * 100_000 + "\n[cut]").tail()
