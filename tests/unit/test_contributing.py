@@ -13,6 +13,8 @@ import pytest
 
 import runbook
 
+pytestmark = pytest.mark.slow
+
 PLAN = Path(__file__).parents[2] / "plans" / "ha.yaml"
 PAGE = Path(__file__).parents[2] / "CONTRIBUTING.md"
 CHECK = '''"""A check from scratch."""
@@ -234,7 +236,6 @@ def test_a_command_is_one_file(copy: Copy) -> None:
     assert "Say hello" in copy.type("--help")
 
 
-@pytest.mark.slow
 def test_a_distribution_is_one_folder(copy: Copy) -> None:
     copy.add("procedures/toy/__init__.py", '"""A distribution from scratch."""\n')
     copy.add("procedures/toy/procedure.py", DISTRIBUTION.replace("STEP", examples()[0]))

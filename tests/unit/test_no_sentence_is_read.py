@@ -28,6 +28,7 @@ def test_with_other_words_the_program_does_the_same() -> None:
     assert played("other words") == plain
 
 
+@pytest.mark.slow
 def test_the_words_are_really_replaced() -> None:
     change = "from tests.support import scrambled; scrambled.scramble('x');"
     title = "from runbook.procedures.kubeadm.steps.outage import StopEtcd; print(StopEtcd.title())"
@@ -70,6 +71,7 @@ def searches_for_words(node: ast.AST) -> bool:
     return any(isinstance(value, str) and re.search(r"[A-Za-z]{2} [a-z]{2}", value) for value in values)
 
 
+@pytest.mark.slow
 def test_only_listed_places_search_for_words() -> None:
     """Covers the packages that the runs above do not reach."""
     found = {name: sum(map(searches_for_words, ast.walk(tree))) for name, tree in modules().items()}

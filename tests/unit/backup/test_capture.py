@@ -17,6 +17,8 @@ from runbook.backup.etcd_tools import Tool
 from runbook.hosts import remote_script
 from runbook.hosts.framing import Frames
 
+pytestmark = pytest.mark.slow
+
 WORD = "0123456789abcdef"
 DATA = os.urandom(200_000)
 ETCDCTL = """\

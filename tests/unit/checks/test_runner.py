@@ -141,6 +141,7 @@ def test_whether_etcd_lives_is_asked_again(said: Result) -> None:
     assert {f.severity for f in found.values()} == {Severity.OK}
 
 
+@pytest.mark.slow
 def test_a_slow_command_of_this_machine_is_run_again(tmp_path: Path) -> None:
     mark = tmp_path / "mark"
     text = 'test -e "$1" || { touch "$1"; sleep 9; }'

@@ -47,6 +47,8 @@ from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_file
 from tests.patience import patient
 from tests.support.healthy_cluster import DB, NODES, PLAN, four, hash_json, status_json
 
+pytestmark = pytest.mark.slow
+
 
 def sh(text: str, *words: str | Path, path: str = "") -> Result:
     """Run a script here, as a host would."""

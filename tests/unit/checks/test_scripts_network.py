@@ -25,6 +25,7 @@ def listening() -> Iterator[tuple[str, int]]:
         yield server.getsockname()[:2]
 
 
+@pytest.mark.slow
 def test_ports_that_are_open_refused_and_silent(listening: tuple[str, int]) -> None:
     with socket.create_server(("127.0.0.1", 0)) as gone:
         refused = gone.getsockname()[1]
@@ -176,6 +177,7 @@ def test_what_etcd_does_with_a_certificate(line: str, verdict: str, why: str) ->
     assert (tried.verdict, tried.certificate, tried.why) == (verdict, "/a.crt", why)
 
 
+@pytest.mark.slow
 def test_handshakes_by_a_real_openssl(tmp_path: Path) -> None:
     """A pair that is not there, a pair that does not match, and nobody who listens."""
     for name in ("a", "b"):

@@ -176,7 +176,7 @@ def test_own_checks_run_where_the_plan_says() -> None:
     ]
     no = where(lambda w: w[2:3] == ("false; true",), says("", 1, "not yet"), on="m3")
     (there,) = [f for f in told(no, plan=plan) if f.host == "m3"]
-    assert (there.severity, there.saw) == (BLOCKS, "there: exit code 1: not yet")
+    assert (there.severity, there.saw) == (BLOCKS, "your check `there` failed with exit code 1: not yet")
 
 
 def test_no_secret_leaves_its_host() -> None:

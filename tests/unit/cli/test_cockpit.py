@@ -28,6 +28,7 @@ def test_a_checked_preview_fits_on_a_page(desk: Desk) -> None:
     assert lines(desk, USUAL, "preview", "--check") <= 60
 
 
+@pytest.mark.slow
 def test_a_refusal_is_short_and_has_the_way_out(desk: Desk) -> None:
     for found in (FULL, *dead("m3")):
         assert lines(desk, [found], "run", "--yes", code=3) <= 8
@@ -64,6 +65,7 @@ def moving(desk: Desk) -> ExitStack:
     return stack
 
 
+@pytest.mark.slow
 def test_status_follows_a_moving_run(desk: Desk) -> None:
     with moving(desk) as engine:
         desk.type("status", "--exit-code", code=5)
@@ -72,6 +74,7 @@ def test_status_follows_a_moving_run(desk: Desk) -> None:
     assert [json.loads(line)["state"] for line in typed.out.splitlines()] == ["outage", "complete"]
 
 
+@pytest.mark.slow
 def test_a_run_that_completes_while_status_looks_has_not_halted(desk: Desk) -> None:
     with moving(desk) as engine:
 

@@ -17,6 +17,8 @@ from runbook.cli.confirm import confirm
 from runbook.model.finding import Finding, Severity
 from tests.fake.desk import Desk
 
+pytestmark = pytest.mark.slow
+
 FORMAT = {"format": "runbook/events/v1"}
 
 ROOT = Path(__file__).parents[3]

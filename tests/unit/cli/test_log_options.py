@@ -40,6 +40,7 @@ def test_every_command_that_talks_to_hosts_has_both_options() -> None:
         assert {"--verbose", "--log-file"} <= options, name
 
 
+@pytest.mark.slow
 def test_the_log_of_a_whole_run(desk: Desk) -> None:
     file = desk.home / "log"
     old = os.umask(0)
@@ -67,6 +68,7 @@ def test_the_error_is_the_last_line(desk: Desk) -> None:
 
 
 @pytest.mark.parametrize("file", ["/dev/full", "/no/such/directory/log", "/proc/version"])
+@pytest.mark.slow
 def test_a_log_that_cannot_be_written_stops_nothing(desk: Desk, file: str) -> None:
     assert "complete" in desk.type("run", str(desk.plan_path), "--yes", "--log-file", file).out
 

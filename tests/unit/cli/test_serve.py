@@ -30,6 +30,7 @@ def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
         ("--listen 0.0.0.0:0 --tls missing.crt missing.key", "tls-files-unusable"),
     ],
 )
+@pytest.mark.slow
 def test_other_machines_read_the_page_only_over_tls_or_if_somebody_says_so(
     desk: Desk, options: str, reference: str
 ) -> None:

@@ -11,6 +11,8 @@ import pytest
 
 from runbook.cluster.clients import ONCE_ALLOWED
 
+pytestmark = pytest.mark.slow
+
 FORBIDDEN = "Error from server (Forbidden): nodes is forbidden"
 KUBECTL = r"""#!/bin/sh
 echo x >> "$0.count"

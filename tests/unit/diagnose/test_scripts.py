@@ -74,6 +74,7 @@ def test_megabytes_take_no_time(shell: list[str]) -> None:
     assert time.monotonic() - began < patient(15)
 
 
+@pytest.mark.slow
 def test_each_command_has_its_own_time(shell: list[str]) -> None:
     began = time.monotonic()
     text = "say sh -c 'echo begun; sleep 60'\nsay echo after\n"

@@ -83,6 +83,7 @@ def test_the_running_kubelets_own_words_come_first(host: Path) -> None:
     assert look(host).words["manifests"] == f"{host}/pods"
 
 
+@pytest.mark.slow
 def test_without_any_config_kubeadms_own_place_is_looked_at(host: Path) -> None:
     found = look(host)
     assert found.words["manifests"] == f"{host}/etc/kubernetes/manifests"
@@ -108,6 +109,7 @@ def test_the_clusters_name_without_its_key(host: Path) -> None:
     assert (found.words["cluster"], found.words["kubeconfig"]) == ("eu-1", f"{host}/etc/kubernetes/admin.conf")
 
 
+@pytest.mark.slow
 def test_manifests_that_somebody_put_aside_and_signs_of_others(host: Path) -> None:
     assert look(host).stray is None
     (host / "tmp/saved").mkdir()

@@ -139,6 +139,7 @@ def test_a_halt_in_the_outage(monkeypatch: pytest.MonkeyPatch) -> None:
     assert not life.faults(restored=False)
 
 
+@pytest.mark.slow
 def test_a_halt_tells_the_last_words_of_what_did_not_come_up(monkeypatch: pytest.MonkeyPatch) -> None:
     """In the message, in the journal and on each host; without the secret that stood in the log."""
     life = Life(plan())

@@ -21,6 +21,8 @@ from runbook.model.transport import Claim
 from runbook.model.trouble import Trouble
 from tests.patience import patient
 
+pytestmark = pytest.mark.slow
+
 SHOULD_RUN = Command(("true",))
 
 

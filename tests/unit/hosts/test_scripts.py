@@ -161,6 +161,7 @@ def test_any_words_reach_a_question_unchanged(shell: list[str], argv: list[str])
 
 
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda s: Path(s[0]).name)
+@pytest.mark.slow
 def test_each_answer_has_its_own_output_errors_and_code(host: Host, shell: list[str]) -> None:
     nonce = secrets.token_hex(16)
     asks = [
@@ -264,6 +265,7 @@ def test_the_same_key_runs_once_and_gives_the_recorded_result(host: Host) -> Non
     assert count.read_text() == "x\n"
 
 
+@pytest.mark.slow
 def test_two_at_once_with_the_same_key_run_once_and_both_get_the_result(host: Host) -> None:
     count, nonce = host.root / "count", "ef" * 16
     command = Command(("sh", "-c", f"echo x >>{shlex.quote(str(count))}; sleep 1; exit 5"))
@@ -272,6 +274,7 @@ def test_two_at_once_with_the_same_key_run_once_and_both_get_the_result(host: Ho
     assert count.read_text() == "x\n"
 
 
+@pytest.mark.slow
 def test_the_command_outlives_its_caller_and_is_found_again(host: Host) -> None:
     count, nonce = host.root / "count", "ef" * 16
     text = f"echo x >>{shlex.quote(str(count))}; sleep 1.5; echo done; exit 5"
@@ -284,6 +287,7 @@ def test_the_command_outlives_its_caller_and_is_found_again(host: Host) -> None:
     assert count.read_text() == "x\n"
 
 
+@pytest.mark.slow
 def test_another_command_is_refused_while_one_runs(host: Host) -> None:
     nonce = "ef" * 16
     running = host.start(host.guarded().run(nonce, "k.0", "{}", Command(("sleep", "5"))))
@@ -296,6 +300,7 @@ def test_another_command_is_refused_while_one_runs(host: Host) -> None:
     assert not (host.dir / "commands" / "k.1.intent").exists()
 
 
+@pytest.mark.slow
 def test_a_waiter_says_that_it_lives(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(remote_script, "BEAT", 1)
     nonce = "ef" * 16
@@ -329,6 +334,7 @@ def test_a_daemon_left_behind_does_not_hold_the_flock(host: Host) -> None:
     assert time.monotonic() - begun < patient(10)
 
 
+@pytest.mark.slow
 def test_the_flock_outlives_the_wrappers_own_shell(host: Host) -> None:
     nonce, pid = "ef" * 16, host.root / "pid"
     text = f"ps -o sid= -p $$ >{shlex.quote(str(pid))}; sleep 3"
@@ -344,6 +350,7 @@ def test_the_flock_outlives_the_wrappers_own_shell(host: Host) -> None:
     assert time.monotonic() - begun > 1
 
 
+@pytest.mark.slow
 def test_a_command_that_outlives_its_timeout_is_ended(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(remote_script, "KILL", 1)
     begun = time.monotonic()
@@ -442,6 +449,7 @@ def test_a_directory_that_cannot_be_written_starts_nothing(host: Host) -> None:
 # --- settling -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_settling_waits_and_claims(host: Host) -> None:
     nonce = "ef" * 16
     running = host.start(host.guarded().run(nonce, "k.0", "{}", Command(("sleep", "2"))))
@@ -635,6 +643,7 @@ def test_a_file_cut_off_leaves_nothing_and_may_be_tried_again(host: Host, share:
     assert Upload(host).finish(CONTENT)[0] == "0"
 
 
+@pytest.mark.slow
 def test_a_sender_that_falls_silent_is_given_up(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(remote_script, "STALL", 1)
     upload = Upload(host)
@@ -674,6 +683,7 @@ def test_a_directory_that_is_not_there(host: Host) -> None:
     assert b"cannot write" in err
 
 
+@pytest.mark.slow
 def test_uploads_respect_epoch_lock_and_flock(host: Host) -> None:
     assert host.settle(epoch=5)[0] == "0"
     assert Upload(host, epoch=4).finish(b"")[0] == "97"

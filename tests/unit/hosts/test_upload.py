@@ -26,6 +26,8 @@ from runbook.model.transport import Claim
 from runbook.model.trouble import Cause
 from tests.patience import patient
 
+pytestmark = pytest.mark.slow
+
 WORD = "ab" * 16
 FRAME = f"frame() {{ printf '\\n{WORD} %s %s\\n' $1 $2; printf '\\n{WORD} %s %s\\n' $1 $2 >&2; }}; "
 Opener = Callable[..., Pipe]

@@ -378,6 +378,7 @@ def test_warnings(change: dict[str, Any], path: str, says: str) -> None:
     assert text.splitlines()[warnings[0].line - 1].strip()
 
 
+@pytest.mark.slow
 def test_validating_is_cheap() -> None:
     """No module of the heavy ones; and well under the 0.4 s of CPU that the whole command may take."""
     code = (

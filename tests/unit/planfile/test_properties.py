@@ -88,6 +88,7 @@ def test_no_tree_is_too_strange(tree: Any) -> None:
 
 @given(st.data())
 @settings(max_examples=examples(300), deadline=None)
+@pytest.mark.slow
 def test_no_value_is_too_strange_anywhere(data: st.DataObject) -> None:
     """The full example, with any of its values replaced by anything."""
     plan = yaml.safe_load(HA)
@@ -228,6 +229,7 @@ def as_file(plan: Plan) -> str:
 
 @given(plans())
 @settings(max_examples=examples(150), deadline=None)
+@pytest.mark.slow
 def test_a_good_plan_comes_back_as_it_was(plan: Plan) -> None:
     text = as_file(plan)
     assert not [p for p in problems(text.encode()) if not p.warning]
@@ -389,6 +391,7 @@ def test_free_text_is_printable(name: str, text: str) -> None:
 
 @given(st.data())
 @settings(max_examples=examples(500), deadline=None)
+@pytest.mark.slow
 def test_the_schema_s_patterns_and_our_checks_agree(data: st.DataObject) -> None:
     """A pattern's error is told in our check's words; so where it refuses, our check must refuse too."""
     parts = [part for _, _, part in every_key() if "pattern" in part]

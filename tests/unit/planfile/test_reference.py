@@ -69,6 +69,7 @@ def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None) -> ob
 
 
 @pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.slow
 def test_the_defaults_are_those_of_the_program(kind: str, tmp_path: Path) -> None:
     """A plan that sets a key to its default is the same plan as one without the key."""
     without = loaded(tmp_path, kind)

@@ -21,12 +21,14 @@ VALUE = st.recursive(LEAF, lambda inner: st.lists(inner) | st.dictionaries(TEXT,
 
 @settings(max_examples=examples(400), suppress_health_check=[HealthCheck.too_slow])
 @given(st.dictionaries(TEXT, VALUE, min_size=1))
+@pytest.mark.slow
 def test_it_reads_as_it_was_meant(value: dict[str, Any]) -> None:
     assert yaml.safe_load(document(value)) == value
 
 
 @settings(max_examples=examples(400), suppress_health_check=[HealthCheck.too_slow])
 @given(st.dictionaries(TEXT, VALUE, min_size=1))
+@pytest.mark.slow
 def test_what_was_read_is_written_the_same(value: dict[str, Any]) -> None:
     """Unquoted scalars stay unquoted, so that the schema still decides their types."""
     once = document(value)

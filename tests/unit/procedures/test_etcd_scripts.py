@@ -12,6 +12,8 @@ import pytest
 from runbook.procedures.kubeadm import scripts
 from tests.patience import patient
 
+pytestmark = pytest.mark.slow
+
 LEADER = '[{"Endpoint":"e","Status":{"header":{"cluster_id":1,"member_id":7,"revision":9},"leader":7,"raftTerm":2}}]'
 FOLLOWER = LEADER.replace('"leader":7', '"leader":8')
 ALONE = LEADER.replace('"leader":7,', "")

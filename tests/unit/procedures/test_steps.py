@@ -137,6 +137,7 @@ NASTY = st.text(st.sampled_from("ab$`()'\"\\ ;&|<>*?\n\t#~!-{}%é"), min_size=1,
 
 @given(NASTY, NASTY, NASTY)
 @settings(max_examples=examples(60), deadline=None)
+@pytest.mark.slow
 def test_plan_text_is_never_part_of_a_script(one: str, two: str, three: str) -> None:
     """Whatever it holds: it is (part of) a word of its own, and every shell text is a constant."""
     paths = Paths(

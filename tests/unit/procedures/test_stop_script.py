@@ -15,6 +15,8 @@ import pytest
 from runbook.procedures.kubeadm import scripts
 from tests.patience import patient
 
+pytestmark = pytest.mark.slow
+
 CRICTL = r"""#!/bin/sh
 # `pods`, `ps` and `dead` beside this file have one line for each item: its id and its labels.
 # $AT/after runs after each listing of pods, $AT/on-stop and $AT/on-stopp when something is told to stop.
@@ -285,7 +287,6 @@ def test_etcd_gets_its_whole_grace_although_its_ports_are_closed(runtime: Runtim
     assert uptime() - begun >= 9, "5 s for the kubelet to begin, 5 s for it to end the sandbox"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("late", [False, True], ids=["at once", "once it was stopped"])
 def test_the_watch_over_etcd_goes_on_although_the_script_was_killed(runtime: Runtime, late: bool) -> None:
     """The kubelet reads its manifests every 20 s: until then it may start etcd again, into data that moves."""

@@ -37,6 +37,8 @@ from runbook.runs.replicas import JOURNAL
 from tests.support.patching import everywhere
 from tests.unit.hosts.test_scripts import end, pieces
 
+pytestmark = pytest.mark.slow
+
 TEXT = b"the plan"
 RUN = "prod-20260409t140000z-0001"
 STEPS = [s.id() for s in kubeadm.STEPS]
@@ -415,7 +417,6 @@ def reaches(step: str, to: str = "DONE", back: str = "") -> Callable[[Journal], 
     return write
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("knows", [True, False])
 def test_a_forgotten_machine_that_counts_higher_has_no_say(place: Place, knows: bool) -> None:
     """Finding 1: A sleeps in the outage, B goes on past the API servers, A is refused thrice, B's machine dies."""

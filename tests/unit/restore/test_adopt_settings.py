@@ -30,6 +30,8 @@ from runbook.runs.replicas import JOURNAL
 from tests.support.patching import everywhere
 from tests.unit.restore.test_adopt import HOSTS, RUN, Place, place, reaches
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["place"]
 
 HA = (Path(__file__).parents[3] / "plans/ha.yaml").read_text()
@@ -129,7 +131,6 @@ def begun(place: Place, text: str, work: Callable[[Journal], object] = lambda _:
     place.machine("b")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("given", [{}, *CHOICES], ids=lambda given: "+".join(given) or "none")
 def test_local_checks_that_an_adoption_brings_do_not_run(place: Place, given: dict[str, str]) -> None:
     begun(place, PLAN + CHECKS)

@@ -20,6 +20,8 @@ from tests.bench.cockpit import FULL
 from tests.fake.desk import Desk
 from tests.support.patching import everywhere
 
+pytestmark = pytest.mark.slow
+
 LOST = Finding("WhatIsLost", "", Severity.WARNS, "created 310 (pods 300, secrets 10)", "save the new objects first")
 
 

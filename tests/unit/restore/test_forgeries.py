@@ -26,6 +26,8 @@ from runbook.runs.signing import PUBLIC, Key
 from tests.support.journal_chain import a_key, chained, changed
 from tests.unit.restore.test_adopt import HOSTS, RUN, STEPS, YAML, Place, Sh, place, reaches
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["place"]
 
 EVIL = a_key(666)
@@ -234,7 +236,6 @@ def killed_in_the_swap(place: Place) -> bytes:
     return raw
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("named", [("m1",), ("m1", "m2", "m3"), ("m3", "m1")], ids=",".join)
 @pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
 def test_a_hostile_host_gains_nothing(place: Place, forge: Callable[[Place], None], named: tuple[str, ...]) -> None:
@@ -256,7 +257,6 @@ def test_a_hostile_host_gains_nothing(place: Place, forge: Callable[[Place], Non
         assert f" {done.past.owners[-1]} " in (place.dir(name) / "claims").read_text()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
 def test_and_nothing_with_one_host_silent_but_a_clear_end(place: Place, forge: Callable[[Place], None]) -> None:
     """Of two hosts that contradict each other none is right by itself: the true journal, or a stop with a way out."""
@@ -273,7 +273,6 @@ def test_and_nothing_with_one_host_silent_but_a_clear_end(place: Place, forge: C
     assert (done.past.state, done.past.finishing, done.held_back) == ("outage", False, ())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("step", STEPS)
 @pytest.mark.parametrize("what", ["do", "undo"])
 def test_evidence_of_one_host_makes_no_later_step_done(place: Place, step: str, what: str) -> None:

@@ -31,6 +31,7 @@ def test_what_is_wrong_with_the_snapshot_is_raised_here(monkeypatch: pytest.Monk
         prefetch.bound_meanwhile(plan())
 
 
+@pytest.mark.slow
 def test_ctrl_c_does_not_wait_for_a_slow_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     over = threading.Event()
 

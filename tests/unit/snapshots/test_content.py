@@ -185,6 +185,7 @@ def test_when_the_newest_lease_was_renewed() -> None:
     assert lease(b'{"renewTime":"2026-99-09T14:00:00Z"}') == 0
 
 
+@pytest.mark.slow
 def test_large_values_are_not_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = tmp_path / "s.db"
     path.write_bytes(snapshot(keyspace([(i, b"/registry/b/%d" % i, bytes(1 << 20)) for i in range(2, 32)], fan=2)))

@@ -84,6 +84,7 @@ def test_a_failure_that_is_tried_again_is_the_same_silence(clock: Clock) -> None
     assert len(told) == 1
 
 
+@pytest.mark.slow
 def test_whoever_waits_looks_meanwhile() -> None:
     looks = list[int]()
     Beside(lambda: time.sleep(0.7)).result(lambda: looks.append(1))

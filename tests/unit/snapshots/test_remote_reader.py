@@ -312,6 +312,7 @@ def mute(tmp_path: Path) -> Iterator[There]:
         yield There(address.to_json(), "/opt/etcd.db")
 
 
+@pytest.mark.slow
 def test_a_host_that_cannot_be_reached_is_named(mute: There) -> None:
     one = replace(mute, address=replace(Address.from_json(mute.address), connect_timeout=0.5).to_json())
     first = begin_there(one)
@@ -321,6 +322,7 @@ def test_a_host_that_cannot_be_reached_is_named(mute: There) -> None:
     assert begin_there(one) is not first  # whether it is still the same there, nobody knows here
 
 
+@pytest.mark.slow
 def test_it_takes_no_longer_than_it_may(mute: There, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(reader, "PATIENCE", 1.0)
     with pytest.raises(OSError, match="took longer than 1 s"):

@@ -185,6 +185,7 @@ def test_a_tail_whose_last_sectors_are_zero_is_torn() -> None:
         assert (log.tail, log.last_index, log.end.offset) == (Tail.TORN, 40, size), sectors
 
 
+@pytest.mark.slow
 def test_each_flipped_bit_is_corruption_and_the_log_ends_before_it() -> None:
     """Also where the length is hit, and what it spans reaches into the zeros: etcd itself takes that for torn."""
     files, expected = whole()

@@ -82,6 +82,7 @@ def test_logs_of_several_hosts_are_read_to_the_end_of_their_records(tmp_path: Pa
     assert len(pieces) < sum(map(len, files.files.values())) / (1 << 20) + 8, "preallocated zeros stay where they are"
 
 
+@pytest.mark.slow
 def test_places_can_ask_for_a_cut_and_for_names(tmp_path: Path) -> None:
     place = laid(tmp_path, big().files)
     log = a_log(read_logs(Local(), {"m1": LogPlace(place.directory, upto=20, known=30, names=2)})["m1"])

@@ -13,6 +13,8 @@ from runbook.runs.directory import all_runs
 from runbook.view.report import aftercare, data_loss
 from tests.fake.desk import Desk
 
+pytestmark = pytest.mark.slow
+
 SNAPSHOT = {"taken": "2026-04-09T14:00:00+00:00", "created": 310, "changed": 110, "deleted": 0, "at_least": False}
 UPGRADE = "upgrade etcd"
 

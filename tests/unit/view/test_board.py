@@ -21,6 +21,8 @@ from tests.support import lifelike
 from tests.support.page_site import ENGINE
 from tests.unit.view.test_report_page import SOME, skeleton, told
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def runs() -> Iterator[dict[str, lifelike.Told]]:

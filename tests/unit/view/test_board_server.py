@@ -286,6 +286,7 @@ def test_streams_end_with_the_server(still: Site) -> None:
 
 
 @pytest.mark.parametrize("pause", [0.0, 0.05], ids=["silent", "one byte at a time"])
+@pytest.mark.slow
 def test_a_slow_reader_is_cut_off_and_delays_no_other(still: Site, pause: float) -> None:
     still.patience = 0.5
     with still.up(), socket.create_connection(("127.0.0.1", still.server.port), timeout=20) as slow:

@@ -75,6 +75,7 @@ def test_the_recorded_streams_are_as_the_schema_says() -> None:
     assert checked > 100
 
 
+@pytest.mark.slow
 def test_every_recorded_journal_line_is_an_event_of_the_schema() -> None:
     events = [event for path in RECORDED for event in printed(path) if event.get("event") not in {*BEFORE, None}]
     assert len({event["event"] for event in events}) > 15
@@ -91,6 +92,7 @@ def appended() -> set[str]:
     return found
 
 
+@pytest.mark.slow
 def test_the_schema_has_all_events_and_no_others() -> None:
     from runbook.engine.last_copy import EVENT
 

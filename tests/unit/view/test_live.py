@@ -100,6 +100,7 @@ def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
     assert "waiting for m1, m2, m3: etcd to stop (this takes half a minute if the kubelet does not help" in said
 
 
+@pytest.mark.slow
 def test_the_last_drawing_stays_and_says_how_it_ended() -> None:
     life, _ = lines_until("VerifyCluster", "DONE")
     live, _, out = view(plan(3))
@@ -295,6 +296,7 @@ def test_an_undo_is_called_by_its_own_name() -> None:
     assert phases <= {"resuming", "rolling back", "ending", "restoring"}
 
 
+@pytest.mark.slow
 def test_a_rollback_that_only_prepares_is_no_outage() -> None:
     life = Life(plan(3))
     life.session("forward")

@@ -391,6 +391,7 @@ def test_a_long_text_without_a_name_is_numbered() -> None:
     assert named.used == {"KNOWN": "a\nb", "PLAN-1": "c\nd"}
 
 
+@pytest.mark.slow
 def test_importing_the_views_is_cheap() -> None:
     heavy = ("rich", "fabric", "structlog", "transitions", "jsonschema", "jinja2")
     program = (

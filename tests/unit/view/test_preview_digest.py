@@ -129,6 +129,7 @@ def _with(change: Step | None, at: int) -> Procedure:
     return replace(PROCEDURE, steps=tuple(steps))
 
 
+@pytest.mark.slow
 def test_the_digest_changes_with_the_procedure(monkeypatch: pytest.MonkeyPatch) -> None:
     mine = preview.digest(full_plan(), BOUND, PROCEDURE)
     digests = {mine}

@@ -12,6 +12,8 @@ from runbook.model.finding import Finding, Severity
 from tests.fake.desk import Desk
 from tests.support.patching import everywhere
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:

@@ -33,6 +33,8 @@ from tests.fake.hosts import FakeHosts, Fuse
 from tests.fake.sessions import PROCEDURE, RUN, Life, plan
 from tests.support.patching import everywhere
 
+pytestmark = pytest.mark.slow
+
 HOSTILE = "\x1b[2J\x1b]0;owned\x07 [red]x[/red]\r\n| `rm` | \u202etxt"
 
 

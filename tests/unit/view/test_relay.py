@@ -28,6 +28,8 @@ from tests.examples import examples
 from tests.fake.sessions import PROCEDURE, RUN, plan
 from tests.patience import patient
 
+pytestmark = pytest.mark.slow
+
 
 class Gate:
     """Takes entries, but waits at the gate before each."""

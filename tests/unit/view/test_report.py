@@ -100,6 +100,7 @@ def test_an_undisturbed_run() -> None:
     assert any("OUTAGE BEGINS" in row[2] for row in rows_of(text, "Timeline"))
 
 
+@pytest.mark.slow
 def test_a_halted_resumed_and_rolled_back_run() -> None:
     for at in range(150, 2000, 40):
         life = life_with_header()
@@ -124,6 +125,7 @@ def test_a_halted_resumed_and_rolled_back_run() -> None:
 
 
 @pytest.mark.parametrize("kind", ["engine", "power", "silent"])
+@pytest.mark.slow
 def test_any_journal_can_be_reported_on(kind: str) -> None:
     for at in range(0, 900, 83):
         life = life_with_header()
@@ -389,6 +391,7 @@ def test_what_remains_after_a_swap_back_is_what_is_there() -> None:
     assert on_m1.read(f"{run_dir}/discarded.db") is None, "no client ever wrote to it"
 
 
+@pytest.mark.slow
 def test_nothing_is_said_to_be_discarded_where_nothing_could_be_written() -> None:
     for at in range(150, 2000, 40):
         life = life_with_header()

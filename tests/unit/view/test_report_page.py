@@ -40,6 +40,7 @@ def said(page: LexborHTMLParser, where: str) -> list[str]:
     return [" ".join(node.text().split()) for node in page.css(where)]
 
 
+@pytest.mark.slow
 def test_the_first_screen_answers_what_happened_how_long_and_what_was_lost(runs: dict[str, dict[str, Any]]) -> None:
     page = parsed(runs["plain"])
     assert said(page, "h1.good span") == ["prod-eu1"]

@@ -22,6 +22,8 @@ from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, after, plan
 from tests.support.patching import everywhere
 
+pytestmark = pytest.mark.slow
+
 HEADER: dict[str, Any] = {"run": RUN, "plan": "fake", "ticket": "", "nodes": ["m1", "m2", "m3"], "workers": ["w1"]}
 KEYS = {"run", "state", "step", "outage_seconds", "hosts", "absent", "next"} | {"plan", "why", "closed", "halted_from"}
 

@@ -38,12 +38,14 @@ def said(stream: io.StringIO, seconds: float) -> str:
     return stream.getvalue()
 
 
+@pytest.mark.slow
 def test_lines_that_come_seldom_where_nothing_can_be_written_over(quick: pytest.MonkeyPatch) -> None:
     text = said(io.StringIO(), 0.5)
     assert set(text.splitlines()) == {LINE}
     assert 2 <= len(text.splitlines()) <= 3
 
 
+@pytest.mark.slow
 def test_one_line_on_a_terminal_which_is_gone_in_the_end(quick: pytest.MonkeyPatch) -> None:
     quick.setenv("TERM", "xterm")
     quick.delenv("NO_COLOR", raising=False)

@@ -39,10 +39,12 @@ def there_and_back() -> tuple[Line, ...]:
 ALL = ["outage", "complete", "outage", "rolled-back", "outage", "complete"]
 
 
+@pytest.mark.slow
 def test_each_outage_has_its_events() -> None:
     assert names(there_and_back()) == ALL
 
 
+@pytest.mark.slow
 def test_an_engine_that_is_killed_anywhere_repeats_and_loses_none() -> None:
     lines = there_and_back()
     for cut in range(len(lines) + 1):

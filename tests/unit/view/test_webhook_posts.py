@@ -97,16 +97,19 @@ def within(seconds: float, url: str, monkeypatch: pytest.MonkeyPatch) -> None:
     assert seconds * 0.9 < time.monotonic() - began < seconds + patient(1)
 
 
+@pytest.mark.slow
 def test_a_silent_server_ends_a_post_in_time(monkeypatch: pytest.MonkeyPatch) -> None:
     with silent() as url:
         within(0.3, url, monkeypatch)
 
 
+@pytest.mark.slow
 def test_a_byte_now_and_then_does_not_prolong_a_post(ca: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with serving(dripping, ca) as slow:
         within(1.0, slow.url, monkeypatch)
 
 
+@pytest.mark.slow
 def test_a_name_server_that_hangs_ends_a_post_in_time(monkeypatch: pytest.MonkeyPatch) -> None:
     answered = threading.Event()
 
