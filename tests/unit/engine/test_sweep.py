@@ -434,6 +434,8 @@ def test_power_cuts_count_as_one_case_only_if_they_leave_the_same_files() -> Non
 
 
 REGRESSIONS = [
+    Case(598, "engine", "backward", wal=True, pace=0, second=148, second_kind="power"),  # a marker of the swap stayed
+    Case(582, "laptop", "backward", wal=True, pace=1, second=145, second_kind="power"),
     Case(451, "silent", "backward", wal=True, pace=2, second=100, second_kind="power"),  # WAL's restored part forgotten
     Case(243, "blackout", "forward"),  # the snapshot's figures were lost, and missed in the outage
     Case(284, "power", "backward", wal=True, second=198, second_kind="blackout"),  # an empty directory came back
