@@ -188,7 +188,7 @@ FAULTS = {
     "kubelet": Fault("KubeletActive", "systemctl stop kubelet", "systemctl start kubelet", "the kubelet is inactive"),
     "disk": Fault(
         "DiskSpace",
-        "mkdir -p /var/lib/etcd-runbook; mount -t tmpfs -o size=1m tmpfs /var/lib/etcd-runbook",
+        "mkdir -p /var/lib/etcd-runbook; mount -t tmpfs -o size=1m,mode=700 tmpfs /var/lib/etcd-runbook",
         "umount /var/lib/etcd-runbook; rmdir /var/lib/etcd-runbook",
         "/var/lib/etcd-runbook: 1 MiB free",
     ),

@@ -272,7 +272,7 @@ def test_a_node_that_takes_nothing_is_found_out_before_any_host_has_work(desk: K
 def test_a_full_disk_on_the_host(desk: Keeper) -> None:
     """A disk of 1 MiB in the workspace's place, on every host."""
     for host in desk.lab.nodes:
-        text = f"mkdir -p {WORKSPACE} && mount -t tmpfs -o size=1m tmpfs {WORKSPACE}"
+        text = f"mkdir -p {WORKSPACE} && mount -t tmpfs -o size=1m,mode=700 tmpfs {WORKSPACE}"
         desk.lab.exec(host.name, ["sh", "-c", text], check=True)
     done = desk.save(code=3)
     for host in desk.lab.nodes:

@@ -79,6 +79,7 @@ def under_the_lock(desk: Desk, first: Finding, *later: Finding, yes: int = 9) ->
             raise UsageError("declined", reference="not-confirmed")
 
     everywhere(desk.patch, "runbook.engine.executor.inspect", inspect)
+    everywhere(desk.patch, "runbook.restore.preflight.inspect", inspect)
     everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: answer)
     return asked
 
@@ -173,6 +174,7 @@ def test_checks_that_wait_for_a_dead_cluster_run_once_after_the_consent(desk: De
         return []
 
     everywhere(desk.patch, "runbook.engine.executor.inspect", inspect)
+    everywhere(desk.patch, "runbook.restore.preflight.inspect", inspect)
     everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: lambda _: None)
     desk.type("run", str(desk.plan_path))
     assert groups.count("preflight") == times
