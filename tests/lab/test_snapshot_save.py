@@ -277,6 +277,7 @@ def test_a_full_disk_on_the_host(desk: Keeper) -> None:
     done = desk.save(code=3)
     for host in desk.lab.nodes:
         desk.lab.exec(host.name, ["umount", WORKSPACE], check=True)
+        desk.lab.exec(host.name, ["rmdir", WORKSPACE], check=True)  # this test made it
     assert "MiB are free in" in done.stderr
     assert desk.stored() == []
 
