@@ -130,9 +130,11 @@ class Runtime:
         return max(0.0, min(self.kill_at.values()) - now) if self.kill_at else None
 
     def _signal(self, container: Json, number: int) -> None:
+        """Send the signal once: a second SIGTERM ends an API server at once, without waiting for its watches."""
         for send in (os.killpg, os.kill):  # it may not be a process group yet: then only the process
             with contextlib.suppress(ProcessLookupError):
                 send(container["pid"], number)
+                return
 
     def ended(self, pid: int, status: int) -> Json | None:
         """Record that process `pid` has ended; return its container, if any."""
