@@ -10,6 +10,10 @@ import pytest
 from hypothesis import settings
 
 from tests.examples import PROFILE, examples
+from tests.scrambled import FLAG
+
+pytest.register_assert_rewrite("tests.support.golden")
+from tests.support.golden import golden  # noqa: E402 - after the line above, so that differences are shown
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
 # A shell that starts a job in the background has it ignore Ctrl-C, which its children inherit; tests send it.
@@ -30,3 +34,10 @@ def pytest_configure(config: pytest.Config) -> None:
     args = config.invocation_params.args
     if any("::" in arg for arg in args) and not any(arg.startswith("-m") for arg in args):
         config.option.markexpr = ""
+
+
+@pytest.fixture(autouse=True)
+def _golden_file(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> None:
+    if FLAG in os.environ and request.node.get_closest_marker("golden"):
+        pytest.skip("compares wording with a file")
+    golden.begin(request.node, tmp_path_factory.getbasetemp())

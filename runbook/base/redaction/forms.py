@@ -153,7 +153,7 @@ FORMS = (
     Form("Secret data", ("azhzaa",), r"()\bazhzAA[A-Za-z0-9+/]{16,}={0,2}"),
     Form("JSON web token", ("eyj",), _JWT, lambda m: MASK if m[1] else None),
     Form(
-        "bearer or basic",
+        "bearer-or-basic",
         ("bearer", "basic"),
         rf"(?i)(\b(?:bearer|basic)[ \t]+){_SAID}[A-Za-z0-9._~+/=-]{{6,}}",
     ),
@@ -182,7 +182,7 @@ _SCHEME = r"""(?i)(authorization\\*["']?[ \t]*(?:=>|[:=])[ \t]*\\*["']?[a-z][\w-
 _REGISTRY = r"""(?i)((?<![\w-])_?auth\\*["']?[ \t]*[:=][ \t]*\\*["']?)(?P<v>[a-z0-9+/]{8,}={0,2})(?![\w+/=])"""
 
 LINE_FORMS = (
-    Form("bearer or basic", ("authorization",), _SCHEME),
+    Form("bearer-or-basic", ("authorization",), _SCHEME),
     Form(
         "named value",
         NAME_HINTS,

@@ -341,11 +341,11 @@ def test_what_hosts_and_files_hold_is_masked_and_counted(desk: Desk) -> None:
     assert "whole" in files["hosts/m1/host.txt"]
     assert "foo: x" not in files["hosts/m1/host.txt"], "of what is indented nobody knows what it belonged to"
     entry = next(e for e in manifest["files"] if e["file"] == "hosts/m1/host.txt")
-    assert entry["masked"] == {"private key": 1, "named value": 1, "bearer or basic": 1}
+    assert entry["masked"] == {"private key": 1, "named value": 1, "bearer-or-basic": 1}
     assert entry["cut"] is True
     assert manifest["masked"]["private key"] == 3 * len(LISTED)
     assert manifest["masked"]["named value"] == 3 * len(LISTED) + 1
-    assert "hosts/m1/host.txt: 1 bearer or basic, 1 named value, 1 private key" in files["README.txt"]
+    assert "hosts/m1/host.txt: 1 bearer-or-basic, 1 named value, 1 private key" in files["README.txt"]
     assert f"{3 * len(LISTED)} private key" in out
 
 
