@@ -4,6 +4,10 @@ set -eu
 
 venv=$1
 python=${PYTHON:-python3}
+# The distribution's Python is built with optimisations. One from pyenv is not, and needs a third more time.
+if [ -z "${PYTHON:-}" ] && /usr/bin/python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 11))' 2> /dev/null; then
+  python=/usr/bin/python3
+fi
 
 say() {
   echo "setup: $*" >&2
@@ -27,7 +31,7 @@ fi
 [ -x "$venv/bin/python" ] || "$python" -m venv "$venv" || say "$venv could not be made"
 # Only files whose hash is in the list are installed, whatever the index offers. That covers pip and setuptools too, so
 # our own package is built with what is already there.
-"$venv/bin/pip" install -qq --disable-pip-version-check --require-hashes --requirement requirements-dev.txt ||
+"$venv/bin/pip" install -qq --disable-pip-version-check --no-compile --require-hashes --requirement requirements-dev.txt ||
   say "the locked packages could not be installed: check the network, or PIP_INDEX_URL"
 "$venv/bin/pip" uninstall -qq -y --disable-pip-version-check runbook # the distribution's former name
 "$venv/bin/pip" install -qq --disable-pip-version-check --no-deps --no-build-isolation --editable . ||

@@ -53,6 +53,7 @@ def build(
                 "etcd": tools.etcd_version(),
             }
             spec |= {"ip_program": str(tools.programs["ip"]), "extra_env": tools.extra_env()}
+            spec |= {"etcdctl": str(tools.programs["etcdctl"])}
             furnish(lab, tools, hosts, spec)
             lab._net(BRIDGE)
             lab.boot_all(hosts)

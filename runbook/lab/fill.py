@@ -157,9 +157,9 @@ def snapshot(lab: LabHandle, path: Path, host: str | None) -> Path:
     if not path.parent.is_dir():  # checked first, because an error from etcdctl would be reported as the lab's failure
         raise LabUsageError(f"{path}: the directory {path.parent} does not exist: create it, or choose another file")
     member = lab.host(host) if host else next((h for h in lab.nodes if lab.host_pid(h.name)), lab.nodes[0])
-    tools, pki = toolchain.ensure(), lab.layout.pki
+    etcdctl, pki = lab.spec.get("etcdctl") or toolchain.ensure().programs["etcdctl"], lab.layout.pki
     lab.in_operator(lambda: db_size(lab, member))  # etcdctl would wait forever for a member that is down
-    argv = [str(tools.programs["etcdctl"]), f"--endpoints=https://{member.ip}:2379", f"--cacert={pki / 'etcd-ca.crt'}"]
+    argv = [str(etcdctl), f"--endpoints=https://{member.ip}:2379", f"--cacert={pki / 'etcd-ca.crt'}"]
     argv += [f"--cert={pki / 'etcd-client.crt'}", f"--key={pki / 'etcd-client.key'}", "snapshot", "save", str(path)]
     env = {**os.environ, "ETCDCTL_API": "3"}
     process = lab.popen_operator(

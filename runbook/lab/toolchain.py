@@ -27,6 +27,7 @@ ETCD = ("etcd", "etcdctl", "etcdutl")
 ETCD_PACKAGES = ("etcd-server", "etcd-client")
 ETCD_SUITE = "trixie"  # Debian 13: the first with etcdutl and --bump-revision (3.5.16); its binaries are static
 KUBECTL_PACKAGES = ("kubectl",)
+KUBERNETES = "1.30"  # the version that the API server stand-in reports
 # program → its Debian package; the hosts or the lab need these
 HOST_PROGRAMS = {
     "sshd": "openssh-server",
@@ -95,7 +96,7 @@ def ensure(etcd: str = "") -> Toolchain:
         if build and not etcdbuild.built(cache):
             etcdbuild.compiler()
         programs = {} if build else _etcd(cache, wanted)
-        kubectl = on_path("kubectl")
+        kubectl = _kubectl_on_path()
         programs["kubectl"] = kubectl if kubectl and is_good_kubectl(kubectl) else _ensure_kubectl(cache)
         layer = _ensure_layer(cache, {name for name in HOST_PROGRAMS if on_path(name) is None})
         if build:  # last: it takes minutes, and other missing programs are found in seconds
@@ -139,6 +140,13 @@ def _ensure_etcd(cache: Path) -> dict[str, Path]:
             "or put etcd, etcdctl and etcdutl 3.5.10 or newer on PATH."
         )
     return programs
+
+
+def _kubectl_on_path() -> Path | None:
+    """Bypass the dispatcher of Google's SDK, which asks the server for its version and then starts a second kubectl."""
+    found = on_path("kubectl")
+    versioned = found.resolve().with_name(f"kubectl.{KUBERNETES}") if found else None
+    return versioned if versioned and versioned.exists() else found
 
 
 def _ensure_kubectl(cache: Path) -> Path:

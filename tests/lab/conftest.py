@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
+from runbook.lab.guest import wire
 from runbook.lab.layout import Host
 from tests.lab.kit import Desk
 from tests.lab.sampled import LONG
@@ -28,13 +29,19 @@ def eventually(what: str, holds: Callable[[], object], within: float = 90.0, eve
         time.sleep(every)
 
 
+def start_kubelet(lab: Lab, host: Host) -> None:
+    """Do what `systemctl start kubelet` does, without a new interpreter: this happens six times for each test."""
+    socket = f"/proc/{lab.host_pid(host.name)}/root{wire.SOCKET}"
+    assert "error" not in wire.ask({"op": "service", "verb": "start", "name": "kubelet"}, socket)
+
+
 def make_whole(lab: Lab) -> None:
     """Bring a lab back to health: power, cables, kubelets; what a test changed beyond that, it puts back itself."""
     for host in lab.hosts:
         if lab.host_pid(host.name) is None:
             lab.boot(host.name)
         lab.plug(host.name)
-        lab.exec(host.name, ["systemctl", "start", "kubelet"], check=True)
+        start_kubelet(lab, host)
     lab.wait_healthy(60)
 
 

@@ -5,6 +5,7 @@ The eyes use nothing of the product's own proofs: they ask etcd and the disks di
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import signal
@@ -23,6 +24,12 @@ from runbook.runs.journal import Line, read
 from tests.support.events import check_events
 
 BUMP = 1_000_000_000
+
+
+@functools.lru_cache(maxsize=1)
+def _journal(path: Path, _content: bytes) -> list[Line]:
+    """Tests look at the journal every few milliseconds. Verifying it each time would take a whole core."""
+    return read(path)[0]
 
 
 @dataclass
@@ -77,7 +84,7 @@ class Desk:
     def lines(self) -> list[Line]:
         """The newest run's journal, as far as it is written."""
         found = sorted((self.home / "state/runs").glob("*/journal.jsonl"), key=lambda p: p.stat().st_mtime)
-        return read(found[-1])[0] if found else []
+        return list(_journal(found[-1], found[-1].read_bytes())) if found else []
 
     def kill_at(self, command: tuple[str | Path, ...], when: Callable[[Line], bool], *, after: int = 0) -> Line:
         """Type a command, and SIGKILL it at the first journal line, past ``after`` lines, for which ``when`` holds."""
@@ -89,7 +96,7 @@ class Desk:
                     if when(line):
                         process.kill()
                         return line
-                time.sleep(0.002)
+                time.sleep(0.005)
         finally:
             if process.poll() is None:
                 process.kill()
@@ -109,7 +116,7 @@ class Desk:
             lines = self.lines()
             return any(when(line) for line in (lines[len(known) :] if lines[:1] == known[:1] else lines))
 
-        return self.held_once(command, line_is_there, do, code=code, pause=0.003)
+        return self.held_once(command, line_is_there, do, code=code, pause=0.005)
 
     def held_once(
         self,

@@ -13,6 +13,8 @@ kuberuntime_sandbox.go.
 
 from __future__ import annotations
 
+import copy
+import functools
 import hashlib
 import json
 import os
@@ -62,6 +64,12 @@ def prepare_volumes(pod: Json) -> None:
             raise Volumes(f"hostPath {path} does not exist")
 
 
+@functools.lru_cache(maxsize=32)
+def parse(manifest: bytes) -> Any:
+    """Parse a manifest once: every change of a container starts a round, and YAML in pure Python is slow."""
+    return yaml.load(manifest, Loader=yaml.SafeLoader)
+
+
 def read_manifests(node: str) -> dict[str, Json]:
     """Return the pods of all manifests by uid; log and skip files that are no pod."""
     pods: dict[str, Json] = {}
@@ -72,7 +80,7 @@ def read_manifests(node: str) -> dict[str, Json]:
         try:
             with open(path, "rb") as file:
                 data = file.read()
-            pod = yaml.load(data, Loader=yaml.SafeLoader)
+            pod = copy.deepcopy(parse(data))
             meta = pod["metadata"]
             # Like the real one: the uid is a hash of the host, the file's path and the content.
             uid = hashlib.md5(f"host:{node}file:{path}".encode() + data, usedforsecurity=False).hexdigest()

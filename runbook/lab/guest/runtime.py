@@ -167,6 +167,7 @@ class Runtime:
         texts = {
             "pods.txt": "".join(map(line_of, sandboxes)),
             "ps.txt": "".join(map(line_of, shown)),
+            "pids.txt": "".join(f"{c['id']} {c['pid']}\n" for c in everything),
             "all.json": json.dumps({"containers": everything, "sandboxes": sandboxes}),
         }
         for name, text in texts.items():
@@ -209,7 +210,8 @@ def become_container(pod: Json, container: Json, ident: str, log: str) -> None:
         signal.pthread_sigmask(signal.SIG_SETMASK, set())
         signal.set_wakeup_fd(-1)
         argv = [str(word) for word in (container.get("command") or []) + (container.get("args") or [])]
-        env = {"PATH": PATH, "HOSTNAME": os.uname().nodename}
+        # All hosts share this machine's cores, and idle threads of Go spin.
+        env = {"PATH": PATH, "HOSTNAME": os.uname().nodename, "GOMAXPROCS": "1"}
         env.update({e["name"]: str(e.get("value", "")) for e in container.get("env") or []})
         argv = argv or ["sleep", "infinity"]
         argv += bootstrap_args(container["name"])

@@ -14,7 +14,7 @@ READY, NOTREADY = "SANDBOX_READY", "SANDBOX_NOTREADY"
 Json = dict[str, Any]
 
 
-def ask(request: Json) -> Json:
+def ask(request: Json, path: str = SOCKET) -> Json:
     """Send one request to this host's first process, and return its answer."""
     import socket  # noqa: PLC0415 # imported here: `crictl ps` is polled and does not need it
 
@@ -22,7 +22,7 @@ def ask(request: Json) -> Json:
         limit = time.monotonic() + BOOTING
         while True:
             try:
-                client.connect(SOCKET)
+                client.connect(path)
                 break
             except (FileNotFoundError, ConnectionRefusedError):
                 if time.monotonic() >= limit:
