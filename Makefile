@@ -1,7 +1,6 @@
 # Two commands do everything on a fresh machine: `make demo` and `make test`. Both set up what they need, and may be
 # run again without harm. The lab needs root on Linux.
 
-PYTHON ?= python3
 VENV   := .venv
 BIN    := $(VENV)/bin
 READY  := $(VENV)/.ready
@@ -10,11 +9,11 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 # Without compiled files, each process that a test starts compiles the whole program.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test lint test-unit test-stores test-lab test-lab-3.6 test-faults faults coverage mutation sweep \
-	oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 lock clean
+.PHONY: help demo test lint test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
+	faults coverage mutation sweep oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 lock clean
 
 help: ## list the targets
-	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-13s %s\n", $$1, $$2 }'
+	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
 
 demo: setup tools ## boot a lab, restore it, kill the engine half-way, resume, prove the result (under 90 s)
 	$(BIN)/python tests/demo.py
@@ -36,6 +35,13 @@ lint: setup ## formatting, types, and the layers between packages
 
 test-unit: setup ## the fast unit tests (under a minute); the same as pytest -n auto
 	$(BIN)/pytest -q -n auto
+
+test-matrix: ## the fast unit tests and the demo with each Python from 3.11 to 3.14 that this machine has
+	sh tests/matrix.sh
+
+test-scrambled: setup tools ## the tests of make test, with every message of the program replaced by random text
+	$(BIN)/python -m tests.scrambled -q -n 4 -m "not sweep and not lab" tests
+	$(BIN)/python -m tests.scrambled -q -n 4 --dist loadfile -m "lab and not (sweep or long or fault)" tests
 
 test-stores: setup stores ## tests on real object stores
 	$(BIN)/pytest -q -n 3 -m stores tests/stores
@@ -71,6 +77,7 @@ oracle: setup ## play recorded scenarios again, and print the differences to tes
 
 bench: setup tools ## measure the figures of docs/figures.md on this machine
 	$(BIN)/python -m tests.bench.cockpit
+	$(BIN)/python -m tests.bench.silence
 	$(BIN)/python tests/bench/startup.py
 	$(BIN)/python tests/bench/staging.py
 	$(BIN)/python tests/bench/outage.py

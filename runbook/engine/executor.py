@@ -30,8 +30,6 @@ from runbook.runs.journal import Journal
 
 FRESH = 2.0
 """Seconds for which a confirmed postcondition also counts as the same precondition of the next step."""
-SLOW_CHECKS = 10.0
-"""Seconds. Checks take longer if they wait for a dead cluster, and each repetition then prolongs its outage."""
 
 
 class Executor:
@@ -54,7 +52,6 @@ class Executor:
         self.calm: set[str] = set()
         self.bare: frozenset[str] = frozenset()
         self.findings: list[Finding] = []
-        self.checks_took = 0.0
         self.shown = RecentAnswers(self.clock)
         self.open = KnownNotDone(self.clock)
 
@@ -122,20 +119,15 @@ class Executor:
                 self.journal.append("finding", found, step=step.id(), host=f.host)
 
     def check_again(self, step: Step, review: Review) -> None:
-        """Repeat the step's checks, and let ``review`` add findings. Journal only the checks with another result.
-
-        Slow checks are not repeated: they ran after the consent, and just before the lock.
-        """
+        """Repeat the step's checks, and let ``review`` add findings. Journal only the checks with another result."""
         before = [(f.check, f.host, f.severity, f.data) for f in self.findings]
-        found = self.findings if self.checks_took > SLOW_CHECKS else self._check(step)
+        found = self._check(step)
         self.findings = [*found, *review(found)]
         changed = {f.check for f in self.findings if (f.check, f.host, f.severity, f.data) not in before}
         self.record_findings(step, [f for f in self.findings if f.check in changed])
 
     def _check(self, step: Step) -> list[Finding]:
-        began = self.clock.monotonic()
         found = inspect(step.checks, self.plan, self.bound, self.hosts, (*self.nodes, *self.workers), self.clock)
-        self.checks_took = self.clock.monotonic() - began
         return decisive(found)
 
     def _inspect(self, step: Step) -> Views:

@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from runbook.hosts import copy_progress, openssh, remote_command, remote_script, small_files, traffic
+from runbook.hosts import copy_progress, openssh, remote_command, remote_script, small_files, throughput, traffic
 from runbook.hosts import upload as transfer
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link, dial, link_to
@@ -105,6 +105,11 @@ class Fleet:
     def fetch(self, hosts: Sequence[str], name: str) -> dict[str, bytes | None]:
         """See :meth:`runbook.model.transport.RunHosts.fetch`."""
         return small_files.one_file(self, {host: self._targets[host].run_dir for host in hosts}, name)
+
+    def rate(self, hosts: Sequence[str]) -> float | None:
+        """Send test data to these hosts in parallel. Return the slowest one's bytes per second; None if unknown."""
+        rates = self._each(hosts, lambda link, _: throughput.measure(link), lambda *_: None)
+        return min((rate or 0.0 for rate in rates.values()), default=0.0) or None
 
     def close(self) -> None:
         """Drop all connections. Commands on the hosts continue to run."""

@@ -7,7 +7,6 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import cache
-from importlib import resources
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -30,7 +29,9 @@ KINDS = {RESTORE: "plan.schema.json", BACKUP: "backup.schema.json"}
 
 def path_of(kind: str) -> Path:
     """Return the path of the schema file of one kind, as installed on this machine."""
-    return Path(str(resources.files("runbook"))) / "schemas" / KINDS[kind]
+    package = Path(__file__).parents[1]
+    installed = package / "schemas"  # a checkout has the schemas next to the package
+    return (installed if installed.is_dir() else package.with_name("schemas")) / KINDS[kind]
 
 
 def text(kind: str) -> str:

@@ -20,6 +20,7 @@ from runbook.guidance import findings as finding_text
 from runbook.guidance.foreign_lock import by_another
 from runbook.guidance.survivors import save_and_restore
 from runbook.hosts.connecting import hosts_of, missing_files, targets
+from runbook.hosts.fleet import Fleet
 from runbook.model.command_lines import typed
 from runbook.model.plan import Plan
 from runbook.model.reason import HOST_LOCKED, Reason
@@ -48,6 +49,8 @@ class Verdict:
     missed: dict[str, list[str]] = field(default_factory=dict)
     error: RunbookError | None = None
     asked: bool = True
+    rate: float | None = None
+    """Bytes per second from this machine to the slowest node, if measured."""
 
     @property
     def counted(self) -> str:
@@ -113,8 +116,11 @@ def check(plan: Plan, bound: Binding) -> Verdict:
         return checked(here, bound)
 
 
-def checked(plan: Plan, bound: Binding) -> Verdict:
-    """Run all read-only checks on all participating hosts, with the snapshot already on this machine."""
+def checked(plan: Plan, bound: Binding, *, measure: bool = False) -> Verdict:
+    """Run all read-only checks on all participating hosts, with the snapshot already on this machine.
+
+    ``measure``: if nothing blocks, also measure how fast the nodes receive data.
+    """
     if plan.snapshot.fetched:
         begin_reading(plan)
     connect = hosts_of(plan, Claim(0))
@@ -126,9 +132,12 @@ def checked(plan: Plan, bound: Binding) -> Verdict:
         with waiting.busy(sys.stderr, "checking the hosts"):
             say = partial(waiting.say, sys.stderr)
             found = inspect("preflight", plan, bound, hosts, there, RealClock(), tell=say)
+            rate = None
+            if measure and isinstance(hosts, Fleet) and not finding_text.in_the_way(found):
+                rate = hosts.rate([n.name for n in plan.nodes if n.name not in bound.absent])
         missed = finding_text.not_asked(plan, there, found)
         found = finding_text.honest(finding_text.decisive(found), there, missed)
-        return Verdict(plan, bound, found, missed, _error(plan, bound, hosts, there, found))
+        return Verdict(plan, bound, found, missed, _error(plan, bound, hosts, there, found), rate=rate)
     finally:
         hosts.close()
 

@@ -26,7 +26,6 @@ from runbook.view.preview import consent as consent_view
 if TYPE_CHECKING:
     from runbook.engine.context import Review
     from runbook.engine.engine import Engine
-    from runbook.model.finding import Finding
     from runbook.restore.prepare import Restore
     from runbook.view.progress.listener import Progress
 
@@ -53,23 +52,18 @@ def start(
     with supply.at_hand(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
         if not consent:
             return _begin(restore, here, listener())
-        agreed = AgreedLoss(_evidence(restore, here))
-        consent(consent_view.render(here, restore.bound, restore.note, agreed.shown))
+        verdict = checked(here, restore.bound, measure=True)
+        if refusal := verdict.refusal():
+            raise refusal
+        agreed = AgreedLoss(verdict.findings)
+        consent(consent_view.render(here, restore.bound, restore.note, agreed.shown, verdict.rate))
         try:
             return _begin(restore, here, listener(), agreed.review)
         except Refused:
             if agreed.worse is None or not ask_again:
                 raise
-        consent(AGAIN + consent_view.render(here, restore.bound, restore.note, agreed.worse))
+        consent(AGAIN + consent_view.render(here, restore.bound, restore.note, agreed.worse, verdict.rate))
         return _begin(restore, here, listener(), lambda _: ())
-
-
-def _evidence(restore: Restore, plan: Plan) -> list[Finding]:
-    """Run all read-only checks. Raises Refused or HostLocked with the findings that block."""
-    verdict = checked(plan, restore.bound)
-    if refusal := verdict.refusal():
-        raise refusal
-    return verdict.findings
 
 
 def _forward(engine: Engine) -> None:

@@ -75,7 +75,7 @@ def figures(desk: Desk) -> Iterator[tuple[str, str, str, object]]:
     yield "missing, of `drill` and the HTML report", "both", "none", ", ".join(missing) or "none"
     examples = [bool(command.epilog) for command in commands()]
     yield "help texts with an example", "0 of 30", "all", f"{sum(examples)} of {len(examples)}"
-    yield "silent seconds before the question, 0.8 GiB", "4.5", "1", "needs a lab: tests/lab/test_terminal.py"
+    yield "silent seconds before the question, 0.8 GiB", "4.5", "1", "needs a lab: tests/bench/silence.py"
 
 
 def main() -> None:

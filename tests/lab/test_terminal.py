@@ -14,7 +14,12 @@ from pathlib import Path
 
 import pytest
 
+from runbook.hosts.connecting import targets
+from runbook.hosts.fleet import connect
 from runbook.lab import Lab
+from runbook.model.step import Binding
+from runbook.model.transport import Claim
+from runbook.planfile.load import load
 from runbook.view.progress import waiting
 from tests.lab.kit import Desk
 from tests.patience import patient
@@ -67,6 +72,21 @@ def typed_run(desk: Desk) -> Iterator[Terminal]:
             os.close(ours)
             os.close(theirs)
     assert process.returncode == 0
+
+
+def test_the_rate_to_the_nodes_is_measured(desk: Desk) -> None:
+    plan = load(desk.write_plan())
+
+    def rate() -> float | None:
+        with contextlib.closing(connect(targets(plan, Binding()), Claim(0))) as hosts:
+            return hosts.rate(["m1", "m2"])
+
+    assert (desk.lab.in_operator(rate) or 0) > 100_000
+    desk.lab.exec("m2", ["ln", "-s", "/bin/true", "/usr/local/bin/wc"], check=True)
+    try:
+        assert desk.lab.in_operator(rate) is None, "a host that does not confirm the bytes gives no rate"
+    finally:
+        desk.lab.exec("m2", ["rm", "/usr/local/bin/wc"], check=True)
 
 
 def test_a_write_during_the_question_is_asked_about(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:

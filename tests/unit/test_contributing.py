@@ -144,6 +144,7 @@ class Copy:
     def __init__(self, home: Path) -> None:
         self.home, self.package = home, home / "runbook"
         shutil.copytree(Path(runbook.__file__).parent, self.package, ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copytree(Path(runbook.__file__).parents[1] / "schemas", home / "schemas")
 
     def add(self, path: str, text: str) -> None:
         file = self.package / path

@@ -27,8 +27,11 @@ BACK = "`runbook rollback`, until you type `runbook finish`"
 DOUBTFUL = "but perhaps only until the restored API servers start: see the warning above"
 
 
-def render(plan: Plan, bound: Binding, note: str, findings: Sequence[Finding]) -> str:
-    """Return the summary. ``findings`` are those of the preflight checks; ``note`` describes the snapshot."""
+def render(plan: Plan, bound: Binding, note: str, findings: Sequence[Finding], rate: float | None = None) -> str:
+    """Return the summary. ``findings`` are those of the preflight checks; ``note`` describes the snapshot.
+
+    ``rate``: bytes per second to the slowest node, as just measured.
+    """
     lost = [f for f in findings if f.check == WhatIsLost.id()]
     others = [f for f in findings if f.check != WhatIsLost.id()]
     warnings = finding_text.told(finding_text.grouped(others))
@@ -45,7 +48,7 @@ def render(plan: Plan, bound: Binding, note: str, findings: Sequence[Finding]) -
         ("Checks", [f"{passed} passed{'; read the warnings:' if warnings else ''}", *warnings]),
         ("Room", room or ["not measured"]),
         ("To copy", [f"{size(octets)} to each host, before the outage" if octets else "not measured"]),
-        ("Time", [estimate.words(estimate.measured(plan), octets)]),
+        ("Time", [estimate.words(estimate.measured(plan), octets, rate)]),
         ("API outage", [OUTAGE]),
         (
             "Way back",

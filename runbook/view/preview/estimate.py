@@ -1,7 +1,8 @@
-"""How long a restore will take, from the journal of an earlier run of the same plan. Nothing is guessed."""
+"""How long a restore will take, from an earlier run of the same plan or from test data. Nothing is guessed."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -73,8 +74,11 @@ def _figures(past: Replay) -> Measured | None:
     return Measured(past.run, octets, between(began, ended), between(down, up))
 
 
-def words(earlier: Measured | None, octets: int | None) -> str:
-    """Return the estimate for a snapshot of this size, or else what was measured."""
+def words(earlier: Measured | None, octets: int | None, rate_now: float | None = None) -> str:
+    """Return the estimate for a snapshot of this size, or else what was measured. ``rate_now``: bytes per second."""
+    if rate_now and octets and not (earlier and earlier.seconds_for(octets)):
+        copy = f"about {duration(math.ceil(octets / rate_now))} to copy"
+        return f"{copy}, at the {size(round(rate_now))}/s measured just now; then each host restores its copy"
     if not earlier:
         return UNKNOWN
     outage = f"its outage took {duration(earlier.outage_seconds)}"

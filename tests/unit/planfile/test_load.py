@@ -164,7 +164,7 @@ def test_the_schema_is_closed_and_its_formats_known() -> None:
 
 
 def test_the_schema_comes_with_the_package() -> None:
-    text = importlib.resources.files("runbook").joinpath("schemas/plan.schema.json").read_text()
+    text = importlib.resources.files("runbook.schemas").joinpath("plan.schema.json").read_text()
     assert json.loads(text) == json.loads((ROOT / "schemas" / "plan.schema.json").read_text())
 
 

@@ -1,0 +1,36 @@
+"""The longest silence on a terminal before `run` asks its question: ``python -m tests.bench.silence [MIB]``."""
+
+from __future__ import annotations
+
+import os
+import sys
+import tempfile
+from pathlib import Path
+
+from runbook.lab import Lab
+from runbook.view.progress import waiting
+from tests.lab.kit import Desk
+from tests.lab.test_terminal import QUESTION, typed_run
+
+
+def main(mib: int) -> None:
+    """Measure and print."""
+    lab = Lab.up(f"bench-{os.getpid()}", nodes=1, disk="12g")
+    try:
+        with tempfile.TemporaryDirectory() as home:
+            desk = Desk(lab, Path(home))
+            lab.fill(mb=mib)
+            desk.write_plan()
+            desk.take_snapshot()
+            with typed_run(desk) as terminal:
+                terminal.until(waiting.CLEAR)
+                first, terminal.silence = terminal.silence, 0
+                terminal.until(QUESTION)
+                print(f"{mib} MiB: first output after {first:.2f} s, then silent for at most {terminal.silence:.2f} s")
+                os.write(terminal.fd, b"test\n")
+    finally:
+        lab.down()
+
+
+if __name__ == "__main__":
+    main(int(sys.argv[1]) if sys.argv[1:] else 800)
