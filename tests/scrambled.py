@@ -37,6 +37,7 @@ FOREIGN = (
     "required revision has been compacted",  # etcd
     "mapping values are not allowed",  # PyYAML
     "host key verification failed",  # OpenSSH
+    "context deadline exceeded",  # Go
     "regular empty file",  # stat
     "No such file",  # strerror
     "error sending request",  # this and the next three: obstore

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from runbook.base.shell import Script
+from runbook.base.shell import load
 from runbook.model.step import SECOND_CHANCE, Command, Target
 
 API = "https://127.0.0.1:6443"
@@ -15,28 +15,7 @@ API_SERVER_NAME = "kubernetes"
 """kubeadm's API server certificate contains this DNS name, but not 127.0.0.1."""
 
 
-ONCE_ALLOWED = Script(
-    "kube.ONCE_ALLOWED",
-    r"""
-set -u
-until=$(( $(cut -d. -f1 /proc/uptime) + $1 ))
-shift
-exec 3>&1
-while :; do
-  code=0
-  said=$("$@" 2>&1 >&3 3>&-) || code=$?
-  [ "$code" -ne 0 ] || break
-  case $said in *'(Forbidden)'*) ;; *) break ;; esac
-  [ "$(cut -d. -f1 /proc/uptime)" -lt "$until" ] || break
-  sleep 0.3
-done
-[ -z "$said" ] || printf '%s\n' "$said" >&2
-exit "$code"
-""",
-)
-"""Arguments: seconds, kubectl command; read-only. For up to two seconds after it becomes ready, an API server answers
-403 to everything, because its RBAC caches are still loading. The script retries a 403 for that many seconds, then
-reports it."""
+ONCE_ALLOWED = load(__file__, "once_allowed", "kube.ONCE_ALLOWED")
 FORBIDDEN = 5.0
 """Maximum seconds for these retries; never more than a part of the command's own time."""
 
@@ -72,30 +51,7 @@ def _question(within: Callable[[float], tuple[str, ...]], timeout: float) -> Com
     return Command(within(timeout), timeout, changes=False, longer=Command(within(more), more, changes=False))
 
 
-ANY_ETCDCTL = Script(
-    "kube.ANY_ETCDCTL",
-    r"""
-set -u
-command -v -- "$1" > /dev/null 2>&1 && exec "$@"
-shift
-id=$(timeout 3 crictl ps -q --state Running --label io.kubernetes.pod.namespace=kube-system \
-  --label io.kubernetes.container.name=etcd 2> /dev/null | head -n 1)
-[ -n "$id" ] || { echo "this host has no etcdctl, and no running etcd container that has one" >&2; exit 127; }
-set -- etcdctl "$@"
-variables='{{range .info.runtimeSpec.process.env}}{{println .}}{{end}}'
-if crictl inspect -o go-template --template "$variables" "$id" 2> /dev/null | grep -v '^ETCDCTL_API=' |
-  grep -q '^ETCDCTL_'; then
-  crictl exec "$id" env > /dev/null 2>&1 ||
-    { echo "the etcd container sets ETCDCTL_... variables, and has no program to unset them" >&2; exit 127; }
-  set -- env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$@"
-fi
-exec crictl exec "$id" "$@"
-""",
-)
-"""Argument: an etcdctl command. Runs it with the host's etcdctl, or else in etcd's container: kubeadm installs none on
-the host.
-
-etcdctl does not start if a variable of the container sets the same option as a flag."""
+ANY_ETCDCTL = load(__file__, "any_etcdctl", "kube.ANY_ETCDCTL")
 
 
 def etcdctl(n: Target, *args: str, timeout: float = 10.0, early: bool = False, everyone: bool = False) -> Command:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from runbook.base.shell import Script
+from runbook.base.shell import load
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd
 from runbook.model.step import Command, Result, Target
@@ -11,15 +11,7 @@ SERVER = "etcd-server"
 """The kept server, in the run's directory; the file with its version has the suffix ``.version``."""
 KEPT = (SERVER, f"{SERVER}.version")
 """The files of a kept server."""
-ASK = Script(
-    "SERVER",
-    r"""
-set -u
-[ -x "$1" ] || { echo "no etcd server was kept on this host"; exit 1; }
-cat -- "$1.version"
-""",
-)
-"""Argument: path of the kept server. Prints its version; read-only."""
+ASK = load(__file__, "kept_server", "SERVER")
 
 
 def server(n: Target) -> str:

@@ -26,7 +26,7 @@ from runbook.model.transport import Claim
 from runbook.runs.journal import now
 
 Say = Callable[[str], None]
-_BEGINNING = re.compile(r"(?m)^(\[cut: only the last \d+ bytes are kept\]\n)((?:[ \t]+[^\n]*\n)+)")
+_BEGINNING = re.compile(r"(?m)^(\[cut: [^\n]*\]\n)((?:[ \t]+[^\n]*\n)+)")
 """Indented lines after a cut. Their parent line is gone, and with it the context that marks them as secret."""
 
 

@@ -175,8 +175,8 @@ class Contents:
 
 
 def of(host: str, why: str) -> str:
-    """Return why a host did not answer, with its name once."""
-    return printable(why if why.startswith(host) else f"{host}: {why}")
+    """Return why a host did not answer, with its name."""
+    return printable(f"{host}: {why}")
 
 
 def next_(path: str, name: str) -> tuple[NextStep, ...]:

@@ -6,7 +6,6 @@ to an etcd or API server that did not answer the second.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -223,21 +222,16 @@ def first(place: Node, results: Sequence[Result]) -> Seen:
     """Parse a host's answers to the first round."""
     look, lock = results
     if look.unknown:
-        return Seen(place, silent=_bare(place, look.tail()) or "no answer")
+        return Seen(place, silent=printable(look.tail()) or "no answer")
     looked = asks.looked(look)
     if looked is None and not look.ok and not look.out.strip():
-        return Seen(place, silent=_bare(place, look.tail()) or f"exit code {look.code}")
+        return Seen(place, silent=printable(look.tail()) or f"exit code {look.code}")
     if looked is None:
         said = printable(look.tail(1))[:200] or "nothing"
         return Seen(place, silent=f"unexpected answer (exit code {look.code}): {said}")
     if looked.words["uid"] != "0":
         return Seen(place, silent=f"commands run as user ID {looked.words['uid'][:20]}, not as root (0)")
     return Seen(place, looked=looked, holder=host_lock.holder(lock.out) if lock.ok else None)
-
-
-def _bare(place: Node, said: str) -> str:
-    """Remove the host's label from a message of the transport, so that equal reasons can be grouped."""
-    return re.sub(rf"^{re.escape(place.name)} \([^)]*\): ", "", printable(said))
 
 
 def target(seen: Seen, count: int) -> Target:

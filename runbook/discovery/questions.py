@@ -9,7 +9,7 @@ import base64
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from runbook.base.shell import Script, load
+from runbook.base.shell import load
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, whole
 from runbook.checks.preflight import host_locks, manifests
@@ -46,31 +46,14 @@ SIGNS = {
 
 LOOK = load(__file__, "questions", "questions.LOOK")
 
-STAT = Script(
-    "questions.STAT",
-    r"""
-export LC_ALL=C
-for p in "$@"; do stat -L -c '%u %g %a %U %G %s %F' -- "$p" 2> /dev/null || echo -; done
-:
-""",
-)
-"""Arguments: paths. Prints one line each: numeric user and group, mode, their names, bytes, kind; ``-`` if missing."""
+STAT = load(__file__, "file_facts", "questions.STAT")
 
 KIND = f"""
 f=$1
 {file_kind.LOOK}"""
 """Argument: path of the snapshot. Prints the kind of file."""
 
-BACKUPS = Script(
-    "questions.BACKUPS",
-    r"""
-export LC_ALL=C
-find -L "$@" -maxdepth 2 -type f \( -name '*.db' -o -name '*.snap' -o -name '*.snapshot' \) -size +15k \
-  -exec stat -L -c '%Y %s %n' {} + 2> /dev/null | sort -rn | head -n 3
-:
-""",
-)
-"""Arguments: directories. Prints the three newest files that may be snapshots: seconds since the epoch, bytes, path."""
+BACKUPS = load(__file__, "newest_snapshots", "questions.BACKUPS")
 
 
 def first() -> list[Command]:
@@ -209,23 +192,7 @@ def members(n: Target, tool: str) -> dict[str, Command]:
     }
 
 
-SECRETS = Script(
-    "questions.SECRETS",
-    r"""
-set -u
-"$@" | LC_ALL=C sed -n \
-  -e 's/^"Key" : "\(.*\)"$/key \1/p' \
-  -e 's/^"CreateRevision" : /made /p' \
-  -e '/^"Value" : .*bootstrap-token-/s/.*/fades/p' \
-  -e '/^"Value" : .*bootstrap\.kubernetes\.io\/token/s/.*/fades/p' \
-  -e '/^"Value" : .*kubernetes\.io\/service-account-token/s/.*/fades/p' \
-  -e '/^"Value" : .*helm\.sh\/release/s/.*/fades/p' \
-  -e 's/^"Lease" : -*[1-9].*/fades/p'
-""",
-)
-"""Arguments: an etcdctl command for the first Secrets. Prints the key of each, its creation revision, and ``fades`` if
-it is temporary: a bootstrap token or a Secret owned by one, a service account's token, a Helm release, or a key with a
-lease. The values stay on the host. An encrypted value shows none of this; then only the name counts."""
+SECRETS = load(__file__, "secret_names", "questions.SECRETS")
 
 
 def secrets(n: Target, tool: str, prefix: str) -> Command:

@@ -10,7 +10,6 @@ from runbook.base.text import columns, printable
 from runbook.checks.preflight.revision_bump import UNREAD, Bump
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.registry import all_checks
-from runbook.guidance.host_facts import without_label
 from runbook.hosts.connecting import LOCAL_FILES, LOCAL_FILES_TITLE
 
 if TYPE_CHECKING:
@@ -63,9 +62,8 @@ def grouped(findings: Iterable[Finding]) -> list[Group]:
     for f in findings:
         if f.severity == "ok":
             continue
-        saw = without_label(f.saw, f.host)
-        key = (f.check, f.severity, saw)
-        group = found.setdefault(key, Group(str(f.severity), saw))
+        key = (f.check, f.severity, f.saw)
+        group = found.setdefault(key, Group(str(f.severity), f.saw))
         group.hosts += [] if f.host in group.hosts else [f.host]
         group.todo += [f.do] if f.do and f.do not in group.todo else []
     return sorted(found.values(), key=lambda g: _WORST.index(g.severity))

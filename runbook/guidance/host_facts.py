@@ -127,7 +127,7 @@ class _Reader:
                 undone = to in ("UNDONE", "STUCK")
                 fact.become((before if undone else after)(step, self.procedure, self.back))
                 fact.begun = ""
-            reason = without_label(why, host) or ("no answer" if fact.silent else "not done")
+            reason = why or ("no answer" if fact.silent else "not done")
             fact.amiss = f"{step}: {reason}" if verdict in ("no", "unknown") else ""
 
     def _take_action(self, line: Line, fact: Fact) -> None:
@@ -175,14 +175,8 @@ def together(by_host: Iterable[tuple[str, str]]) -> list[str]:
     """Merge equal texts into one line, with all hosts that they apply to: ``m1, m2: …``."""
     hosts: dict[str, list[str]] = {}
     for host, said in by_host:
-        hosts.setdefault(without_label(said, host), []).append(host)
+        hosts.setdefault(said, []).append(host)
     return [f"{', '.join(h for h in names if h)}: {said}" if any(names) else said for said, names in hosts.items()]
-
-
-def without_label(said: str, host: str) -> str:
-    """Remove the host's name, which the transport puts first, so that equal texts can be merged."""
-    first, _, rest = said.partition(": ")
-    return rest if host and rest and (first == host or first.startswith(f"{host} (")) else said
 
 
 def _take_serving(line: Line, facts: dict[str, Fact]) -> None:
@@ -192,8 +186,7 @@ def _take_serving(line: Line, facts: dict[str, Fact]) -> None:
         fact.silent = verdict == "unknown"
         if fact.silent:
             continue
-        said = without_label(why, host)
-        serves = SERVED if verdict == "yes" else NOT_SERVING.format(why=said)
+        serves = SERVED if verdict == "yes" else NOT_SERVING.format(why=why)
         fact.become(("", serves, fact.kept or fact.true))
         fact.at, fact.begun, fact.amiss = line["at"], "", ""
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields, is_dataclass, replace
 from pathlib import Path
@@ -17,7 +18,7 @@ import yaml
 
 from runbook.base.shell import Script
 from runbook.checks.preflight import certificates, manifests
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, reference
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, Target
 from tests.support.healthy_cluster import PLAN, certificate, certificates_text, four, framed, plain, sample
@@ -64,7 +65,8 @@ class Case:
         return any(
             finding.host in hosts_of(one)
             and str(finding.severity) == one["severity"]
-            and all(text in finding.saw for text in _listed(one["saw"]))
+            and finding.reference == one.get("reference", reference(finding.check))
+            and all(text in finding.saw for text in _listed(one.get("saw", "")))
             and all(text in finding.do for text in _listed(one.get("do", "")))
             for one in self.finds
         )
@@ -74,6 +76,11 @@ def read(path: Path) -> tuple[Case, Plan]:
     """Read a case, and return it with its plan."""
     case = Case(**yaml.safe_load(path.read_text()))
     return case, changed(PLAN, case.plan)
+
+
+def timeless(text: str) -> str:
+    """Mask what depends on the clock, for a golden file: ages and offsets."""
+    return re.sub(r"\b\d+ h( \d+ min)?\b|\b\d+ min( \d+ s)?\b|\b\d+\.\d s\b", "<DURATION>", text)
 
 
 def hosts_of(expected: Mapping[str, Any]) -> list[str]:

@@ -107,7 +107,7 @@ class Machine:
     def answer(self, command: Command) -> Result:
         words = command.words()
         if not self.up:
-            return Result(None, err=f"{self.ip} ({self.ip}:22): no answer within 10 s; check that the host is up")
+            return Result(None, err="no answer within 10 s; check that the host is up")
         if self.says is not None:
             return Result(0, self.says)
         if words[2:3] == (kube.ONCE_ALLOWED,):

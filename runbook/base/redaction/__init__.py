@@ -20,11 +20,8 @@ __all__ = ["MASK", "NAMED", "harmless", "masked", "redact"]
 _COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 
 
-OWN = (
-    "NOPASSWD: ALL in /etc/sudoers.d",
-    "token: $RUN  # the run's id",
-)
-"""The program's own phrases that look like a named secret. They are never masked.
+OWN = ("NOPASSWD: ALL", "token: $RUN  #")
+"""Syntax of sudoers and of plans that looks like a named secret. It is never masked.
 
 A test reads every text in the source: one that would be masked must be reworded or listed here.
 """

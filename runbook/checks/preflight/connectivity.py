@@ -8,10 +8,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
-from runbook.base.shell import Script
 from runbook.base.text import listed
 from runbook.base.untrusted import brief, shown
 from runbook.checks.base import Answers, Check, heard, places
+from runbook.checks.scripts import shell
 from runbook.checks.words import ask, is_node, on, script
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
@@ -179,14 +179,7 @@ class Clocks(Check):
                 yield self.ok(place.name, f"the clock is within {self.limit:g} s of this machine's clock")
 
 
-RESOLVE = Script(
-    "reach.RESOLVE",
-    r"""
-for name in "$@"; do
-  getent hosts "$name" > /dev/null || echo "$name"
-done
-""",
-)
+RESOLVE = shell("unknown_names", "reach.RESOLVE")
 
 
 class PeerNames(Check):

@@ -7,7 +7,6 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from runbook.base.shell import Script
 from runbook.base.text import listed, size
 from runbook.checks.base import Answers, Check, heard
 from runbook.checks.scripts import shell
@@ -26,15 +25,7 @@ INODES = 100
 ROOM = shell("free_space", "disk.ROOM")
 
 
-DISCARDED = Script(
-    "disk.DISCARDED",
-    r"""
-set -u
-if [ -n "$(ss -Hltn sport = ":$2")" ]; then stat -L -c %s -- "$1"; else echo 0; fi
-""",
-)
-"""Arguments: the database in place, etcd's client port. Prints the size in bytes of the snapshot that a rollback keeps
-of the discarded data; 0 if etcd does not run, because then no snapshot is taken."""
+DISCARDED = shell("discarded_size", "disk.DISCARDED")
 
 
 @dataclass

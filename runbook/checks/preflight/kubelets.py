@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base import untrusted
-from runbook.base.shell import Script
 from runbook.base.text import listed
 from runbook.checks.base import Answers, Check, heard, places
 from runbook.checks.preflight.members import is_down, nodes_listing
 from runbook.checks.preflight.peer_network import api_address
+from runbook.checks.scripts import shell
 from runbook.checks.words import ask, is_node, on, script
 from runbook.cluster import crictl
 from runbook.model.finding import Finding, Severity
@@ -127,13 +127,7 @@ def _reached(plan: Plan, server: str, name: str, serving: Mapping[str, bool]) ->
     return any(serving.values())
 
 
-OWNER = Script(
-    "kubelets.OWNER",
-    r"""
-getent passwd "$1" > /dev/null || echo "user $1"
-getent group "$2" > /dev/null || echo "group $2"
-""",
-)
+OWNER = shell("missing_owner", "kubelets.OWNER")
 
 
 class OwnerExists(Check):

@@ -9,11 +9,11 @@ from dataclasses import replace
 from urllib.parse import quote
 
 from runbook.base import untrusted
-from runbook.base.shell import Script
 from runbook.base.text import listed
 from runbook.checks.base import Answers, Check, heard
 from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime
 from runbook.checks.preflight.pod_names import KUBE_SYSTEM
+from runbook.checks.scripts import shell
 from runbook.checks.words import ask, is_node, on, script
 from runbook.cluster import etcd, kubernetes
 from runbook.cluster.clients import kubectl
@@ -226,13 +226,7 @@ def _unwell(pod: kubernetes.KubePod) -> bool:
     return pod.waiting == "CrashLoopBackOff" or (pod.phase in ("Pending", "Unknown") and not pod.deleting)
 
 
-THERE = Script(
-    "verify.THERE",
-    r"""
-if "$@" > /dev/null; then echo there; else exit 1; fi
-""",
-)
-"""Arguments: the kubectl command. Its output may be a Secret, which never leaves the host, or even this shell."""
+THERE = shell("object_exists", "verify.THERE")
 
 
 class _Objects(OnCluster):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from runbook.base.shell import load
 
-CUT = "[cut: only the last"
+CUT = "[cut: "
 """Start of the line that replaces output that was cut off."""
 
 SAY = load(__file__, "SAY")

@@ -24,6 +24,7 @@ from runbook.runs.journal import without_secrets
 from runbook.snapshots.format.integrity import SnapshotFacts
 from tests.examples import examples
 from tests.patience import patient
+from tests.support.golden import golden
 
 B64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 WORD = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -438,10 +439,9 @@ def test_own_words_are_never_masked() -> None:
     assert [(where, text) for where, text in lost if not where.startswith(with_a_token)] == []
 
 
-def test_the_sentences_that_are_kept_are_in_use_and_hide_no_secret() -> None:
+def test_the_phrases_that_are_kept_are_in_use_and_hide_no_secret() -> None:
     source = "".join(file.read_text() for file in Path(redaction.__file__).parents[2].rglob("*.py"))
-    (token,) = [line for line in source.splitlines() if "behind=\"the run's id" in line]  # a comment that `init` writes
-    source += document({"token": Noted("$RUN", behind=token.partition('behind="')[2].partition('"')[0])})
+    source += document({"token": Noted("$RUN", behind="any comment")})  # as `init` writes it
     for phrase in redaction.OWN:
         assert source.count(phrase) > 1, phrase
         assert redact(f"x {phrase} y") == f"x {phrase} y"
@@ -454,9 +454,9 @@ def test_the_sentences_that_are_kept_are_in_use_and_hide_no_secret() -> None:
 
 def test_advice_about_a_readable_snapshot_reaches_the_journal() -> None:
     facts = SnapshotFacts("/srv/x.db", 100, "0" * 64, True, 5, 4096, False, False, True)
-    (warning,) = [text for text in facts.warnings() if "every Secret" in text]
+    (warning,) = [text for text in facts.warnings() if text.endswith(" 600 /srv/x.db")]
     found = Finding("SnapshotWhole", "", Severity.WARNS, warning, "mind it")
-    assert found.saw.endswith("chmod 600 /srv/x.db")
+    golden(found.saw)
     assert without_secrets({"saw": found.saw}) == {"saw": warning}
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.shell import Script, load
+from tests.support.golden import golden
 
 
 def loaded(directory: Path, text: str) -> Script:
@@ -45,9 +46,11 @@ def test_every_script_in_the_folder_is_loaded(package: str) -> None:
 
 def test_a_script_without_a_line_says_which_line_to_add(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     scripts = import_module("runbook.procedures.kubeadm.scripts")
-    with pytest.raises(AttributeError, match=r"create .*toy\.sh"):
+    with pytest.raises(AttributeError, match=r"toy\.sh") as caught:
         _ = scripts.TOY
+    golden(caught.value)
     monkeypatch.setattr(scripts, "__file__", str(tmp_path / "__init__.py"))
     (tmp_path / "toy.sh").write_text("echo a\n")
-    with pytest.raises(AttributeError, match=r'TOY = load\(__file__, "TOY"\)'):
+    with pytest.raises(AttributeError, match=r'\(__file__, "TOY"\)') as caught:
         _ = scripts.TOY
+    golden(caught.value)

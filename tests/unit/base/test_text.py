@@ -6,6 +6,7 @@ import pytest
 
 from runbook.base.errors import NextStep, RunbookError
 from runbook.base.text import duration, stamp
+from tests.support.golden import golden
 
 
 @pytest.mark.parametrize(
@@ -42,14 +43,5 @@ def test_an_error_ends_with_its_sentences_below_each_other() -> None:
         means="c",
         next=(NextStep("runbook x", "why"), NextStep("runbook longer", "how"), "ask them"),
     )
-    assert str(error).splitlines() == [
-        "no",
-        "Reference:     internal-error",
-        "What is true:  m1: a",
-        "               m2: b",
-        "What it means: c",
-        "Type next:     runbook x        # why",
-        "               runbook longer   # how",
-        "               ask them",
-    ]
+    golden(error)
     assert error.document()["next"] == ["runbook x", "runbook longer", "ask them"]

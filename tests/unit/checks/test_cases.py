@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
 from pathlib import Path
 
@@ -9,15 +10,18 @@ import pytest
 
 from runbook.base.shell import Script
 from runbook.checks.registry import all_checks
-from runbook.model.finding import Severity
+from runbook.model.finding import Finding, Severity
 from runbook.model.finding import reference as of_check
 from runbook.model.step import Command, Target
-from tests.support.check_cases import hosts_of, read
+from tests.support.check_cases import hosts_of, read, timeless
+from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, bad, findings, healthy
 
 CASES_DIR = Path(__file__).parent / "cases"
 CASES = sorted(CASES_DIR.glob("*/*.yaml"))
 CHECKS = {check.reference(): check for group in ("preflight", "verify") for check in all_checks(group)}
+VARIES = re.compile(r"\b[0-9a-f]{12}…|(?<=bumpRevision: )\d{16}|while parsing .*column \d+")
+"""Fingerprints of keys that the tests generate, a bump that comes from the time, and PyYAML's words."""
 SCALE = [Severity.OK, Severity.WARNS, Severity.BLOCKS, Severity.HELD]
 ELSEWHERE = {"snapshot-content", "encryption", "still-reachable", "own-checks", "held-back", "webhooks"}
 """Checks that need files or commands of this machine: other tests have their cases."""
@@ -25,6 +29,15 @@ ELSEWHERE = {"snapshot-content", "encryption", "still-reachable", "own-checks", 
 
 @pytest.mark.parametrize("path", CASES, ids=lambda path: f"{path.parent.name}/{path.stem}")
 def test_case(path: Path) -> None:
+    hosts: dict[str, list[str]] = defaultdict(list)
+    for finding in verified(path):
+        saw, do = (VARIES.sub("…", text) for text in (finding.saw, finding.do))
+        hosts[timeless(f"{finding.severity}: {saw}\n  do: {do}")].append(finding.host or "plan")
+    golden(*(f"{', '.join(names)} {text}" for text, names in hosts.items()))
+
+
+def verified(path: Path) -> list[Finding]:
+    """Compare the findings with the case, and return those of its check."""
     reference = path.parent.name
     assert reference in CHECKS, f"{path}: no check has the reference {reference}"
     case, plan = read(path)
@@ -39,6 +52,7 @@ def test_case(path: Path) -> None:
         assert finding.do, f"{path}: the finding does not say what to do"
     others = bad(everything)
     assert {of_check(f.check) for f in others} <= {reference, *case.also}, f"{path}: {others}"
+    return mine
 
 
 def test_every_check_has_a_case_of_its_worst_severity() -> None:
@@ -56,7 +70,7 @@ def test_the_example_in_contributing_md(tmp_path: Path) -> None:
     path = tmp_path / "kubelet-active" / "example.yaml"
     path.parent.mkdir()
     path.write_text(text.partition("```yaml\n")[2].partition("```")[0])
-    test_case(path)
+    verified(path)
 
 
 @pytest.mark.parametrize(
@@ -74,7 +88,7 @@ def test_a_command_that_no_check_sends_is_named(tmp_path: Path) -> None:
     path.parent.mkdir()
     path.write_text("hosts: {m2: {answers: {systemctl is-activ kubelet: {out: inactive, code: 3}}}}\n")
     with pytest.raises(AssertionError, match=r"no check sends systemctl is-activ kubelet \(on m2\).*is-active kubelet"):
-        test_case(path)
+        verified(path)
 
 
 @pytest.mark.parametrize("words", [("lsmod", "-x"), ("sh", "-c", Script("TOY", "lsmod"))])

@@ -19,6 +19,7 @@ from runbook.checks.preflight.encryption import configurations
 from runbook.model.finding import Severity
 from runbook.model.step import Result, Target
 from tests.examples import examples
+from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, Change, framed, manifest, says, where
 from tests.support.snapshot_file import History
 from tests.unit.checks.test_snapshot_content import POD, of, planned
@@ -97,37 +98,41 @@ PLUGIN = f"{BOTH}provider kms\nversion v2\nname vault\nsocket /etc/kubernetes/en
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("names", "held", "severity", "words"),
+    ("names", "held", "severity"),
     [
-        (f"{BOTH}provider identity\n", HELD, OK, "needs: aescbc key1 (1 secrets), aescbc key2 (1 configmaps)"),
-        (f"{HEAD}provider aescbc\nname key1\n", HELD, BLOCKS, "aescbc key2 (1 configmaps)"),
-        (f"{HEAD}provider aesgcm\nname key1\nname key2\n", HELD, BLOCKS, "aescbc key1"),
-        (f"{HEAD}provider identity\n", HELD, BLOCKS, "has only identity"),
-        (BOTH.replace("/srv", "/etc"), HELD, BLOCKS, "that file does not exist (/srv/enc/config.yaml)"),
-        ("", HELD, BLOCKS, "that file does not exist (/srv/enc/config.yaml)"),
-        (f"{BOTH}unknown\n", HELD, WARNS, "cannot parse"),
-        ("file /srv/enc/config.yaml\nprovider aescbc\nname key1\nname key2\n", HELD, WARNS, "cannot parse"),
-        (HEAD, HELD, WARNS, "cannot parse"),
-        (f"{BOTH}", PLAIN, WARNS, "1 Secrets in the snapshot are not encrypted"),
-        (f"{BOTH}provider identity\n", KMS, BLOCKS, "kms v2 vault (1 secrets)"),
-        (PLUGIN, KMS, WARNS, "KMS plugin vault at /etc/kubernetes/enc/kms.sock (the socket /srv/"),
-        (f"{PLUGIN}there /srv/enc/kms.sock\n", KMS, WARNS, "the KMS plugin vault at /etc/kubernetes/enc/kms.sock"),
-        (PLUGIN.replace("version v2\n", ""), KMS, BLOCKS, "kms v2 vault"),
-        (PLUGIN, HELD, OK, "aescbc key1"),
+        (f"{BOTH}provider identity\n", HELD, OK),
+        (f"{HEAD}provider aescbc\nname key1\n", HELD, BLOCKS),
+        (f"{HEAD}provider aesgcm\nname key1\nname key2\n", HELD, BLOCKS),
+        (f"{HEAD}provider identity\n", HELD, BLOCKS),
+        (BOTH.replace("/srv", "/etc"), HELD, BLOCKS),
+        ("", HELD, BLOCKS),
+        (f"{BOTH}unknown\n", HELD, WARNS),
+        ("file /srv/enc/config.yaml\nprovider aescbc\nname key1\nname key2\n", HELD, WARNS),
+        (HEAD, HELD, WARNS),
+        (f"{BOTH}", PLAIN, WARNS),
+        (f"{BOTH}provider identity\n", KMS, BLOCKS),
+        (PLUGIN, KMS, WARNS),
+        (f"{PLUGIN}there /srv/enc/kms.sock\n", KMS, WARNS),
+        (PLUGIN.replace("version v2\n", ""), KMS, BLOCKS),
+        (PLUGIN, HELD, OK),
+    ],
+    ids=[
+        "all keys", "one key", "other provider", "only identity", "other path", "no file", "unknown line", "no form",
+        "no provider", "plain Secret", "no plugin", "no socket", "plugin", "plugin v1", "unused plugin",
     ],
 )  # fmt: skip
-def test_the_keys_of_the_snapshot_on_one_host(
-    tmp_path: Path, names: str, held: History, severity: Severity, words: str
-) -> None:
+def test_the_keys_of_the_snapshot_on_one_host(tmp_path: Path, names: str, held: History, severity: Severity) -> None:
     found = {f.host: f for f in of("Encryption", *with_config(names), plan=planned(tmp_path, held))}
-    assert (found["m2"].severity, words in found["m2"].saw) == (severity, True), found["m2"]
+    assert found["m2"].severity is severity, found["m2"]
+    golden(found["m2"].saw)
     assert bool(found["m2"].do) == (severity is not OK)
 
 
 def test_hosts_without_any_configuration(tmp_path: Path) -> None:
     found = of("Encryption", plan=planned(tmp_path, HELD))
     assert {(f.host, f.severity) for f in found} == {(h, BLOCKS) for h in ("m1", "m2", "m3")}
-    assert "has no --encryption-provider-config" in found[0].saw
+    assert "--encryption-provider-config" in found[0].saw
+    golden(found[0].saw)
     assert {f.severity for f in of("Encryption", plan=planned(tmp_path, [(2, POD, b"v")]))} == {OK}
 
 

@@ -26,6 +26,7 @@ from tests.support.broken_clusters import (
     no_etcd,
     tail,
 )
+from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     NODES,
     PLAN,
@@ -62,7 +63,7 @@ def test_a_given_token_is_not_called_new_where_no_etcd_can_be_asked() -> None:
     assert {f.severity for f in asked} == {Severity.OK}
     dead = [f for f in findings(no_etcd(), plan=plan) if f.check == "Token"]
     assert {(f.host, f.severity) for f in dead if f.severity is not Severity.OK}, "at least where etcd did not answer"
-    assert all("cluster token mine is new: etcd does not answer" in f.saw for f in dead if f.severity is WARNS)
+    golden(*(f.saw for f in dead if f.severity is WARNS))
 
 
 def test_a_lost_manifest_does_not_make_an_external_etcd() -> None:
@@ -101,7 +102,8 @@ ALL_REFUSED = [refusing(name, on="") for name in ("m1", "m2", "m3")]
 def test_a_refused_port_is_an_answer_and_a_dead_hosts_is_not_asked_for() -> None:
     dead = peer_ports(no_etcd(), *ALL_REFUSED)
     assert bad(dead) == []
-    assert "refused by m1, m3" in dead[1].saw
+    assert "m1, m3" in dead[1].saw
+    golden(dead[1].saw)
     assert bad(peer_ports(unreachable("124 10.0.1.12 2380 "), silent=["m3"])) == []
 
 
@@ -124,6 +126,7 @@ def test_a_port_that_is_refused_though_an_etcd_lives_behind_it(changes: list[Cha
     assert all(f"m3 at 10.0.1.12:2380 ({peer_network.REFUSED})" in f.saw for f in told)
 
 
+@pytest.mark.golden
 def test_the_page_about_the_checks_is_in_step() -> None:
     page = (Path(__file__).parents[3] / "docs" / "checks.md").read_text()
     assert page == docs.page(), "run: make docs"
@@ -177,7 +180,7 @@ def test_an_etcd_that_began_anew_does_not_prove_the_bump() -> None:
     status = where(tail("endpoint", "status", "-w", "json"), says(status_json(PLAN, revision=7)), on="")
     [found] = [f for f in findings(status) if f.check == "Bump"]
     assert found.severity is WARNS
-    assert "etcd is at revision 7" in found.saw
+    golden(found.saw)
     bump = int(found.do.rpartition(" ")[2])
     [found] = [f for f in findings(status, plan=bumped(PLAN, bump)) if f.check == "Bump"]
     assert found.severity is Severity.OK

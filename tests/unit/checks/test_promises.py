@@ -20,6 +20,7 @@ from runbook.model.plan import Plan, Snapshot, Tools
 from runbook.model.step import Result, Target
 from runbook.model.trouble import Cause, Trouble
 from tests.support.broken_clusters import files, lock, look, no_etcd, room
+from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     BOUND,
     DB,
@@ -50,32 +51,33 @@ def local(path: Path, **changes: Any) -> Plan:
 
 
 @pytest.mark.parametrize(
-    ("damage", "text"),
+    "damage",
     [
-        (lambda b: b[:100] + bytes([b[100] ^ 1]) + b[101:], "wrong checksum"),
-        (lambda b: b[:-32], "no checksum at its end"),
-        (lambda b: b[:-1], "truncated"),
-        (lambda b: b"", "is empty"),
-        (lambda b: b"hello\n" * 9000, "is a text"),
+        lambda b: b[:100] + bytes([b[100] ^ 1]) + b[101:],
+        lambda b: b[:-32],
+        lambda b: b[:-1],
+        lambda b: b"",
+        lambda b: b"hello\n" * 9000,
     ],
     ids=["flipped byte", "no trailer", "truncated", "empty", "text"],
 )
-def test_a_damaged_snapshot_is_refused(tmp_path: Path, damage: Callable[[bytes], bytes], text: str) -> None:
+def test_a_damaged_snapshot_is_refused(tmp_path: Path, damage: Callable[[bytes], bytes]) -> None:
     file = tmp_path / "s.db"
     file.write_bytes(damage(DB.read_bytes()))
     file.chmod(0o600)
     found = [f for f in bad(findings(plan=local(file))) if f.check == "SnapshotWhole"]
     assert [(f.severity, f.host) for f in found] == [(BLOCKS, "")]
-    assert text in found[0].saw
+    golden(found[0].saw)
     assert found[0].do
 
 
 def test_a_snapshot_that_is_another_than_planned_missing_or_changed(tmp_path: Path) -> None:
     assert "SHA-256" in bad(findings(plan=local(DB, sha256="0" * 64)))[0].saw
-    assert "no such file" in bad(findings(plan=local(tmp_path / "none.db")))[0].saw
+    golden(bad(findings(plan=local(tmp_path / "none.db")))[0].saw)
     bound = replace(BOUND, sha256="0" * 64)
     (changed,) = bad(findings(bound=bound))
-    assert f"a snapshot that has {'0' * 64}" in changed.saw
+    assert "0" * 64 in changed.saw
+    golden(changed.saw)
     part = tmp_path / "s.db.part"
     part.write_bytes(DB.read_bytes())
     assert ".part" in next(f for f in bad(findings(plan=local(part))) if f.check == "SnapshotWhole").saw
@@ -123,7 +125,7 @@ def test_a_slow_round_trip_is_no_wrong_clock() -> None:
 def test_a_dead_cluster_has_nothing_to_compare_with() -> None:
     (told,) = [f for f in findings(no_etcd()) if f.check == "Members"]
     assert (told.severity, told.host) == (Severity.OK, "")
-    assert "no etcd answers" in told.saw
+    golden(told.saw)
 
 
 def test_two_needs_on_one_file_system_are_added_up(tmp_path: Path) -> None:
@@ -181,7 +183,8 @@ def test_tools_that_are_brought_along(tmp_path: Path) -> None:
     assert bad(findings(plan=plan)) == []
     (tmp_path / "etcdutl").write_bytes(b"\x7fELF of another machine")
     (told,) = [f for f in bad(findings(plan=plan)) if f.check == "EtcdTools"]
-    assert (told.severity, "do not run on this machine" in told.saw) == (WARNS, True)
+    assert told.severity is WARNS
+    golden(told.saw)
 
 
 def test_hosts_without_etcdctl_are_warned_of_where_it_is_brought_along(tmp_path: Path) -> None:
@@ -200,7 +203,8 @@ def test_a_mount_point_and_a_link_as_data_directory_are_fine() -> None:
     found = findings(look("link /data/etcd\ndirectory 1\nmounted\nmember 1\n"))
     assert bad(found) == []
     (told,) = [f for f in found if f.check == "DataDirectory" and f.host == "m2"]
-    assert "mount point, a link to /data/etcd" in told.saw
+    assert "/data/etcd" in told.saw
+    golden(told.saw)
 
 
 def test_the_suggested_bump_is_enough_and_round() -> None:
@@ -269,7 +273,8 @@ def test_a_wal_directory_of_its_own_that_plan_and_manifest_agree_on() -> None:
     )
     told = [f for f in bad(findings(files(edit, on=""), plan=inside)) if f.check == "DataDirectory"]
     assert len(told) == 3
-    assert all("/var/lib/etcd/member/w is inside /var/lib/etcd/member" in f.saw for f in told)
+    assert all("/var/lib/etcd/member/w " in f.saw for f in told)
+    golden(*(f.saw for f in told))
 
 
 def test_a_cluster_with_an_alarm_is_not_called_healthy() -> None:

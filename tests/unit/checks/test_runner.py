@@ -15,6 +15,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
 from tests.support.broken_clusters import lock
+from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, Change, FakeClock, FakeHosts, findings, where
 
 READ = Command(("id", "-u"), 5, changes=False)
@@ -68,7 +69,7 @@ def test_an_answer_that_got_lost_blocks_once_for_its_host() -> None:
 def test_a_check_that_fails_itself_blocks(check: Check) -> None:
     found = survey(check, Second())
     assert [f.severity for f in found if f.check == check.id()] == [Severity.BLOCKS]
-    assert "the check itself failed" in found[0].saw
+    golden(found[0].saw)
     assert len([f for f in found if f.check == "Second"]) == 3
 
 
@@ -195,7 +196,8 @@ def test_a_slow_look_is_taken_while_the_hosts_are_asked() -> None:
     found = survey(slow, SlowAndBlind(), hosts=FakeHosts(PLAN, [asked]))
     assert [f.saw for f in found if f.check == "Slow"] == ["True"]
     (failed,) = [f for f in found if f.check == "SlowAndBlind" and f.severity is Severity.BLOCKS]
-    assert "the check itself failed: OSError: disk" in failed.saw
+    assert "OSError: disk" in failed.saw
+    golden(failed.saw)
 
 
 def test_where_another_run_holds_a_host_nothing_else_is_asked() -> None:
@@ -220,7 +222,5 @@ def test_who_waits_is_told_each_stage_before_it_is_asked() -> None:
     hosts = FakeHosts(PLAN, [where("id", lambda _n, _r: Result(None, err="no route"))])
     targets = [Target(PLAN, BOUND, p) for p in PLAN.nodes]
     inspect("preflight", PLAN, BOUND, hosts, targets, FakeClock(), [Opening(), Quiet(), Second()], told.append)
-    assert told == [
-        "asking m1, m2, m3: connections (1 check)",
-        "asking m1, m3 (not m2: no answer): all other checks (2 checks)",
-    ]
+    assert ["m1, m2, m3" in line for line in told] == [True, False]
+    golden(*told)

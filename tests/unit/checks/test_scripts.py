@@ -45,6 +45,7 @@ from runbook.model.step import Command, Result
 from runbook.snapshots.format import file_kind
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_file
 from tests.patience import patient
+from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, PLAN, four, hash_json, status_json
 
 pytestmark = pytest.mark.slow
@@ -151,23 +152,24 @@ def test_a_snapshot_on_a_host(tmp_path: Path) -> None:
     assert damage(there, file) == ""
     digest = hashlib.sha256(whole).hexdigest()
     assert damage(Snapshot("", Path("/x"), "m1", digest.upper()), file) == ""
-    assert "the plan has" in damage(Snapshot("", Path("/x"), "m1", "0" * 64), file)
+    golden(damage(Snapshot("", Path("/x"), "m1", "0" * 64), file))
     cases = {
-        "the file is damaged": whole[:200] + bytes([whole[200] ^ 1]) + whole[201:],
-        "the file is damaged: ": whole[:-1] + bytes([whole[-1] ^ 1]),
-        "no checksum at its end": whole[:-32],
+        "flipped byte": whole[:200] + bytes([whole[200] ^ 1]) + whole[201:],
+        "flipped trailer": whole[:-1] + bytes([whole[-1] ^ 1]),
+        "no trailer": whole[:-32],
         "truncated": whole[:-1],
-        "the file is empty": b"",
-        "not an etcd snapshot": b"\1" * len(whole),
-        "a text file": b"x" * len(whole),
+        "empty": b"",
+        "binary": b"\1" * len(whole),
+        "text": b"x" * len(whole),
     }
-    for text, content in cases.items():
+    for name, content in cases.items():
         file.write_bytes(content)
-        assert text.strip() in damage(there, file)
+        found = damage(there, file)
+        assert found, name
+        golden(f"{name}: {found}")
     file.write_bytes(whole[:-32])
     assert damage(Snapshot("", Path("/x"), "m1", None, allow_missing_trailer=True), file) == ""
-    assert damage(there, tmp_path) == "the file does not exist"
-    assert damage(there, tmp_path / "none") == "the file does not exist"
+    golden(damage(there, tmp_path), damage(there, tmp_path / "none"))
 
 
 def tarred(content: bytes) -> bytes:
@@ -187,28 +189,26 @@ def zipped(content: bytes) -> bytes:
 
 
 @pytest.mark.parametrize(
-    ("name", "pack", "found"),
+    ("name", "pack"),
     [
-        ("etcd.db.gz", gzip.compress, "a gzip file"),
-        ("etcd.bz2", bz2.compress, "a bzip2 file"),
-        ("etcd.db.xz", lzma.compress, "a xz file"),
-        ("etcd.tar", tarred, "a tar file"),
-        ("etcd.tgz", lambda body: gzip.compress(tarred(body)), "a gzip file"),
-        ("on-demand-m1-1719006129.zip", zipped, "a zip file"),
-        ("etcd.db", lambda _: b"apiVersion: v1\nkind: List\n" * 100, "a text"),
-        ("etcd.db", lambda _: b"\0" * 20000, "not an etcd snapshot"),
+        ("etcd.db.gz", gzip.compress),
+        ("etcd.bz2", bz2.compress),
+        ("etcd.db.xz", lzma.compress),
+        ("etcd.tar", tarred),
+        ("etcd.tgz", lambda body: gzip.compress(tarred(body))),
+        ("on-demand-m1-1719006129.zip", zipped),
+        ("etcd.db", lambda _: b"apiVersion: v1\nkind: List\n" * 100),
+        ("etcd.db", lambda _: b"\0" * 20000),
     ],
 )
-def test_what_a_file_on_a_host_is_instead(
-    tmp_path: Path, name: str, pack: Callable[[bytes], bytes], found: str
-) -> None:
+def test_what_a_file_on_a_host_is_instead(tmp_path: Path, name: str, pack: Callable[[bytes], bytes]) -> None:
     """As of a file on this machine. The command that unpacks it leaves the snapshot, readable for its owner alone."""
     file = tmp_path / name
     file.write_bytes(pack(DB.read_bytes()))
     result = sh(snapshot_integrity.READ, file)
     odd = file_kind.told(dict(line.split(" ", 1) for line in result.out.splitlines() if " " in line))
     assert odd is not None
-    assert found in odd.found
+    golden(odd.found)
     with pytest.raises(SnapshotDamaged, match=odd.found) as here:
         inspect_file(file)
     assert here.value.reason == odd.reason

@@ -14,6 +14,7 @@ import pytest
 from runbook.checks.preflight import client_access, distribution, ownership, peer_network, running_jobs
 from runbook.checks.preflight.peer_network import _answered, _why
 from runbook.model.step import Result
+from tests.support.golden import golden
 from tests.support.healthy_cluster import NODES, manifest
 from tests.unit.checks.test_scripts import sh
 
@@ -42,7 +43,7 @@ def test_ports_that_are_open_refused_and_silent(listening: tuple[str, int]) -> N
     rows = {line.split(" ")[2]: line.split(" ", 3) for line in result.out.splitlines()}
     assert result.ok
     assert [_answered(rows[port]) for port in ports] == [True, True, False]
-    assert _why(rows[ports[2]]) == "no answer in 3 s"
+    golden(_why(rows[ports[2]]))
     assert "refused" in rows[ports[1]][3]
 
 

@@ -22,6 +22,8 @@ from runbook.model.plan import Cluster, Plan, Snapshot, Verify
 from runbook.model.step import Result
 from runbook.snapshots.format.content import Content
 from tests.support.broken_clusters import no_etcd
+from tests.support.check_cases import timeless
+from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, MEMBER, PLAN, Change, bad, findings, listing, says, where
 from tests.support.snapshot_file import History, keyspace, snapshot
 
@@ -48,13 +50,13 @@ def of(check: str, *changes: Change, plan: Plan = PLAN) -> list[Finding]:
 def test_a_snapshot_without_a_live_key(tmp_path: Path) -> None:
     (told,) = of("SnapshotContent", plan=planned(tmp_path, [(2, POD, b"v"), (3, POD, None)]))
     assert (told.severity, told.host) == (BLOCKS, "")
-    assert "s.db contains no keys" in told.saw
+    golden(told.saw)
 
 
 def test_a_snapshot_of_another_etcd(tmp_path: Path) -> None:
     (told,) = of("SnapshotContent", plan=planned(tmp_path, [(i, b"/calico/%d" % i, b"v") for i in range(2, 20)]))
     assert told.severity is WARNS
-    assert "s.db contains no Kubernetes objects: 18 keys (other 18)" in told.saw
+    golden(told.saw)
 
 
 @pytest.mark.parametrize(
@@ -63,7 +65,8 @@ def test_a_snapshot_of_another_etcd(tmp_path: Path) -> None:
 def test_a_snapshot_of_another_version(tmp_path: Path, bucket: dict[str, dict[bytes, bytes]]) -> None:
     found = bad(of("SnapshotContent", plan=planned(tmp_path, [(2, POD, b"v")], **bucket)))
     assert {(f.host, f.severity) for f in found} == {(h, WARNS) for h in ("m1", "m2", "m3")}
-    assert {f.saw for f in found} == {"the snapshot is from etcd 3.6, but this host runs 3.5"}
+    (saw,) = {f.saw for f in found}
+    golden(saw)
     dead = bad(of("SnapshotContent", no_etcd(), plan=planned(tmp_path, [(2, POD, b"v")], **bucket)))
     assert {f.saw for f in dead} == {f.saw for f in found}  # by the image then
 
@@ -99,7 +102,8 @@ def test_the_plans_known_objects() -> None:
     plan = replace(PLAN, verify=Verify(secrets=("default/known", "default/none"), rbac=rbac))
     (told,) = of("KnownObjects", plan=plan)
     assert told.severity is BLOCKS
-    assert told.saw == "the snapshot does not contain: Secret default/none, ClusterRoleBinding/none, rolebinding/a/b"
+    assert told.saw.endswith(": Secret default/none, ClusterRoleBinding/none, rolebinding/a/b")
+    golden(told.saw)
     assert not snapshot_content.KnownObjects().applies(replace(PLAN, verify=Verify()))
 
 
@@ -123,8 +127,8 @@ def test_nothing_is_known_of_objects_under_another_prefix(tmp_path: Path) -> Non
 
 
 def test_at_most_so_many_are_named() -> None:
-    assert snapshot_content.shown({f"k{i:02d}": 20 - i for i in range(12)}, 2) == "k00 20, k01 19, and 10 more kinds"
-    assert snapshot_content.names([str(i) for i in range(23)]).endswith("19, and 3 more")
+    golden(snapshot_content.shown({f"k{i:02d}": 20 - i for i in range(12)}, 2))
+    golden(snapshot_content.names([str(i) for i in range(23)]))
 
 
 # --- what would be lost ---
@@ -137,8 +141,8 @@ def lists(text: str) -> Change:
 def test_nothing_was_written_but_leases_and_events() -> None:
     (told,) = of("WhatIsLost")
     assert (told.severity, told.host) == (OK, "")
-    assert "4660 revisions before the current one on m1; since then, only Leases" in told.saw
-    assert "2026-04-09T14:00Z, according to its newest Lease" in told.saw
+    assert all(datum in told.saw for datum in ("4660", "m1", "2026-04-09T14:00Z"))
+    golden(timeless(told.saw))
 
 
 def test_what_was_created_changed_and_deleted() -> None:
@@ -171,39 +175,39 @@ def test_the_same_in_a_packed_list() -> None:
     assert [f.saw for f in of("WhatIsLost", lists(packed))] == [f.saw for f in of("WhatIsLost", lists(text))]
     assert "1 created (pods 1)" in of("WhatIsLost", lists(packed))[0].saw
     (cut,) = of("WhatIsLost", lists(packed[:50]))
-    assert "was cut off" in cut.saw
+    golden(timeless(cut.saw))
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    "text",
     [
-        ("none etcdctl is not installed\n", "etcdctl is not installed"),
-        ("plain\nfailed Error: context deadline exceeded\n", "context deadline exceeded"),
-        ("", "no etcd answers"),
-        (listing(end="more") + "late\n", "too many objects to list within 15 s"),
-        (listing(end="more") + "failed Error: EOF\n", "Error: EOF"),
-        (listing(revision=50), "only at revision 50"),
+        "none etcdctl is not installed\n",
+        "plain\nfailed Error: context deadline exceeded\n",
+        "",
+        listing(end="more") + "late\n",
+        listing(end="more") + "failed Error: EOF\n",
+        listing(revision=50),
     ],
     ids=["no tool", "no etcd", "nothing", "late", "half", "another"],
 )
-def test_what_cannot_be_compared_is_told_with_the_age(text: str, words: str) -> None:
+def test_what_cannot_be_compared_is_told_with_the_age(text: str) -> None:
     (told,) = of("WhatIsLost", where(LIST, says(text), on=""))
     assert told.severity is WARNS
-    assert words in told.saw
-    assert "the snapshot was taken" in told.saw
+    golden(timeless(told.saw))
     assert told.do
     assert list(told.data) == ["taken"], "what was not counted has no figures"
 
 
 def test_a_host_that_is_silent_though_its_etcd_lives() -> None:
     (told,) = bad([f for f in findings(silent=["m1"]) if f.check == "WhatIsLost"])
-    assert "https://10.0.1.10:2379 should have listed the objects" in told.saw
+    assert "https://10.0.1.10:2379" in told.saw
+    golden(timeless(told.saw))
 
 
 def test_a_cluster_that_was_restored_since() -> None:
     text = listing().replace(str(MEMBER), "99")
     (told,) = of("WhatIsLost", lists(text))
-    assert "this cluster was restored later" in told.saw
+    golden(timeless(told.saw))
     assert told.data["at_least"]
 
 
@@ -216,7 +220,7 @@ def test_a_dead_cluster_and_a_fresh_snapshot(tmp_path: Path) -> None:
     os.utime(plan.snapshot.path, (0, time.time() - 7200))
     (old,) = of("WhatIsLost", dead, plan=plan)
     assert (old.severity, "2 h" in old.saw) == (WARNS, True)
-    assert "the file's date" in old.saw
+    golden(timeless(old.saw))
 
 
 FAKE = r"""#!/bin/sh
@@ -295,7 +299,7 @@ def test_only_the_first_that_lives_lists(tmp_path: Path) -> None:
 def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> None:
     late = data_loss.living(ran(tmp_path, KEYS, seconds=0), 20)
     assert late is not None
-    assert (late.whole, "too many" in late.why) == (False, True)
+    assert not late.whole
     (tmp_path / "bin/etcdctl").unlink()
     words = script(LIST, "u", "", "9", "0", "", str(tmp_path / "bin/etcdctl")).words()
     gone = subprocess.run(words, capture_output=True, text=True, check=False)
@@ -307,7 +311,8 @@ def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> Non
     assert (silent.whole, silent.revision) == (False, 0)
     odd = data_loss.living(ran(tmp_path, "/registry/a/b 1 1\n/registry/a/c\\\\\\\\x 1 1\n/registry/b/d 1 1\n"), 20)
     assert odd is not None
-    assert (odd.whole, "backslash" in odd.why) == (False, True)
+    assert not odd.whole
+    golden(late.why, odd.why)
 
 
 # --- the token ---
@@ -319,7 +324,8 @@ def test_the_token_of_the_present_cluster() -> None:
     living = replace(PLAN, cluster=Cluster(token=BOUND.run))
     found = of("Token", plan=living)
     assert {(f.host, f.severity) for f in found} == {(h, BLOCKS) for h in ("m1", "m2", "m3")}
-    assert f"the running cluster already has the cluster token {BOUND.run}" in found[0].saw
+    assert BOUND.run in found[0].saw
+    golden(found[0].saw)
     new = replace(PLAN, cluster=Cluster(token="new"))
     assert {f.severity for f in of("Token", plan=new)} == {OK}
     assert not of("Token")  # a run's own name
@@ -331,5 +337,5 @@ def test_namespaces_are_named() -> None:
         lines.append("namespace 60 60 shop")
 
     told = [f.saw for f in of("WhatIsLost", lists(listing(edit)))]
-    assert any("will be gone: shop" in saw for saw in told)
-    assert any("will be back: kube-system" in saw for saw in told)
+    assert all(any(f": {name}" in saw for saw in told) for name in ("shop", "kube-system"))
+    golden(*map(timeless, told))

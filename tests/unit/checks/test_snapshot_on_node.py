@@ -19,6 +19,7 @@ from runbook.model.step import Result
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import Changed, NotWhole
 from tests.support.broken_clusters import THERE, lock
+from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, NODES, PLAN, Change, Fetching, bad, findings, says, where
 from tests.support.snapshot_file import History, keyspace, snapshot
 
@@ -107,8 +108,8 @@ def test_what_came_over_is_what_the_host_has() -> None:
     found = findings(plan=THERE, fetching=Fetching(sha256="c" * 64))
     assert of(found) == [("SnapshotWhole", "m2", BLOCKS)]
     (told,) = bad(found)
-    assert "/opt/etcd.db has the sha256 aaaa" in told.saw
-    assert "the downloaded copy has cccc" in told.saw
+    assert all(datum in told.saw for datum in ("/opt/etcd.db", "aaaa", "cccc"))
+    golden(told.saw)
 
 
 def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:

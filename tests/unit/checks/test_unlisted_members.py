@@ -11,12 +11,14 @@ import yaml
 
 from runbook.checks.base import RETURN
 from runbook.checks.preflight import api_servers, listeners, peer_network, unlisted_members
+from runbook.checks.preflight.members import ADD_MEMBER, NEVER_START
 from runbook.cluster import member_database
 from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD, Generation
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, Target
 from tests.support.broken_clusters import answers_at, api_yaml, etcd_yaml, files
+from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     BOUND,
     NODES,
@@ -75,8 +77,8 @@ SOURCES: dict[str, tuple[Change, str]] = {
 def test_a_living_member_is_found_wherever_it_is_named(source: str) -> None:
     change, url = SOURCES[source]
     (found,) = [f for f in told(change, answers_at(url)) if f.severity is BLOCKS]
-    assert "is running, but not in the plan" in found.saw
-    assert source.split(",")[0].replace("data", "etcd's data").replace("API server", "kube-apiserver.yaml") in found.saw
+    assert found.do == ADD_MEMBER
+    golden(found.saw)
 
 
 @pytest.mark.parametrize("form", FORMS)
@@ -95,6 +97,11 @@ def test_a_living_member_is_found_in_every_spelling(spelling: str) -> None:
     _found_in(SPELLINGS[spelling])
 
 
+def is_running_m4(found: Finding) -> bool:
+    """Only a member that answers gets this advice."""
+    return found.do == ADD_MEMBER and all(datum in found.saw for datum in ("m4", PEER, "etcd.yaml", "m2"))
+
+
 def _found_in(write: Callable[[Pod], str]) -> None:
     def edit(found: dict[str, str | None]) -> None:
         pod: Pod = yaml.safe_load(found["etcd.yaml"] or "")
@@ -103,7 +110,7 @@ def _found_in(write: Callable[[Pod], str]) -> None:
         found["etcd.yaml"] = write(pod)
 
     blocked = [f for f in told(files(edit), answers_at(CLIENT)) if f.severity is BLOCKS]
-    assert [f"member m4 at {PEER} (named in etcd.yaml of m2) is running" in f.saw for f in blocked] == [True]
+    assert [is_running_m4(f) for f in blocked] == [True]
 
 
 @pytest.mark.parametrize("mark", ["'", '"'])
@@ -116,23 +123,25 @@ def test_quotes_within_the_flag_hide_no_member(mark: str) -> None:
         found["etcd.yaml"] = yaml.safe_dump(pod, width=4096)
 
     (found,) = told(files(edit), answers_at(CLIENT))
-    assert (found.severity, f"member m4 at {PEER} (named in etcd.yaml of m2) is running" in found.saw) == (BLOCKS, True)
+    assert (found.severity, is_running_m4(found)) == (BLOCKS, True)
 
 
 @pytest.mark.parametrize("url", ["https://10.0.1.13:2380x", "https://[fd00::13:2380", "https://10.0.1.13:99999"])
 def test_a_member_whose_address_cannot_be_read_blocks(url: str) -> None:
     """Nobody can ask it whether it lives."""
     (found,) = told(named(url))
-    assert (found.severity, "address is invalid" in found.saw, url in found.saw) == (BLOCKS, True, True)
+    assert (found.severity, url in found.saw) == (BLOCKS, True)
+    golden(found.saw)
 
 
 @pytest.mark.parametrize("source", ["etcd.yaml", "data"])
 def test_a_peer_port_that_listens_blocks_too(source: str) -> None:
     change, _ = SOURCES[source]
     (found,) = told(change, knocks(LISTENS))
-    assert (found.severity, "its peer port is open" in found.saw) == (BLOCKS, True)
+    assert found.severity is BLOCKS
+    golden(found.saw)
     (found,) = told(change, knocks(REFUSED))
-    assert (found.severity, "does not answer" in found.saw) == (WARNS, True)
+    assert (found.severity, found.do) == (WARNS, NEVER_START)
 
 
 def test_every_address_is_asked_as_it_is_written() -> None:
@@ -152,7 +161,7 @@ def test_another_name_of_a_planned_host_is_no_stranger() -> None:
     changes = [etcd_yaml("--initial-cluster=", f"--initial-cluster=m1={url},")]
     listens = knocks("0 cp1.internal 2380 \n")
     (found,) = told(*changes, answers_at("https://cp1.internal:2379", member="m1"), listens)
-    assert found.severity is OK or "is running" not in found.saw
+    assert found.do != ADD_MEMBER
     assert found.severity is not BLOCKS
 
 
@@ -210,12 +219,11 @@ def test_a_host_may_name_more_than_is_asked() -> None:
     many = [
         {**M4, "name": f"x{i}", "peerURLs": [f"https://10.7.0.{i}:2380"]} for i in range(unlisted_members.LIMIT + 1)
     ]
-    assert any(
-        f"more than {unlisted_members.LIMIT} etcd members" in f.saw and f.host == "m2" for f in told(data(*many))
-    )
-    assert any(
-        f"within {unlisted_members.READING} s" in f.saw for f in told(where(member_database.NAMED, says("late\n")))
-    )
+    (more,) = [f for f in told(data(*many)) if f.host == "m2"]
+    assert f" {unlisted_members.LIMIT} " in more.saw
+    (late,) = bad(told(where(member_database.NAMED, says("late\n"))))
+    assert f" {unlisted_members.READING} s" in late.saw
+    golden(more.saw, late.saw)
 
 
 def test_a_check_that_cannot_ask_further_does_not_pass(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -235,15 +243,18 @@ def test_a_learner_that_never_started_becomes_no_voter() -> None:
     never = {"ID": 98, "peerURLs": [PEER], "isLearner": True}
     change = where(lambda w: "member" in w, says(member_json(PLAN, extra=[never])), on="")
     odd = bad(findings(change))
-    assert [(f.check, "(never started)" in f.saw) for f in odd] == [("Members", True)]
+    assert [f.check for f in odd] == ["Members"]
+    golden(odd[0].saw)
 
 
 def test_a_learner_in_the_plan_that_never_started_is_named() -> None:
     """It has no name in the cluster yet."""
     never = json.loads(member_json(PLAN))
     never["members"][2] |= {"name": "", "isLearner": True}
-    (found,) = [f for f in findings(where("member", says(json.dumps(never)), on="")) if "learners" in f.saw]
-    assert found.saw.endswith(": m3")
+    (found,) = [
+        f for f in told(where("member", says(json.dumps(never)), on=""), check="Members") if f.saw.endswith(": m3")
+    ]
+    golden(found.saw)
 
 
 # --- who listens ---
@@ -260,35 +271,28 @@ def listening(old: str, new: str) -> Change:
 
 
 @pytest.mark.parametrize(
-    ("change", "severity", "words"),
+    ("change", "severity"),
     [
         # containerd says the process, or only the control group tells; a shell in the container started etcd.
-        (listening(f"container etcd {ETCD} 100", f"container etcd {ETCD} <no value>"), OK, "containers"),
-        (listening(f"0::/kubepods/{ETCD}", "0::/x"), OK, "containers"),
-        (listening("process 100 ,100 ", "process 100 ,100,99 "), OK, "containers"),
-        (listening(f"container etcd {ETCD} 100", f"container etcd {ETCD} 99"), OK, "containers"),
+        (listening(f"container etcd {ETCD} 100", f"container etcd {ETCD} <no value>"), OK),
+        (listening(f"0::/kubepods/{ETCD}", "0::/x"), OK),
+        (listening("process 100 ,100 ", "process 100 ,100,99 "), OK),
+        (listening(f"container etcd {ETCD} 100", f"container etcd {ETCD} 99"), OK),
         # another runtime, another name, no container at all
-        (
-            listening(f"container etcd {ETCD} 100\n", ""),
-            BLOCKS,
-            "is not running",
-        ),
-        (listening(f"container etcd {ETCD} 100", f"container etcd {'f' * 64} 7"), BLOCKS, "container eeeeeeeeeeeee"),
-        (listening('(("kube-apiserver",pid=200', '(("haproxy",pid=7'), BLOCKS, "used by haproxy (process 7)"),
+        (listening(f"container etcd {ETCD} 100\n", ""), BLOCKS),
+        (listening(f"container etcd {ETCD} 100", f"container etcd {'f' * 64} 7"), BLOCKS),
+        (listening('(("kube-apiserver",pid=200', '(("haproxy",pid=7'), BLOCKS),
         # nothing listens: a dead cluster
-        (where(listeners.LOOK, says("")), OK, "nothing listens"),
+        (where(listeners.LOOK, says("")), OK),
         # ss shows no process
-        (listening(' users:(("etcd",pid=100,fd=7))', ""), OK, "containers"),
-        (
-            where(listeners.LOOK, says("listen LISTEN 0 4096 *:2379 *:*\n")),
-            BLOCKS,
-            "an unknown process",
-        ),
+        (listening(' users:(("etcd",pid=100,fd=7))', ""), OK),
+        (where(listeners.LOOK, says("listen LISTEN 0 4096 *:2379 *:*\n")), BLOCKS),
     ],
 )  # fmt: skip
-def test_who_listens_is_who_the_steps_stop(change: Change, severity: Severity, words: str) -> None:
+def test_who_listens_is_who_the_steps_stop(change: Change, severity: Severity) -> None:
     (found,) = [f for f in told(change, check="Listeners") if f.host == "m2"]
-    assert (found.severity, words in found.saw) == (severity, True), found
+    assert found.severity is severity, found
+    golden(found.saw)
 
 
 def test_the_ports_are_the_plans() -> None:
@@ -306,22 +310,24 @@ def other(port: int, group: str) -> Change:
 @pytest.mark.slow
 @pytest.mark.parametrize("port", [2379, 2380, 2381])
 @pytest.mark.parametrize(
-    ("group", "named", "stop"),
+    ("group", "stop"),
     [
-        ("/system.slice/etcd.service", "etcd (process 7, unit etcd.service)", "etcd.service"),
-        ("/system.slice/system-etcd.slice/etcd@main.service", "unit etcd@main.service", "etcd@main.service"),
-        (f"/system.slice/podman-etcd.service/libpod-payload-{'c' * 64}", "unit podman-etcd", "podman-etcd.service"),
-        (f"/system.slice/docker-{'c' * 64}.scope", "container ccccccccccccc", ""),
-        (f"/system.slice/docker.service/{'c' * 64}", "container ccccccccccccc", ""),
-        ("/user.slice/user-0.slice/user@0.service/app.slice/etcd.service", "unit etcd.service", ""),
-        ("/user.slice/user-0.slice/session-1.scope", "etcd (process 7)", ""),
+        ("/system.slice/etcd.service", "etcd.service"),
+        ("/system.slice/system-etcd.slice/etcd@main.service", "etcd@main.service"),
+        (f"/system.slice/podman-etcd.service/libpod-payload-{'c' * 64}", "podman-etcd.service"),
+        (f"/system.slice/docker-{'c' * 64}.scope", ""),
+        (f"/system.slice/docker.service/{'c' * 64}", ""),
+        ("/user.slice/user-0.slice/user@0.service/app.slice/etcd.service", ""),
+        ("/user.slice/user-0.slice/session-1.scope", ""),
     ],
+    ids=["unit", "template", "podman", "docker scope", "docker", "user unit", "session"],
 )
-def test_another_process_on_etcd_s_ports_is_named_with_its_unit(port: int, group: str, named: str, stop: str) -> None:
+def test_another_process_on_etcd_s_ports_is_named_with_its_unit(port: int, group: str, stop: str) -> None:
     (found,) = [f for f in told(other(port, group), check="Listeners") if f.severity is not OK]
-    assert (found.severity, f"127.0.0.1:{port} is used by" in found.saw, named in found.saw) == (BLOCKS, True, True)
-    assert "a restore does not free the port" in found.do
-    assert ("systemctl disable --now" in found.do, stop in found.do) == (bool(stop), True)
+    assert (found.severity, f"127.0.0.1:{port} " in found.saw) == (BLOCKS, True)
+    assert stop in found.do
+    assert ("--now" in found.do) == bool(stop)
+    golden(found.saw, found.do)
 
 
 def test_a_port_that_etcd_does_not_use_for_its_metrics() -> None:

@@ -15,6 +15,7 @@ from runbook.checks.verify.workloads import rbac_path
 from runbook.model.finding import Severity
 from runbook.model.plan import OwnCheck, Plan, Verify
 from runbook.model.step import Command, Result, Target
+from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     BOUND,
     NODES,
@@ -82,7 +83,7 @@ def test_absent_nodes_are_not_missed() -> None:
     hosts = FakeHosts(PLAN, changes, silent=["m2"])
     found = findings(group="verify", bound=bound, hosts=hosts)
     assert bad(found) == []
-    assert any("except m2" in f.saw for f in found)
+    golden(*(f.saw for f in found if f.check == "NodesReady"))
     words = [c.words() for asks in hosts.asked for c in asks["m1"] if "status" in c.words() or etcd.HASHES in c.words()]
     assert all("--cluster" not in w and "--endpoints=https://10.0.1.10:2379,https://10.0.1.12:2379" in w for w in words)
     assert len(words) == 2
@@ -115,7 +116,8 @@ def test_pods_are_those_of_the_member_s_host(names: tuple[str, str, str], change
         items.pop(4)
 
     (found,) = told(*changes, pods(broken), plan=renamed(*names))
-    assert (found.check, found.host, "etcd-m2 is missing" in found.saw) == ("Pods", names[1], True)
+    assert (found.check, found.host, "etcd-m2" in found.saw) == ("Pods", names[1], True)
+    golden(found.saw)
 
 
 def test_an_absent_member_s_node_is_known_by_its_address() -> None:
@@ -165,9 +167,9 @@ def test_own_checks_run_where_the_plan_says() -> None:
         OwnCheck("everywhere", "all", "true", 0.5),
     )
     plan = replace(PLAN, verify=replace(PLAN.verify, checks=own))
-    found = [f for f in findings(group="verify", plan=plan) if f.check == "OwnChecks"]
+    here, *found = [f for f in findings(group="verify", plan=plan) if f.check == "OwnChecks"]
+    assert (here.host, here.severity, here.saw.endswith("3: on stderr")) == ("", BLOCKS, True)
     assert [(f.host, f.saw, f.severity.value) for f in found] == [
-        ("", "your check `here` failed with exit code 3: on stderr", "blocks"),
         ("", "good", "ok"),
         ("m1", "everywhere", "ok"),
         ("m2", "everywhere", "ok"),
@@ -176,7 +178,8 @@ def test_own_checks_run_where_the_plan_says() -> None:
     ]
     no = where(lambda w: w[2:3] == ("false; true",), says("", 1, "not yet"), on="m3")
     (there,) = [f for f in told(no, plan=plan) if f.host == "m3"]
-    assert (there.severity, there.saw) == (BLOCKS, "your check `there` failed with exit code 1: not yet")
+    assert (there.severity, there.saw.endswith("1: not yet")) == (BLOCKS, True)
+    golden(here.saw, there.saw)
 
 
 def test_no_secret_leaves_its_host() -> None:

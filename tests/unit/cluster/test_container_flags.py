@@ -14,6 +14,7 @@ from runbook.base.untrusted import from_yaml
 from runbook.checks.preflight.manifests import files, not_running
 from runbook.cluster import etcd_pod, static_pods
 from runbook.cluster.container_flags import ETCD_BOOLEANS, ETCD_VALUES, Word, etcd_settings, expand, kubernetes_settings
+from tests.support.golden import golden
 from tests.support.healthy_cluster import sample
 
 Pod = dict[str, Any]
@@ -266,15 +267,15 @@ def flag(document: Pod, *words: str) -> Pod:
 @pytest.mark.parametrize(
     ("document", "named"),
     [
-        (flag(joined(), "--name=$(NODE_NAME)"), ["--name is $(NODE_NAME)", "kubelet"]),
-        (flag(joined(), "--name", "$(NODE_NAME)"), ["--name is $(NODE_NAME)"]),
+        (flag(joined(), "--name=$(NODE_NAME)"), ["--name", "$(NODE_NAME)"]),
+        (flag(joined(), "--name", "$(NODE_NAME)"), ["--name", "$(NODE_NAME)"]),
         (
             with_env(flag(joined(), "--initial-advertise-peer-urls=https://$(HOST_IP):2380"), FIELD),
             ["--initial-advertise-peer-urls", "$(HOST_IP)"],
         ),
         (
             with_env(joined(), {**FIELD, "name": "ETCD_INITIAL_CLUSTER_TOKEN"}),
-            ["--initial-cluster-token", "ETCD_INITIAL_CLUSTER_TOKEN", "kubelet"],
+            ["--initial-cluster-token", "ETCD_INITIAL_CLUSTER_TOKEN"],
         ),
         (
             with_env(joined(), FIELD, {"name": "ETCD_FORCE_NEW_CLUSTER", "value": "$(HOST_IP)"}),
@@ -291,7 +292,7 @@ def flag(document: Pod, *words: str) -> Pod:
         (flag(joined(), "stray", "--name=x"), ["'stray'"]),
         (flag(joined(), "--", "--name=x"), ["'--name=x'"]),
         (flag(joined(), "---name=x"), ["'---name=x'"]),
-        (flag(joined(), "--name"), ["--name has no value"]),
+        (flag(joined(), "--name"), ["--name"]),
         (flag(joined(), "--force-new-cluster=maybe"), ["--force-new-cluster", "maybe"]),
         (flag(joined(), "--brand-new", "--name=x"), ["--brand-new"]),
     ],
@@ -299,6 +300,7 @@ def flag(document: Pod, *words: str) -> Pod:
 def test_what_cannot_be_known_is_named(document: Pod, named: list[str]) -> None:
     said = names(document)
     assert all(word in said for word in named), said
+    golden(said)
 
 
 def test_every_flag_of_a_real_etcd_is_known() -> None:
@@ -316,7 +318,7 @@ def test_a_manifest_that_is_not_utf_8_is_no_pod() -> None:
     body = sample("kubeadm-1.30-etcd-m2.yaml").encode().replace(b"tier:", b"x: \xff\xfe\n    tier:")
     name, text = (base64.b64encode(part).decode() for part in (b"etcd.yaml", body))
     file = files(f"file {name} {text}\n")["etcd.yaml"]
-    assert (file.pod, "not UTF-8" in file.why) == (None, True)
+    assert (file.pod, "UTF-8" in file.why) == (None, True)
 
 
 def test_kubeadms_own_is_silent() -> None:
@@ -341,7 +343,8 @@ def test_a_shell_is_named() -> None:
     document["spec"]["containers"][0]["command"] = ["/bin/sh", "-c", f"exec {' '.join(command(document))}"]
     document["spec"]["containers"][0]["name"] = "db"
     pod = static_pods.manifest(yaml.safe_dump(document))
-    assert "runs a shell (/bin/sh -c)" in not_running(pod, "etcd")
+    assert "(/bin/sh -c)" in not_running(pod, "etcd")
+    golden(not_running(pod, "etcd"))
     assert pod.runs("etcd")
 
 
@@ -350,7 +353,7 @@ def test_other_places_of_the_data() -> None:
     document["spec"]["volumes"] = [{"name": "etcd-data", "emptyDir": {}}, {"name": "more", "emptyDir": {}}]
     pod = static_pods.manifest(yaml.safe_dump(document))
     assert pod.data_dir is None
-    assert pod.volume_at("/var/lib/etcd") == "the volume etcd-data (emptyDir)"
+    assert pod.volume_at("/var/lib/etcd").endswith(" etcd-data (emptyDir)")
     document["spec"]["containers"][0]["volumeMounts"].append({"name": "more", "mountPath": "/var/lib/etcd/member"})
     assert "/var/lib/etcd/member" in "".join(etcd_pod.destroys(static_pods.manifest(yaml.safe_dump(document))))
     document = joined()
@@ -392,11 +395,11 @@ def test_another_container_that_can_write_to_the_data_is_named(path: str, mount:
     document["spec"]["volumes"].append({"name": "own", "hostPath": {"path": path}})
     document["spec"]["initContainers"] = [more]
     pod = static_pods.manifest(yaml.safe_dump(document))
-    assert ("init container seed" in "".join(etcd_pod.destroys(pod))) == named
+    assert (" seed" in "".join(etcd_pod.destroys(pod))) == named
     document["spec"]["containers"].append(document["spec"].pop("initContainers")[0])
     pod = static_pods.manifest(yaml.safe_dump(document))
     assert not [*etcd_pod.destroys(pod)]
-    assert ("container seed" in "".join(etcd_pod.weakens(pod))) == named
+    assert (" seed" in "".join(etcd_pod.weakens(pod))) == named
 
 
 @pytest.mark.parametrize(
@@ -416,8 +419,8 @@ def test_hooks_that_run_commands_are_named(hooks: dict[str, Any], destroys: bool
     document = joined()
     document["spec"]["containers"][0]["lifecycle"] = hooks
     pod = static_pods.manifest(yaml.safe_dump(document))
-    assert ("postStart hook" in "".join(etcd_pod.destroys(pod))) == destroys
-    assert ("preStop hook" in "".join(etcd_pod.weakens(pod))) == weakens
+    assert ("postStart" in "".join(etcd_pod.destroys(pod))) == destroys
+    assert ("preStop" in "".join(etcd_pod.weakens(pod))) == weakens
 
 
 def test_an_empty_config_file_is_none() -> None:

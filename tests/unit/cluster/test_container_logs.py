@@ -13,6 +13,7 @@ from hypothesis import strategies as st
 
 from runbook.cluster.container_logs import LENGTH, LINES, of, telling
 from runbook.procedures.kubeadm.scripts import LAST_WORDS
+from tests.support.golden import golden
 
 INFO = '{"level":"info","ts":"2026-04-09T14:00:00Z","caller":"embed/etcd.go:1","msg":"closing etcd server"}'
 WARN = '{"level":"warn","ts":"t","caller":"etcdmain/etcd.go:75","msg":"failed to verify flags","error":"--x is bad"}'
@@ -57,24 +58,25 @@ def inspect(code: int = 2, attempt: int = 4, **more: object) -> str:
 
 
 @pytest.mark.parametrize(
-    ("about", "told"),
+    "about",
     [
-        (inspect(reason="Error", message=""), "with exit code 2, after 4 restarts"),
-        (inspect(137, 1, reason="OOMKilled"), "with exit code 137 (OOMKilled), after 1 restart"),
-        (f"[{inspect(1, 0)}]", "with exit code 1, at its first start"),
-        (inspect(128, 3, reason="StartError", message="no such file"), "code 128 (StartError: no such file), after 3"),
-        ("", "with an unknown exit code"),
-        ('{"status": {}}', "with an unknown exit code"),
+        inspect(reason="Error", message=""),
+        inspect(137, 1, reason="OOMKilled"),
+        f"[{inspect(1, 0)}]",
+        inspect(128, 3, reason="StartError", message="no such file"),
+        "",
+        '{"status": {}}',
     ],
+    ids=["error", "killed", "first start", "not started", "nothing", "no code"],
 )
-def test_how_it_ended(about: str, told: str) -> None:
+def test_how_it_ended(about: str) -> None:
     said = of("etcd", f"{about}\n----\n{PANIC}\n")
-    assert told in said
-    assert said.endswith(f"; last log lines: {PANIC}")
+    assert said.endswith(f": {PANIC}")
+    golden(said)
 
 
 def test_an_empty_log_is_told() -> None:
-    assert of("etcd", f"{inspect()}\n----\n").endswith("after 4 restarts, and its log is empty")
+    golden(of("etcd", f"{inspect()}\n----\n"))
 
 
 ENDPOINTS = (
@@ -85,16 +87,17 @@ GONE = 'time="2026-04-09T14:00:00Z" level=fatal msg="failed to try resolving sym
 
 
 @pytest.mark.parametrize(
-    ("log", "told"),
+    "log",
     [
-        ([ENDPOINTS], ", and its log is empty"),
-        ([ENDPOINTS, INFO], "; last log lines: info: closing etcd server"),
-        ([ENDPOINTS, GONE], '; its log cannot be read: failed to try resolving symlinks in path \\"/0.log\\": lstat'),
+        [ENDPOINTS],
+        [ENDPOINTS, INFO],
+        [ENDPOINTS, GONE],
     ],
+    ids=["empty", "one line", "gone"],
 )
-def test_what_crictl_says_of_itself_is_no_word_of_the_containers(log: list[str], told: str) -> None:
+def test_what_crictl_says_of_itself_is_no_word_of_the_containers(log: list[str]) -> None:
     """Without an /etc/crictl.yaml, which kubeadm writes none of, it warns before each answer."""
-    assert of("etcd", f"{inspect()}\n----\n" + "\n".join(log)).endswith(f"after 4 restarts{told}")
+    golden(of("etcd", f"{inspect()}\n----\n" + "\n".join(log)))
 
 
 def test_nothing_secret_is_told_of_the_log_or_of_the_environment() -> None:

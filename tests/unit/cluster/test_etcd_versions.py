@@ -5,21 +5,24 @@ from __future__ import annotations
 import pytest
 
 from runbook.cluster.etcd_versions import Version, better, faults, release
+from tests.support.golden import golden
 
 
 @pytest.mark.parametrize(
-    ("version", "words"),
+    "version",
     [
-        ((3, 5, 0), "inconsistent"),
-        ((3, 5, 2), "inconsistent"),
-        ((3, 5, 5), "a crash during defragmentation"),
-        ((3, 5, 22), "a snapshot applied during defragmentation"),
-        ((3, 5, 23), "learner"),
-        ((3, 6, 4), "a snapshot applied during defragmentation"),
+        (3, 5, 0),
+        (3, 5, 2),
+        (3, 5, 5),
+        (3, 5, 22),
+        (3, 5, 23),
+        (3, 6, 4),
     ],
+    ids=str,
 )
-def test_known_faults(version: Version, words: str) -> None:
-    assert any(words in fault for fault in faults(version))
+def test_known_faults(version: Version) -> None:
+    assert faults(version)
+    golden(*faults(version))
 
 
 @pytest.mark.parametrize("version", [(3, 5, 24), (3, 5, 26), (3, 6, 5), (3, 6, 16), (3, 4, 34)])

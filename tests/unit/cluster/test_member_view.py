@@ -10,6 +10,7 @@ import pytest
 from runbook.cluster import member_view
 from runbook.model.step import Result, Target
 from tests.fake.sessions import BOUND, plan
+from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND as HERE
 from tests.support.healthy_cluster import PLAN, hash_json
 
@@ -31,16 +32,19 @@ def test_who_does_not_answer_is_named() -> None:
     whole = plan(3)
     n = Target(whole, BOUND, whole.nodes[0])
     assert member_view.endpoints(n, status(n, "m1", "m2", "m3")) == ""
-    assert member_view.endpoints(n, status(n, "m1", "m2")).endswith("no answer from m3")
-    assert member_view.endpoints(n, status(n, "m2")).endswith("no answer from m1, m3")
+    one, two = (member_view.endpoints(n, status(n, *names)) for names in (["m1", "m2"], ["m2"]))
+    assert one.endswith(" m3")
+    assert two.endswith(" m1, m3")
+    golden(one, two)
 
 
 def test_what_is_not_of_the_restored_cluster_is_told_by_its_ids() -> None:
     """As many clusters as hosts, each of one member with the planned id; or one member on two URLs."""
     whole = plan(3)
     n = Target(whole, BOUND, whole.nodes[0])
-    assert "members in the plan" in member_view.endpoints(n, status(n, "m1", cluster=7))
-    assert "members in the plan" in member_view.endpoints(n, status(n, "m1", "m2", twice=True))
+    found = [member_view.endpoints(n, s) for s in (status(n, "m1", cluster=7), status(n, "m1", "m2", twice=True))]
+    assert all(found)
+    golden(*found)
 
 
 def test_a_member_may_advertise_several_urls() -> None:
@@ -50,7 +54,9 @@ def test_a_member_may_advertise_several_urls() -> None:
     seen = status(n, "m1", "m2", "m3", twice=True)
     assert member_view.endpoints(n, seen) == ""
     assert member_view.endpoints(n, replace(seen, code=1, err="Failed to get the status of endpoint")) == ""
-    assert "no answer from m3" in member_view.endpoints(n, replace(status(n, "m1", "m2", twice=True), code=1))
+    found = member_view.endpoints(n, replace(status(n, "m1", "m2", twice=True), code=1))
+    assert " m3" in found
+    golden(found.partition(": ")[0])
 
 
 @pytest.mark.parametrize("code", [0, 1])
@@ -66,4 +72,5 @@ def test_hashes_of_several_urls(code: int) -> None:
     assert judged(hashes * 2) == ""
     assert judged(hashes[:2] * 2) != ""
     other = json.loads(hash_json(PLAN, (7, 7, 8)))
-    assert "different data" in judged([*hashes, *other])
+    assert judged([*hashes, *other]) not in ("", "none")
+    golden(judged([*hashes, *other]))

@@ -18,6 +18,7 @@ from runbook.base.untrusted import ParseError
 from runbook.cluster import certificates, crictl, kubernetes, static_pods
 from runbook.cluster import etcd as parse
 from tests.examples import examples
+from tests.support.golden import golden
 from tests.support.healthy_cluster import certificate
 
 SAMPLES = Path(__file__).parents[2] / "support/samples"
@@ -253,21 +254,22 @@ def test_manifest_in_other_spellings() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "says"),
+    "text",
     [
-        ("", "expected an object"),
-        ("a: [", "not YAML"),
-        ("kind: ConfigMap\nmetadata: {name: x}", "not Pod"),
-        ("kind: Pod\nmetadata: {name: x}\nspec: {containers: []}", "no containers"),
-        ("kind: Pod\nmetadata: {name: x}\nspec: {containers: [{name: [1]}]}", "expected a string"),
-        ("kind: ConfigMap\n---\nkind: Pod\n", "not Pod"),  # only the first document counts
-        ("\x00", "not YAML"),
-        ("? [a]\n: b", "not YAML"),
+        "",
+        "a: [",
+        "kind: ConfigMap\nmetadata: {name: x}",
+        "kind: Pod\nmetadata: {name: x}\nspec: {containers: []}",
+        "kind: Pod\nmetadata: {name: x}\nspec: {containers: [{name: [1]}]}",
+        "kind: ConfigMap\n---\nkind: Pod\n",  # only the first document counts
+        "\x00",
+        "? [a]\n: b",
     ],
 )
-def test_no_manifest(text: str, says: str) -> None:
-    with pytest.raises(ParseError, match=says):
+def test_no_manifest(text: str) -> None:
+    with pytest.raises(ParseError) as caught:
         static_pods.manifest(text)
+    golden("".join(str(caught.value).partition("YAML")[:2]))  # the rest is PyYAML's
 
 
 # --- certificates ---

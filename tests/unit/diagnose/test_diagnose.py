@@ -28,6 +28,7 @@ from runbook.model.step import Binding, Command, Result, Target
 from tests.fake.desk import Desk
 from tests.fake.sessions import plan
 from tests.patience import patient
+from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
 LISTED = {
@@ -100,6 +101,16 @@ def left_over(desk: Desk) -> list[str]:
 # What is in it.
 
 
+def summary(out: str) -> str:
+    """The line about the archive, after its name and size."""
+    return out.partition("iB, ")[2].splitlines()[0]
+
+
+def counts(out: str) -> list[str]:
+    """The numbers of files, of hosts that answered, and of all hosts."""
+    return [word for word in summary(out).split() if word.isdecimal()][:3]
+
+
 def test_everything_is_in_it_by_names_that_never_change(desk: Desk) -> None:
     files, manifest, out = diagnosed(desk, str(desk.plan_path))
     hosts = {f"hosts/{host}/{topic}.txt" for host in ("m1", "m2", "m3") for topic in LISTED}
@@ -114,8 +125,7 @@ def test_everything_is_in_it_by_names_that_never_change(desk: Desk) -> None:
         assert entry["bytes"] == len(files[entry["file"]].encode()), entry
     assert manifest["cluster"]["topology"] == "HA, 3 members"
     assert manifest["cluster"]["bumpRevision"] == 1_000_000_000
-    assert "63 files" not in out
-    assert "64 files from 3 of 3 hosts" in out
+    assert counts(out) == ["64", "3", "3"]
     assert "Missing:       nothing" in out
 
 
@@ -144,7 +154,7 @@ def test_a_run_brings_its_journal_and_report(desk: Desk) -> None:
     assert run.id in files["run/status.txt"]
     assert "run/debug.log" in files
     assert manifest["run"] == run.id
-    assert f"and the run {run.id}" in out
+    assert run.id in summary(out)
     assert run.id in questions.topics(Target(desk.plan, Binding(run.id), desk.plan.nodes[0]))[2].command.words()
 
 
@@ -184,24 +194,24 @@ def test_a_worker_is_asked_what_it_can_tell() -> None:
 def test_hosts_that_do_not_answer_are_named(desk: Desk) -> None:
     def half(name: str, number: int, command: Command) -> Result:
         silent = name == "m2" or (name == "m3" and number > 4)
-        return Result(None, err=f"{name} (10.0.1.1:22): no route") if silent else well(name, number, command)
+        return Result(None, err="no route") if silent else well(name, number, command)
 
     hosts = answering(desk, half)
     files, manifest, out = diagnosed(desk, str(desk.plan_path))
     assert [name for name in files if "/m2/" in name] == ["hosts/m2/no-answer.txt"]
     assert "no route" in files["hosts/m2/no-answer.txt"]
-    assert "Missing:       m2 (10.0.1.1:22): no route\n" in out
-    assert "64 files" not in out
-    assert "2 of 3 hosts" in out
+    assert "Missing:       m2: no route\n" in out
+    assert counts(out)[0] != "64"
+    assert counts(out)[1:] == ["2", "3"]
     assert {t for t in LISTED if f"hosts/m1/{t}.txt" in files} == LISTED
     assert len([name for name in files if "/m3/" in name]) == 4
-    assert manifest["hosts"]["m2"] == {"answered": False, "why": "m2 (10.0.1.1:22): no route"}
+    assert manifest["hosts"]["m2"] == {"answered": False, "why": "no route"}
     assert manifest["hosts"]["m3"]["answered"] is True
     lost = [e for e in manifest["files"] if e["host"] == "m3" and e["why"]]
     assert len(lost) == len(LISTED) - 4
     assert all("no route" in e["why"] and e["bytes"] == 0 for e in lost)
-    assert "m2 (10.0.1.1:22): no route" in files["README.txt"]
-    assert "MISSING: not asked: m3 (10.0.1.1:22): no route" in files["README.txt"]
+    assert "m2: no route" in files["README.txt"]
+    golden(next(line for line in files["README.txt"].splitlines() if "/m3/apiserver-log" in line and "MISSING" in line))
     assert hosts.asked["m2"] <= 2, "a host that does not answer is not asked everything"
     assert hosts.closed
 
@@ -211,12 +221,12 @@ def test_one_question_that_hangs_costs_no_other(desk: Desk) -> None:
 
     def hangs(name: str, number: int, command: Command) -> Result:
         hung = name == "m1" and scripts.DISK in command.words()[2]
-        return Result(None, err="m1: no answer for 17 s") if hung else well(name, number, command)
+        return Result(None, err="no answer for 17 s") if hung else well(name, number, command)
 
     answering(desk, hangs)
     _, manifest, out = diagnosed(desk, str(desk.plan_path))
     assert [e["file"] for e in manifest["files"] if e["why"]] == ["hosts/m1/disk.txt"]
-    assert "Missing:       hosts/m1/disk.txt: m1: no answer for 17 s\n" in out
+    assert "Missing:       hosts/m1/disk.txt: no answer for 17 s\n" in out
 
 
 def test_a_host_that_never_comes_back_is_not_waited_for(desk: Desk) -> None:
@@ -237,10 +247,10 @@ def test_a_host_that_never_comes_back_is_not_waited_for(desk: Desk) -> None:
     finally:
         free.set()
     assert "hosts/m3/host.txt" in files
-    assert manifest["hosts"]["m3"] == {
-        "answered": True, "why": "no answer within 1 s, the time limit for all hosts"}  # fmt: skip
+    assert manifest["hosts"]["m3"]["answered"] is True
+    golden(manifest["hosts"]["m3"]["why"])
     assert {t for t in LISTED if f"hosts/m1/{t}.txt" in files} == LISTED
-    assert "within 1 s" in out
+    assert manifest["hosts"]["m3"]["why"] in out
 
 
 def test_what_has_come_in_time_is_taken_however_slow_we_are(desk: Desk) -> None:
@@ -257,22 +267,22 @@ def test_what_has_come_in_time_is_taken_however_slow_we_are(desk: Desk) -> None:
 
 def test_a_host_without_sudo_is_a_host_that_did_not_answer(desk: Desk) -> None:
     def no_sudo(name: str, number: int, command: Command) -> Result:
-        return Result(1, err=f"{name}: sudo refused, nothing was run") if name == "m1" else well(name, number, command)
+        return Result(1, err="sudo refused, nothing was run") if name == "m1" else well(name, number, command)
 
     answering(desk, no_sudo)
     files, manifest, _ = diagnosed(desk, str(desk.plan_path))
-    assert files["hosts/m1/no-answer.txt"] == "m1: sudo refused, nothing was run\n"
+    assert files["hosts/m1/no-answer.txt"] == "sudo refused, nothing was run\n"
     assert manifest["hosts"]["m1"]["answered"] is False
 
 
 def nobody(name: str, number: int, command: Command) -> Result:
-    return Result(None, err=f"{name}: no route")
+    return Result(None, err="no route")
 
 
 def test_where_nothing_can_be_had_there_is_no_archive(desk: Desk) -> None:
     answering(desk, nobody)
     typed = desk.type("diagnose", str(desk.plan_path), code=3)
-    assert "no host of the plan" in typed.err
+    assert "no-host-answers" in typed.err
     assert "m2: no route" in typed.err
     assert left_over(desk) == []
 
@@ -355,7 +365,7 @@ def test_programs_get_a_document(desk: Desk) -> None:
     document = json.loads(typed.out)
     assert document["archive"] == "a b.tar.zst"
     assert document["bytes"] == (desk.home / "a b.tar.zst").stat().st_size
-    assert document["hosts"]["m3"] == {"answered": False, "why": "m3: no route"}
+    assert document["hosts"]["m3"] == {"answered": False, "why": "no route"}
     assert document["missing"] == ["m3: no route"]
     assert document["next"] == ["tar --zstd -xOf 'a b.tar.zst' 'a b/README.txt'"]
     assert document["exit_code"] == 0
@@ -369,7 +379,8 @@ def test_no_file_loses_its_place(desk: Desk, tmp_path: Path) -> None:
     there = tmp_path / "there"
     there.write_text("mine")
     typed = desk.type("diagnose", str(desk.plan_path), "-o", str(there), code=2)
-    assert f"{there} already exists" in typed.err
+    assert str(there) in typed.err
+    golden(typed.err)
     assert there.read_text() == "mine"
     link = tmp_path / "link"
     link.symlink_to("nowhere")
@@ -391,7 +402,8 @@ def test_nor_one_that_comes_meanwhile(desk: Desk, tmp_path: Path) -> None:
 def test_a_place_that_cannot_be_written_is_told_first(desk: Desk) -> None:
     hosts = answering(desk, well)
     typed = desk.type("diagnose", str(desk.plan_path), "-o", "/nowhere/at/all/x.tar.zst", code=2)
-    assert "cannot create the archive: No such file or directory" in typed.err
+    assert "No such file or directory" in typed.err
+    golden(typed.err)
     assert sum(hosts.asked.values()) == 0
 
 
@@ -423,7 +435,8 @@ def test_a_full_disk_leaves_nothing_behind(desk: Desk) -> None:
 
     desk.patch.setattr(tarfile.TarFile, "addfile", full)
     typed = desk.type("diagnose", run.id, code=1)
-    assert "could not be completed: No space left on device" in typed.err
+    assert "No space left on device" in typed.err
+    golden(typed.err.partition(".tar.zst: ")[2])
     assert left_over(desk) == []
 
 
@@ -433,7 +446,7 @@ def test_an_interruption_leaves_nothing_behind(desk: Desk) -> None:
 
     hosts = answering(desk, interrupted)
     typed = desk.type("diagnose", str(desk.plan_path), code=130)
-    assert "nothing was changed" in typed.err
+    golden(typed.err)
     assert left_over(desk) == []
     assert hosts.closed
 
@@ -444,9 +457,9 @@ def test_an_interruption_leaves_nothing_behind(desk: Desk) -> None:
 @pytest.mark.parametrize(
     ("words", "says"),
     [
-        (["nosuch.yaml"], "nosuch.yaml:1:1: there is no such file"),
+        (["nosuch.yaml"], "nosuch.yaml:1:1: "),
         (["nosuch"], "no-run-known"),
-        ([""], "RUN is empty"),
+        ([""], "RUN "),
         ([], "no-run-known"),
         (["broken.yml"], "broken.yml:1:"),
     ],
@@ -455,6 +468,7 @@ def test_what_is_typed_wrong_is_told(desk: Desk, words: list[str], says: str) ->
     (desk.home / "broken.yml").write_text("kind: EtcdRestore\n")
     typed = desk.type("diagnose", *words, code=2)
     assert says in typed.err
+    golden(typed.err.splitlines()[0])
     assert left_over(desk) == []
 
 
@@ -482,5 +496,5 @@ def test_at_worst_a_round_trip_takes_no_longer_than_all_have() -> None:
 
 
 def test_a_silent_host_is_told_with_its_name_once() -> None:
-    contents = Contents("x", "y", "", hosts={"m1": "m1 (1.2.3.4:22): no route", "m2": "no answer"})
-    assert contents.missing() == ["m1 (1.2.3.4:22): no route", "m2: no answer"]
+    contents = Contents("x", "y", "", hosts={"m1": "no route", "m2": "no answer"})
+    assert contents.missing() == ["m1: no route", "m2: no answer"]

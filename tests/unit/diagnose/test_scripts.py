@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import time
@@ -14,6 +15,7 @@ from runbook.diagnose import questions, scripts
 from runbook.model.step import Binding, Target
 from tests.fake.sessions import plan
 from tests.patience import patient
+from tests.support.golden import golden
 
 SHELLS = [[path] for name in ("dash", "bash") if (path := shutil.which(name))]
 SHELLS += [[path, "sh"] for name in ("busybox",) if (path := shutil.which(name))]
@@ -51,7 +53,8 @@ def test_it_reads_as_a_terminal(shell: list[str]) -> None:
 def test_of_much_the_end_is_kept_from_a_whole_line_on(shell: list[str]) -> None:
     done = ran(shell, scripts.ONE, "seq", "100000", "100999")
     lines = done.stdout.splitlines()
-    assert lines[2] == "[cut: only the last 1000 bytes are kept]"
+    assert lines[2].startswith(scripts.CUT)
+    assert " 1000 " in lines[2]
     assert lines[-1] == "100999"
     assert set(map(len, lines[3:])) == {6}
     assert 130 < len(lines) <= 146
@@ -60,10 +63,10 @@ def test_of_much_the_end_is_kept_from_a_whole_line_on(shell: list[str]) -> None:
     assert whole.stdout.splitlines()[2] == "100000"
 
 
-def test_a_line_longer_than_that_is_left_out(shell: list[str]) -> None:
-    done = ran(shell, scripts.ONE, "sh", "-c", "head -c 5000 /dev/zero | tr '\\0' x")
-    assert "xxx" not in done.stdout.partition("\n[cut")[2]
-    assert "[one line, longer than that: left out]" in done.stdout
+def test_a_line_longer_than_that_is_left_out() -> None:
+    (out,) = {ran(shell, scripts.ONE, "sh", "-c", "head -c 5000 /dev/zero | tr '\\0' x").stdout for shell in SHELLS}
+    assert "xxx" not in out.partition("\n[cut")[2]
+    golden(out[out.index(scripts.CUT) :])
 
 
 def test_megabytes_take_no_time(shell: list[str]) -> None:
@@ -117,12 +120,11 @@ def test_of_the_encryption_only_kinds_and_names_leave(shell: list[str], tmp_path
     assert SECRET[12:30] not in done.stdout
 
 
-def test_without_encryption_it_says_so(shell: list[str], tmp_path: Path) -> None:
+def test_without_encryption_it_says_so(tmp_path: Path) -> None:
     (tmp_path / "kube-apiserver.yaml").write_text(f"  - command:\n    - {RELOAD}=true\n")
-    done = ran(shell, scripts.ENCRYPTION, tmp_path, tmp_path / "gone", scripts.NAMES)
-    assert "no --encryption-provider-config: encryption at rest is not configured" in done.stdout
-    assert "gone/kube-apiserver.yaml: the file does not exist" in done.stdout
-    assert done.returncode == 0
+    every = [ran(shell, scripts.ENCRYPTION, tmp_path, tmp_path / "gone", scripts.NAMES) for shell in SHELLS]
+    golden(*{done.stdout for done in every})
+    assert {done.returncode for done in every} == {0}
 
 
 def test_logs_of_all_containers_the_newest_in_full(shell: list[str], tmp_path: Path) -> None:
@@ -136,7 +138,7 @@ def test_logs_of_all_containers_the_newest_in_full(shell: list[str], tmp_path: P
     )
     done = ran(shell, scripts.LOG, "etcd", "5", "100", tmp_path, "", path=tmp_path)
     assert f"$ crictl logs --tail 20000 {ids[0]}\nline 1 of {ids[0]}" in done.stdout
-    assert f"$ crictl logs --tail 20000 {ids[1]}\n[cut: only the last 100 bytes are kept]\nline 9" in done.stdout
+    assert re.search(rf"\$ crictl logs --tail 20000 {ids[1]}\n\[cut: .*\b100\b.*\]\nline 9", done.stdout)
     assert done.returncode == 0
 
 
@@ -165,7 +167,7 @@ def test_logs_that_a_run_kept_come_too(shell: list[str], tmp_path: Path, run: st
 
 
 @pytest.mark.parametrize("run", ["", "r-1"])
-def test_what_the_commands_of_a_run_printed(shell: list[str], tmp_path: Path, run: str) -> None:
+def test_what_the_commands_of_a_run_printed(tmp_path: Path, run: str) -> None:
     commands = tmp_path / "ws/r-1/commands"
     commands.mkdir(parents=True)
     for number, name in enumerate(["First.do.0", "RestoreAside.do.1"]):
@@ -174,12 +176,17 @@ def test_what_the_commands_of_a_run_printed(shell: list[str], tmp_path: Path, ru
     (commands / "First.do.0.rc").write_text("0\n")
     (commands / "First.do.0.out").write_text("all well\n")
     (commands / "RestoreAside.do.1.err").write_text("no space left\n")
-    done = ran(shell, scripts.RESTORE, tmp_path / "ws", tmp_path / "lock", run)
-    said = done.stdout[done.stdout.index("--- ") :]
-    assert said.index("First.do.0") < said.index("RestoreAside.do.1")
-    assert "exit code: 0\nstdout:\nall well" in said
-    assert "or was killed\nstderr:\nno space left" in said
-    assert "the host is not locked" in done.stdout
+    notes: set[str] = set()
+    for shell in SHELLS:
+        done = ran(shell, scripts.RESTORE, tmp_path / "ws", tmp_path / "lock", run)
+        said = done.stdout[done.stdout.index("--- ") :]
+        assert said.index("First.do.0") < said.index("RestoreAside.do.1")
+        assert "exit code: 0\nstdout:\nall well" in said
+        before, found, _ = said.partition("\nstderr:\nno space left")
+        assert found
+        (lock,) = [line for line in done.stdout.splitlines() if f"{tmp_path}/lock " in line]
+        notes.add(f"{before.splitlines()[-1]}\n{lock}")
+    golden(*notes)
 
 
 def test_nothing_that_is_asked_changes_anything() -> None:

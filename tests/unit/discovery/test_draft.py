@@ -6,6 +6,7 @@ import base64
 import json
 import random
 import shlex
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
@@ -32,6 +33,7 @@ from tests.support.discovered_hosts import (
     seen_of,
     written,
 )
+from tests.support.golden import golden
 from tests.support.healthy_cluster import NODES, PLAN, RUN, certificate, nodes_json
 
 IDS = member_ids({n.name: n.peer_urls for n in PLAN.nodes}, RUN)
@@ -43,6 +45,13 @@ DEAD: dict[str, Any] = {"api": False, "etcd": False}
 def member(name: str) -> str:
     """As a database holds it."""
     return json.dumps({"id": IDS[name], "peerURLs": [f"https://{IPS[name]}:2380"], "name": name}, separators=(",", ":"))
+
+
+def having(datum: str, texts: Iterable[str]) -> list[str]:
+    """Return the texts that name the datum; there must be one."""
+    found = [text for text in texts if datum in text]
+    assert found, texts
+    return found
 
 
 # The cluster lives.
@@ -65,7 +74,7 @@ def test_a_healthy_cluster_is_written_whole() -> None:
     assert plan.owner == "keep"
     assert plan.cluster.bump_revision == 1_000_000_000
     assert "api.prod:6443" in text
-    assert "etcd 3.5.24 answers, image 3.5.24-0; API server answers, Kubernetes 1.30.14" in text
+    golden(*having("3.5.24-0", text.splitlines()))
     assert drafted(machines, SNAPSHOT).warnings == []
 
 
@@ -96,7 +105,7 @@ def test_a_client_s_pair_where_etcd_refuses_its_own(living: bool) -> None:
     draft = drafted(cluster(**dict.fromkeys(IPS, machine)))
     assert (draft.paths.etcd_cert, draft.paths.etcd_key) == (f"{CLIENT}.crt", f"{CLIENT}.key")
     assert any("clientAuth" in text for text in draft.warnings)
-    assert any("no etcd could list" in note for note in draft.notes("nodes")) is not living
+    golden(*draft.notes("nodes"))
 
 
 def test_no_pair_is_found() -> None:
@@ -142,28 +151,31 @@ def test_a_living_member_that_no_host_holds() -> None:
     machines = cluster()[:2]
     draft = drafted(machines)
     assert [n.name for n in draft.nodes] == ["m1", "m2"]
-    assert any("DANGER: member m3 at https://10.0.1.12:2380 is running" in w for w in draft.warnings)
+    golden(*having("https://10.0.1.12:2380", draft.warnings))
     assert draft.missing == ["10.0.1.12"]
     text, _ = written(machines)
-    assert text.count("# WARNING: DANGER: member m3") == 1
+    assert text.count("# WARNING: DANGER: ") == 1
 
 
 def test_a_dead_member_that_no_host_holds() -> None:
     machines = cluster(**{n: {"extra": [json_of("m9", "10.0.1.99")]} for n in IPS})
-    assert [w for w in drafted(machines).warnings if "m9" in w and "does not answer" in w and "DANGER" not in w]
+    (warning,) = having("m9", drafted(machines).warnings)
+    assert "DANGER" not in warning
+    golden(warning)
 
 
 def test_learners_that_never_started() -> None:
     """One outside of the plan becomes no voter; one whose host is in the plan does, under the plan's name."""
     outside = {"ID": 98, "peerURLs": ["https://10.0.1.13:2380"], "isLearner": True}
     warned = drafted(cluster(**{n: {"extra": [outside]} for n in IPS})).warnings
-    assert ["(never started)" in w for w in warned] == [True], warned
+    assert len(warned) == 1
+    golden(*warned)
     machines = cluster()
     inside = {"ID": 98, "peerURLs": ["https://10.0.1.12:2380"], "isLearner": True}
     two = replace(PLAN, nodes=PLAN.nodes[:2])
     for m in machines:
         m.plan, m.living, m.extra, m.etcd = two, ("m1", "m2"), [inside], m.name != "m3"
-    assert any("learners" in w and w.endswith("m3") for w in drafted(machines).warnings)
+    golden(*having(": m3", drafted(machines).warnings))
 
 
 def test_a_control_plane_node_that_no_host_is() -> None:
@@ -172,7 +184,7 @@ def test_a_control_plane_node_that_no_host_is() -> None:
         items.append(other)
 
     machines = cluster(m1={"nodes": nodes_json(edit=stranger)})
-    assert any("control-plane node m9" in w for w in drafted(machines).warnings)
+    golden(*having("m9", drafted(machines).warnings))
 
 
 def test_an_api_server_that_talks_to_other_members_too() -> None:
@@ -182,9 +194,7 @@ def test_an_api_server_that_talks_to_other_members_too() -> None:
     assert any("--etcd-servers=" in text for text in draft.notes("node m1"))
     other = ("--etcd-servers=https://127.0.0.1:2379", "--etcd-servers=https://127.0.0.1:2379,https://10.0.9.9:2379")
     draft = drafted(cluster(m1={"files": edited("m1", "kube-apiserver.yaml", other)}))
-    assert any(
-        "m1: kube-apiserver has --etcd-servers=" in w and "accepts only etcd servers" in w for w in draft.warnings
-    )
+    golden(*having("--etcd-servers=", draft.warnings))
 
 
 @pytest.mark.parametrize("servers", ["https://m1:2379,https://m2:2379,https://M3:2379", "https://10.0.1.12:2379"])
@@ -199,8 +209,8 @@ def test_members_in_different_clusters() -> None:
     m1, *rest = PLAN.nodes
     other = replace(PLAN, nodes=(replace(m1, peer_urls=("https://10.0.1.10:2390",)), *rest))
     draft = drafted(cluster(m3={"plan": other}))
-    assert any("different clusters: m1, m2 in " in w for w in draft.warnings)
-    assert any("m1: peer URLs: the cluster has https://" in w for w in draft.warnings)
+    golden(*having("m1, m2", draft.warnings))
+    golden(*having("m1: ", draft.warnings))
 
 
 # Paths, owners, tools.
@@ -229,7 +239,7 @@ def test_paths_are_those_of_the_hosts() -> None:
 
 def test_a_data_directory_that_is_no_host_path() -> None:
     machines = cluster(m2={"files": edited("m2", "etcd.yaml", ("mountPath: /var/lib/etcd", "mountPath: /elsewhere"))})
-    assert any(w.startswith("m2: etcd's dataDir is not on a hostPath") for w in drafted(machines).warnings)
+    golden(*having("dataDir", drafted(machines).warnings))
 
 
 def _as(name: str, user: int = 1000) -> dict[str, str | None]:
@@ -240,7 +250,7 @@ def _as(name: str, user: int = 1000) -> dict[str, str | None]:
 def test_an_owner_that_the_disk_contradicts_is_kept_and_told() -> None:
     draft = drafted(cluster(m2={"files": _as("m2")}))
     assert draft.owner == "keep"
-    assert any(w.startswith("m2: etcd.yaml has runAsUser 1000, runAsGroup 1000") for w in draft.warnings)
+    golden(*having("runAsUser 1000", draft.warnings))
 
 
 def test_an_owner_that_agrees_is_silent() -> None:
@@ -248,19 +258,20 @@ def test_an_owner_that_agrees_is_silent() -> None:
     draft = drafted(machines)
     assert draft.owner == "keep"
     assert draft.warnings == []
-    assert draft.notes("owner") == ["owner of the old data: etcd:etcd 700"]
+    (note,) = draft.notes("owner")
+    assert note.endswith(": etcd:etcd 700")
 
 
 def test_where_no_old_data_is_the_manifest_says_whose_it_is() -> None:
     machines = cluster(**{n: {"files": _as(n), "stat": "-", "etcd": False} for n in IPS})
     draft = drafted(machines)
     assert draft.owner == "1000:1000"
-    assert any("there is no old data to keep" in w for w in draft.warnings)
+    golden(*draft.warnings)
 
 
 def test_hosts_without_tools() -> None:
     draft = drafted(cluster(m2={"more": ["no tools"]}))
-    assert any(w.startswith("m2: no etcdctl and no etcdutl on the host") and "3.5.24" in w for w in draft.warnings)
+    golden(*having("3.5.24", draft.warnings))
     _, plan = written(cluster(m2={"more": ["no tools"]}))
     assert plan.tools.etcdutl == "etcdutl"
 
@@ -275,8 +286,8 @@ def test_without_etcdctl_the_one_in_the_container_is_asked() -> None:
     assert words.count("--cacert=/pki/ca.crt") == 3 * 3 + 1
     machines = cluster(**{n: {"more": ["no tools", "no container"]} for n in IPS})
     draft = drafted(machines)
-    assert any("(m1, m2, m3: no usable etcdctl" in w for w in draft.warnings)
-    assert "etcd could not be asked" in written(machines)[0]
+    golden(*having("(m1, m2, m3: ", draft.warnings))
+    golden(*having(" m1; ", written(machines)[0].splitlines()))
 
 
 def test_the_api_servers_revision_counts_where_etcd_cannot_be_asked() -> None:
@@ -295,7 +306,7 @@ def test_tools_beside_path() -> None:
 def test_tools_of_another_version() -> None:
     more = ["no tools", "tool etcdctl etcdctl", "tool etcdutl etcdutl", "version etcdutl etcdutl version: 3.6.5"]
     draft = drafted(cluster(m1={"more": more}))
-    assert any("etcdutl is 3.6.5, but etcd is 3.5.24" in w for w in draft.warnings)
+    golden(*having("3.6.5", draft.warnings))
 
 
 def test_flags_of_the_api_server_that_matter() -> None:
@@ -311,15 +322,14 @@ def test_flags_of_the_api_server_that_matter() -> None:
 def test_a_silent_host_is_written_from_what_the_others_say() -> None:
     text, plan = written(cluster(m1=HALF, m2=HALF, m3={"up": False}))
     assert [(n.name, n.host, n.peer_urls) for n in plan.nodes][2] == ("m3", "10.0.1.12", ("https://10.0.1.12:2380",))
-    assert "# m3 (10.0.1.12) did not answer: no answer within 10 s" in text
-    assert "name and URLs: known from m1's member list" in text
-    assert "10.0.1.12 (10.0.1.12:22)" not in text
+    golden(*having("m3 (10.0.1.12)", text.splitlines()))
+    golden(*having("m1's", text.splitlines()))
 
 
 def test_an_api_server_that_is_down_leaves_a_note() -> None:
     draft = drafted(cluster(**{n: {"api": False} for n in IPS}))
     assert draft.workers == []
-    assert any("no API server answered" in note and "connection refused" in note for note in draft.notes("workers"))
+    golden(*having("connection refused", draft.notes("workers")))
 
 
 def test_without_a_quorum_the_data_names_the_members() -> None:
@@ -327,7 +337,7 @@ def test_without_a_quorum_the_data_names_the_members() -> None:
     machines = cluster(m1=changes, m2=changes | {"written": ""}, m3={"up": False})
     draft = drafted(machines)
     assert [n.name for n in draft.nodes] == ["m1", "m2", "m3"]
-    assert any("known from the data of m1" in note for note in draft.notes("node m3"))
+    golden(*having("m1", draft.notes("node m3")))
 
 
 # Wholly dead.
@@ -337,10 +347,10 @@ def test_a_dead_cluster_is_written_from_its_manifests() -> None:
     machines = cluster(**{n: DEAD | {"dead": 4700} for n in IPS})
     text, plan = written(machines, SNAPSHOT)
     assert [n.name for n in plan.nodes] == ["m1", "m2", "m3"]
-    assert "at least revision 4700" in text
+    golden(*having(" 4700", text.splitlines()))
     assert plan.verify.secrets == ()
     assert plan.verify.rbac == ("clusterrole/cluster-admin",)
-    assert "etcd does not answer (connection refused), image 3.5.24-0" in text
+    golden(*having("3.5.24-0", text.splitlines()))
 
 
 def test_the_dead_data_may_demand_a_larger_bump() -> None:
@@ -351,7 +361,7 @@ def test_the_dead_data_may_demand_a_larger_bump() -> None:
 def test_a_cluster_of_which_nothing_is_left_says_so() -> None:
     machines = cluster(**{n: DEAD | {"db": False} for n in IPS})
     made, _ = written(machines, SNAPSHOT)
-    assert "no etcd reported its revision" in made
+    golden(made[made.index("  cluster:") : made.index("bumpRevision:")].rstrip())
 
 
 def test_an_etcd_that_began_anew_does_not_say_what_clients_have_seen() -> None:
@@ -364,7 +374,7 @@ def test_the_snapshot_names_a_host_of_which_nobody_else_knows() -> None:
     machines = cluster(m1=DEAD, m2=DEAD, m3={"up": False})
     alone = drafted(machines)
     assert [n.name for n in alone.nodes] == ["m1", "m2"]
-    assert any("--host 10.0.1.12 is not in this plan: no answer" in w for w in alone.warnings)
+    golden(*having("--host 10.0.1.12", alone.warnings))
     known = Source("file:///x.db", members=(Written("m3", ("https://10.0.1.12:2380",), ()),))
     draft = drafted(machines, known)
     assert [(n.name, n.client_urls) for n in draft.nodes][2] == ("m3", ("https://10.0.1.12:2379",))
@@ -376,14 +386,14 @@ def test_a_member_that_began_anew_does_not_hide_the_others() -> None:
     known = Source("file:///x.db", revision=4000, members=(Written("m3", ("https://10.0.1.12:2380",), ()),))
     draft = drafted(cluster(m1=lone, m2=DEAD, m3={"up": False}), known)
     assert [n.name for n in draft.nodes] == ["m1", "m2", "m3"]
-    assert any("m3 (10.0.1.12) did not answer" in w for w in draft.warnings)
-    assert any(w.startswith("m2: the running members do not list this member") for w in draft.warnings)
+    golden(*having("m3 (10.0.1.12)", draft.warnings))
+    golden(*having("m2: ", draft.warnings))
     given = drafted(cluster(m1=lone, m2=DEAD)[:2], known)
     assert [n.name for n in given.nodes] == ["m1", "m2"]
-    assert any("member m3 at https://10.0.1.12:2380 is not given with --host" in w for w in given.warnings)
+    golden(*having("https://10.0.1.12:2380", given.warnings))
     alone = drafted(cluster(m1=lone, m2={"up": False}, m3={"up": False})[::2], known)
     assert [n.name for n in alone.nodes] == ["m1", "m3"]
-    assert any("m3 (10.0.1.12) did not answer" in w and "do not list this member" in w for w in alone.warnings)
+    golden(*having("m3 (10.0.1.12)", alone.warnings))
 
 
 def test_a_joined_member_names_the_first() -> None:
@@ -391,7 +401,7 @@ def test_a_joined_member_names_the_first() -> None:
     files = edited("m2", "etcd.yaml", ("initial-cluster=m1=https://10.0.1.11:2380", f"initial-cluster=m1={first}"))
     draft = drafted(cluster(m1={"up": False}, m2=DEAD | {"files": files}, m3={"up": False})[:2])
     assert [n.name for n in draft.nodes] == ["m2", "m1"]
-    assert any("when m2 joined" in note for note in draft.notes("node m1"))
+    golden(*having("m2", draft.notes("node m1")))
 
 
 def test_a_name_that_nobody_knows_is_taken_for_no_member() -> None:
@@ -402,7 +412,7 @@ def test_a_name_that_nobody_knows_is_taken_for_no_member() -> None:
     assert [n.name for n in judge(seen, Source(), {"cp9": set()}).nodes] == ["m1", "m2"]
     guessed = judge(seen, Source(), {"cp9": {"192.0.2.9"}})
     assert [n.name for n in guessed.nodes] == ["m1", "m2", "m3"]
-    assert any("assumes that this host is m3" in w for w in guessed.warnings)
+    golden(*having("cp9", guessed.warnings))
 
 
 def test_a_worker_that_is_silent_is_taken_for_no_member() -> None:
@@ -410,7 +420,7 @@ def test_a_worker_that_is_silent_is_taken_for_no_member() -> None:
     draft = drafted([*cluster(m1=HALF, m2=HALF)[:2], worker])
     assert [n.name for n in draft.nodes] == ["m1", "m2"]
     assert [w.host for w in draft.workers] == ["10.0.1.50"]
-    assert any("--host 10.0.1.50, the worker w1, did not answer" in w for w in draft.warnings)
+    golden(*having("--host 10.0.1.50", draft.warnings))
 
 
 def test_manifests_put_aside_are_read_where_they_lie() -> None:
@@ -419,9 +429,7 @@ def test_manifests_put_aside_are_read_where_they_lie() -> None:
     more = ["stray /root/aside/etcd.yaml", f"stray-text {text}"]
     draft = drafted(cluster(m1={"files": files, "more": more, "etcd": False}))
     assert [n.name for n in draft.nodes] == ["m1", "m2", "m3"]
-    assert any(
-        "etcd.yaml is missing" in w and "/root/aside/etcd.yaml; move that file back" in w for w in draft.warnings
-    )
+    golden(*having("/root/aside/etcd.yaml", draft.warnings))
     (back,) = draft.put_back
     assert back.startswith("ssh ")
     words = shlex.split(shlex.split(back)[-1])
@@ -462,15 +470,16 @@ def test_when_two_words_mean_one_machine(differs: dict[str, str], *, one: bool) 
 
 def test_two_machines_of_one_name_are_refused() -> None:
     machines = cluster(m2={"files": edited("m2", "etcd.yaml", ("--name=m2", "--name=m1"))})
-    with pytest.raises(Refused, match=r"both etcd\.yaml files have --name=m1"):
+    with pytest.raises(Refused, match="--name=m1") as caught:
         drafted(machines)
+    golden(caught.value.reference, caught.value.message)
 
 
 def test_a_worker_among_the_hosts() -> None:
     worker = Machine("w1", files={"kube-proxy.yaml.d": None})
     draft = drafted([*cluster(), worker])
     assert [w.host for w in draft.workers] == ["10.0.1.50"]
-    assert any("--host 10.0.1.50 is not a control plane" in w for w in draft.warnings)
+    golden(*having("--host 10.0.1.50", draft.warnings))
 
 
 @pytest.mark.parametrize(
@@ -486,8 +495,9 @@ def test_a_host_that_answers_garbage_is_named(says: str) -> None:
 
 
 def test_a_login_that_is_not_root() -> None:
-    with pytest.raises(Refused, match="user ID 1000, not as root"):
+    with pytest.raises(Refused, match="1000") as caught:
         drafted([Machine("m1", words={"uid": "1000"})])
+    golden(caught.value.reference, caught.value.message)
 
 
 def test_weird_words_of_a_host_stay_comments() -> None:
@@ -555,8 +565,9 @@ def test_an_external_etcd_is_refused() -> None:
     servers = ("--etcd-servers=https://127.0.0.1:2379", "--etcd-servers=https://e1:2379,https://e2:2379")
     files = edited("m1", "kube-apiserver.yaml", servers)
     del files["etcd.yaml"]
-    with pytest.raises(Refused, match=r"external.*--etcd-servers=https://e1:2379,https://e2:2379"):
+    with pytest.raises(Refused, match="--etcd-servers=https://e1:2379,https://e2:2379") as caught:
         drafted([Machine("m1", files=files), *cluster()[1:]])
+    golden(caught.value.reference, caught.value.message)
 
 
 def test_an_api_server_that_names_all_members_has_no_external_etcd() -> None:
@@ -564,41 +575,42 @@ def test_an_api_server_that_names_all_members_has_no_external_etcd() -> None:
     every = ",".join(f"https://{ip}:2379" for ip in IPS.values())
     files = edited("m1", "kube-apiserver.yaml", ("--etcd-servers=https://127.0.0.1:2379", f"--etcd-servers={every}"))
     del files["etcd.yaml"]
-    with pytest.raises(Refused, match=r"no etcd\.yaml: 10\.0\.1\.10"):
+    with pytest.raises(Refused, match=r"etcd\.yaml: 10\.0\.1\.10") as caught:
         drafted([Machine("m1", files=files), *cluster()[1:]])
-    with pytest.raises(Refused, match=r"no etcd\.yaml; signs of etcd as a service of the host"):
+    golden(caught.value.reference, caught.value.message)
+    with pytest.raises(Refused) as caught:
         drafted([Machine("m1", files=files, more=["service etcd active"]), *cluster()[1:]])
+    golden(caught.value.reference, caught.value.message)
 
 
 @pytest.mark.parametrize(
-    ("more", "what"),
+    "more",
     [
-        ("sign /etc/rancher/k3s", "k3s"),
-        ("sign /var/lib/rancher/rke2", "RKE2"),
-        ("sign /etc/eks", "EKS"),
-        ("sign /home/kubernetes/kube-env", "GKE"),
-        ("sign /opt/azure/containers", "AKS"),
-        ("service etcd active", "etcd as a service"),
+        "sign /etc/rancher/k3s",
+        "sign /var/lib/rancher/rke2",
+        "sign /etc/eks",
+        "sign /home/kubernetes/kube-env",
+        "sign /opt/azure/containers",
+        "service etcd active",
     ],
 )
-def test_other_distributions_are_refused_by_name(more: str, what: str) -> None:
-    with pytest.raises(Refused, match=what):
+def test_other_distributions_are_refused_by_name(more: str) -> None:
+    with pytest.raises(Refused) as caught:
         drafted([Machine("w1", files={"other.yaml": "x"}, more=[more])])
+    golden(caught.value.reference, caught.value.message)
 
 
 def test_no_manifest_anywhere() -> None:
-    with pytest.raises(
-        Refused, match=r"no etcd\.yaml and no kube-apiserver\.yaml in /etc/kubernetes/manifests; .* a worker"
-    ):
+    with pytest.raises(Refused, match="/etc/kubernetes/manifests") as caught:
         drafted([Machine("w1", files={"other.yaml": "x"})])
+    golden(caught.value.reference, caught.value.message)
 
 
-@pytest.mark.parametrize(
-    ("old", "new", "why"), [("- etcd\n", "- sh\n", "runs a shell"), ("kind: Pod", "kind: Pad", "Pad")]
-)
+@pytest.mark.parametrize(("old", "new", "why"), [("- etcd\n", "- sh\n", r"\(sh"), ("kind: Pod", "kind: Pad", "Pad")])
 def test_an_etcd_manifest_of_another_kind(old: str, new: str, why: str) -> None:
-    with pytest.raises(Refused, match=why):
+    with pytest.raises(Refused, match=why) as caught:
         drafted(cluster(m1={"files": edited("m1", "etcd.yaml", (old, new))}))
+    golden(caught.value.reference, caught.value.message)
 
 
 CLIENTS = "--advertise-client-urls=https://10.0.1.10:2379"
@@ -608,24 +620,21 @@ NAME = "--name=m1"
 @pytest.mark.parametrize(
     ("old", "new", "named"),
     [
-        (
-            CLIENTS,
-            "--advertise-client-urls=https://127.0.0.1:2379",
-            "--advertise-client-urls is https://127.0.0.1:2379",
-        ),
-        (CLIENTS, "-advertise-client-urls=http://0.0.0.0:2379", "-advertise-client-urls is http://0.0.0.0:2379"),
-        (CLIENTS, f"{CLIENTS},https://[::1]:2379", "--advertise-client-urls is https://10.0.1.10:2379,https://[::1]"),
-        (CLIENTS, "--advertise-client-urls=https://localhost:2379", "--advertise-client-urls is https://localhost"),
-        (NAME, "--config-file=/srv/etcd/etcd.yml", "--config-file is /srv/etcd/etcd.yml"),
-        (NAME, "-config-file\n    - /etc/etcd.conf", "-config-file is /etc/etcd.conf"),
-        (NAME, "--name=$(NODE_NAME)", "--name is $(NODE_NAME)"),
-        (NAME, "-name=$(POD_IP)", "-name is $(POD_IP)"),
+        (CLIENTS, "--advertise-client-urls=https://127.0.0.1:2379", "--advertise-client-urls"),
+        (CLIENTS, "-advertise-client-urls=http://0.0.0.0:2379", "-advertise-client-urls"),
+        (CLIENTS, f"{CLIENTS},https://[::1]:2379", "--advertise-client-urls"),
+        (CLIENTS, "--advertise-client-urls=https://localhost:2379", "--advertise-client-urls"),
+        (NAME, "--config-file=/srv/etcd/etcd.yml", "--config-file"),
+        (NAME, "-config-file\n    - /etc/etcd.conf", "-config-file"),
+        (NAME, "--name=$(NODE_NAME)", "--name"),
+        (NAME, "-name=$(POD_IP)", "-name"),
     ],
 )
 def test_what_makes_no_plan_is_named_with_its_host(old: str, new: str, named: str) -> None:
     with pytest.raises(Refused) as caught:
         drafted(cluster(m1={"files": edited("m1", "etcd.yaml", (old, new))}))
     assert f"10.0.1.10: {named}" in caught.value.message
+    golden(caught.value.reference, caught.value.message)
     assert caught.value.message.count("10.0.1.10: ") == 1
     assert "root@10.0.1.10 vi /etc/kubernetes/manifests/etcd.yaml" in caught.value.next[0]
 
@@ -642,15 +651,16 @@ def test_one_member_alone_may_advertise_the_loopback(url: str, plan: bool) -> No
     if plan:
         assert drafted([machine]).nodes[0].client_urls == (url,)
         return
-    with pytest.raises(Refused, match=r"10\.0\.1\.10: --advertise-client-urls is http"):
+    with pytest.raises(Refused, match=r"10\.0\.1\.10: --advertise-client-urls ") as caught:
         drafted([machine])
+    assert url in caught.value.message
 
 
 def test_a_host_whose_manifests_another_run_has_parked() -> None:
     files = edited("m1", "etcd.yaml")
     del files["etcd.yaml"]
     lock = 'now 1775743200\nlife 1775743190\n\nlock {"run": "prod-20260409t140000z-0a1b", "holder": "ann@desk"}'
-    with pytest.raises(HostLocked, match="prod-20260409t140000z-0a1b, by ann@desk") as caught:
+    with pytest.raises(HostLocked, match=r"prod-20260409t140000z-0a1b.* ann@desk") as caught:
         drafted(cluster(m1={"files": files, "lock": lock}))
     assert caught.value.next[-1].startswith("runbook adopt --host root@10.0.1.10 --run prod-20260409t140000z-0a1b")
-    assert any("another run has locked 10.0.1.10" in w for w in drafted(cluster(m1={"lock": lock})).warnings)
+    golden(*having("ann@desk", drafted(cluster(m1={"lock": lock})).warnings))

@@ -24,6 +24,7 @@ from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
 from tests.support.discovered_hosts import Machine, Machines, cluster
+from tests.support.golden import golden
 from tests.support.healthy_cluster import DB
 from tests.support.patching import everywhere
 from tests.support.store import PUBLIC, Shelf
@@ -100,7 +101,7 @@ def test_a_backup_plan(desk: Desk) -> None:
 
 def test_tools_for_the_hosts(desk: Desk) -> None:
     refused = desk.init(*ALL, "--snapshot", "etcd.db", "--tools", "bin", code=2)
-    assert "etcdctl and etcdutl" in refused.stderr
+    golden(refused.stderr)
     (desk.home / "bin").mkdir()
     for tool in ("etcdctl", "etcdutl"):
         (desk.home / "bin" / tool).touch()
@@ -123,9 +124,9 @@ def test_the_plan_goes_to_a_file_once(desk: Desk) -> None:
     before = desk.out.read_text()
     desk.asked = []
     again = desk.init(*ALL, "-o", "plan.yaml", code=2)
-    assert "not overwritten" in again.stderr
+    golden(again.stderr)
     assert "Type next:     runbook init --host root@10.0.1.10 --host" in again.stderr
-    assert "-o plan.yaml --force   # overwrites it" in again.stderr
+    assert "-o plan.yaml --force   # " in again.stderr
     assert (desk.asked, desk.out.read_text()) == ([], before)
     desk.init(*ALL, "-o", "plan.yaml", "--force")
     assert planfile.load(desk.out).snapshot.source != "file://" + str(desk.home / "etcd.db")
@@ -141,9 +142,9 @@ def test_a_file_that_comes_meanwhile_is_not_written_over(desk: Desk, monkeypatch
 
     everywhere(monkeypatch, "runbook.hosts.fleet.connect", connect)
     done = desk.init(*ALL, "-o", "plan.yaml", code=2)
-    assert "in the meantime" in done.stderr
+    golden(done.stderr)
     assert "kind: EtcdRestore" in done.stdout, "the hosts may not answer a second time"
-    assert "-o plan-2.yaml   # asks the hosts again" in done.stderr
+    assert "-o plan-2.yaml   # " in done.stderr
     assert desk.out.read_text() == "another's"
 
 
@@ -153,8 +154,8 @@ def test_a_plan_that_cannot_be_written_is_printed(desk: Desk, monkeypatch: pytes
 
     monkeypatch.setattr(Path, "replace", full)
     done = desk.init(*ALL, "-o", "plan.yaml", code=2)
-    assert "-o plan.yaml: it cannot be written: No space left on device" in done.stderr
-    assert "What it means: the plan is printed" in done.stderr
+    assert "No space left on device" in done.stderr
+    golden(done.stderr)
     assert "kind: EtcdRestore" in done.stdout
     assert sorted(p.name for p in desk.home.iterdir()) == ["etcd.db", "key", "known_hosts"]
 
@@ -165,7 +166,7 @@ def test_a_directory_that_may_not_be_written_is_told_before_a_host_is_asked(
     access = os.access  # root may write everywhere
     monkeypatch.setattr("os.access", lambda path, mode: Path(path) != desk.home and access(path, mode))
     told = desk.init(*ALL, "-o", "plan.yaml", code=2).stderr
-    assert f"-o plan.yaml: {desk.home} is not writable" in told
+    golden(told)
     assert f"Type next:     ls -ld {desk.home}; df -h {desk.home}" in told
     assert "-o FILE" in told
     assert desk.asked == []
@@ -182,8 +183,9 @@ def test_json_has_plan_and_warnings(desk: Desk) -> None:
     assert document["plan"] == yaml.safe_load(document["text"])
     assert document["exit_code"] == 0
     assert document["file"] is None
-    assert any("DANGER: member m3" in w for w in document["warnings"])
-    assert any("no --snapshot was given" in w for w in document["warnings"])
+    assert any("DANGER" in w and "m3" in w for w in document["warnings"])
+    assert any("--snapshot" in w for w in document["warnings"])
+    golden(*document["warnings"])
 
 
 def test_json_of_a_refusal(desk: Desk) -> None:
@@ -204,7 +206,8 @@ def test_a_dead_host_may_be_left_out(desk: Desk) -> None:
     done = desk.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml")
     assert "Type next:     runbook preview --check plan.yaml --without m3" in done.stdout
     assert "runbook run plan.yaml --without m3" in done.stdout
-    assert "warning: m3 (10.0.1.12) did not answer: no answer within 10 s" in done.stderr
+    assert "warning: m3 (10.0.1.12) " in done.stderr
+    golden(done.stderr)
     assert [n.name for n in planfile.load(desk.out).nodes] == ["m1", "m2", "m3"]
     assert "#   runbook preview --check plan.yaml --without m3\n" in desk.out.read_text()
     assert "#   runbook run plan.yaml --without m3" in desk.out.read_text()
@@ -217,10 +220,10 @@ def test_a_dead_host_may_be_left_out(desk: Desk) -> None:
 def test_without_a_snapshot_the_placeholder_is_valid_and_told(desk: Desk) -> None:
     desk.machines[1].backups = "1775743200 12582912 /opt/backup/etcd.db\n"
     done = desk.init(*ALL, "-o", "plan.yaml")
-    assert "is host://m2/opt/backup/etcd.db" in done.stderr
+    assert "host://m2/opt/backup/etcd.db" in done.stderr
     assert CliRunner().invoke(cli, ["validate", "plan.yaml"]).exit_code == 0
     shown = CliRunner().invoke(cli, ["preview", "plan.yaml"])
-    assert "name-the-snapshot-here.db does not exist yet" in shown.output
+    golden(*(line for line in shown.output.splitlines() if "name-the-snapshot-here.db" in line))
 
 
 @pytest.mark.parametrize("node", ["m2", "10.0.1.11"])
@@ -230,30 +233,30 @@ def test_a_snapshot_on_a_host_by_its_member_or_its_address(desk: Desk, node: str
     done = desk.init(*ALL, "--snapshot", f"host://{node}/opt/backup/etcd.db")
     plan, _ = planfile.read(done.stdout.encode(), Path("plan.yaml"))
     assert (plan.snapshot.node, str(plan.snapshot.path)) == ("m2", "/opt/backup/etcd.db")
-    assert "snapshot 4000 + bump" in done.stdout
-    unproven = "the checksum of /opt/backup/etcd.db on m2 is not verified yet"
-    assert f"warning: {unproven}" in done.stderr
+    assert " 4000 + " in done.stdout
+    (unproven,) = [line for line in done.stderr.splitlines() if "/opt/backup/etcd.db" in line]
+    golden(unproven)
     desk.machines[1].dead = None
     done = desk.init(*ALL, "--snapshot", f"host://{node}/opt/backup/etcd.db")
     assert unproven in done.stderr
 
 
 @pytest.mark.parametrize(
-    ("stat", "fault", "folder"),
+    ("stat", "folder"),
     [
-        ("-", "m1 (10.0.1.10) has no such file", "/nosuch"),
-        ("0 0 755 root root 4096 directory", "on m1, this is not a file but a directory", "/nosuch/x.db"),
-        ("0 0 600 root root 0 regular empty file", "on m1, the file is empty: the backup failed", "/nosuch"),
+        ("-", "/nosuch"),
+        ("0 0 755 root root 4096 directory", "/nosuch/x.db"),
+        ("0 0 600 root root 0 regular empty file", "/nosuch"),
     ],
 )
-def test_a_snapshot_that_is_not_on_that_host(desk: Desk, stat: str, fault: str, folder: str) -> None:
+def test_a_snapshot_that_is_not_on_that_host(desk: Desk, stat: str, folder: str) -> None:
     """No plan is written for it: the restore would only say the same, later."""
     desk.machines[0].lies = {"/nosuch/x.db": stat}
     desk.machines[1].backups = "1775743200 12582912 /opt/backup/etcd.db\n"
     done = desk.init(*ALL, "--snapshot", "host://m1/nosuch/x.db", "-o", "plan.yaml", code=2)
-    assert f"--snapshot host://m1/nosuch/x.db: {fault}" in done.stderr
-    assert "What is true:  no host is changed, and no plan was written" in done.stderr
-    assert "possible snapshots on the hosts: host://m2/opt/backup/etcd.db" in done.stderr
+    assert "--snapshot host://m1/nosuch/x.db: " in done.stderr
+    golden(done.stderr)
+    assert ": host://m2/opt/backup/etcd.db" in done.stderr
     login = f"-i {desk.key} -o UserKnownHostsFile={desk.known}"
     assert f"Type next:     ssh {login} root@10.0.1.10 ls -l {folder}   " in done.stderr
     assert "--snapshot host://m2/opt/backup/etcd.db -o plan.yaml" in done.stderr
@@ -261,20 +264,21 @@ def test_a_snapshot_that_is_not_on_that_host(desk: Desk, stat: str, fault: str, 
 
 
 @pytest.mark.parametrize(
-    ("name", "first", "found", "command", "then"),
+    ("name", "first", "command", "then"),
     [
-        ("etcd.db.gz", "1f8b0800", "a gzip file", 'gzip -dc < "$0" > "$1"', "/opt/etcd.db"),
-        ("etcd-1.zip", "504b0304", "a zip file", 'funzip < "$0" > "$1"', "/opt/etcd-1.db"),
-        ("etcd.tar.gz", "1f8b0800", "a gzip file", "tar ", "/opt/FILE"),
-        ("etcd.7z", "377abcaf271c0004", "a 7z file", "", "/opt/FILE"),
+        ("etcd.db.gz", "1f8b0800", 'gzip -dc < "$0" > "$1"', "/opt/etcd.db"),
+        ("etcd-1.zip", "504b0304", 'funzip < "$0" > "$1"', "/opt/etcd-1.db"),
+        ("etcd.tar.gz", "1f8b0800", "tar ", "/opt/FILE"),
+        ("etcd.7z", "377abcaf271c0004", "", "/opt/FILE"),
     ],
 )
-def test_a_packed_snapshot_on_a_host(desk: Desk, name: str, first: str, found: str, command: str, then: str) -> None:
+def test_a_packed_snapshot_on_a_host(desk: Desk, name: str, first: str, command: str, then: str) -> None:
     """The backup is good: it is said how it is unpacked, and what to type then."""
     desk.machines[0].lies = {f"/opt/{name}": "0 0 600 root root 48360 regular file"}
     desk.machines[0].kind = f"magic 00000000\nfirst {first}\ntar 0000000000\nbinary 1"
     done = desk.init(*ALL, "--snapshot", f"host://m1/opt/{name}", "-o", "plan.yaml", code=3)
-    assert f"host://m1/opt/{name}: this is {found}. Unpack it" in done.stderr
+    assert f"host://m1/opt/{name}: " in done.stderr
+    golden(done.stderr.partition("Type next:")[0])
     next_ = done.stderr.partition("Type next:")[2]
     assert command in next_
     assert f"--snapshot host://m1{then} -o plan.yaml" in next_
@@ -285,13 +289,13 @@ def test_a_file_on_a_host_that_is_no_snapshot(desk: Desk) -> None:
     desk.machines[0].lies = {"/opt/x.db": "0 0 600 root root 48360 regular file"}
     desk.machines[0].kind = "magic 61626364\nfirst 6162636465666768\ntar 6161616161\nbinary 0"
     done = desk.init(*ALL, "--snapshot", "host://m1/opt/x.db", code=3)
-    assert "host://m1/opt/x.db: this is a text file. " in done.stderr
+    golden(done.stderr)
 
 
 def test_a_host_that_cannot_say_whether_the_snapshot_is_there(desk: Desk) -> None:
     desk.machines[0].lies = {"/mnt/x.db": "stat: Killed"}
     done = desk.init(*ALL, "--snapshot", "host://m1/mnt/x.db")
-    assert "revision is unknown" in done.stderr
+    golden(done.stderr)
 
 
 def test_a_raw_database_is_written_and_told(desk: Desk) -> None:
@@ -313,8 +317,9 @@ def test_a_snapshot_in_a_store(desk: Desk) -> None:
     assert plan.snapshot.sha256 is None
     assert not warnings
     assert "warning" not in done.stderr
-    assert f"# currently this is {told.name}, of the cluster prod" in done.stdout
-    assert f"# encrypted for {PUBLIC}" in done.stdout
+    comments = [line for line in done.stdout.splitlines() if told.name in line or PUBLIC in line]
+    assert len(comments) == 2
+    golden(*(line.replace(told.name, "<NAME>").replace(PUBLIC, "<KEY>") for line in comments))
     done = desk.init(*ALL, "--snapshot", f"{shelf.url}/{told.name}")
     plan, _ = planfile.read(done.stdout.encode(), Path("p"))
     assert (plan.snapshot.sha256, plan.snapshot.source) == (told.sha256, f"{shelf.url}/{told.name}")
@@ -324,7 +329,8 @@ def test_a_snapshot_in_a_store(desk: Desk) -> None:
 def test_a_store_that_says_nothing_keeps_nobody_from_a_plan(desk: Desk, url: str) -> None:
     done = desk.init(*ALL, "--snapshot", url)
     assert planfile.read(done.stdout.encode(), Path("p"))[0].snapshot.source == url
-    assert f"{url} was not checked: " in done.stderr
+    assert url in done.stderr
+    golden(done.stderr)
 
 
 def test_the_snapshot_tells_its_members(desk: Desk) -> None:
@@ -346,14 +352,14 @@ def test_a_host_that_stands_there_twice_is_refused(desk: Desk) -> None:
     """No word of the command line is left out silently: one of the two may be a typing error for another host."""
     done = desk.init(*ALL, "--host", "ops@10.0.1.10", code=2)
     assert desk.asked == []
-    assert "10.0.1.10 and --host ops@10.0.1.10 are the same machine" in done.stderr
+    golden(done.stderr)
     assert "--host ops@10.0.1.10" not in done.stderr.partition("Type next:")[2]
 
 
 def test_two_names_of_one_machine_are_refused(desk: Desk) -> None:
     desk.machines[0].alias = "192.168.0.7"
     done = desk.init(*ALL, "--host", "root@192.168.0.7", code=2)
-    assert "10.0.1.10 and --host root@192.168.0.7 are the same machine" in done.stderr
+    golden(done.stderr)
     assert "192.168.0.7" not in done.stderr.partition("Type next:")[2]
 
 
@@ -366,7 +372,8 @@ def test_hosts_cloned_from_one_template_are_hosts_of_their_own(desk: Desk, share
     plan = planfile.read(done.stdout.encode(), Path("plan.yaml"))[0]
     assert [n.name for n in plan.nodes] == ["m1", "m2", "m3"]
     assert ("machine-id" in done.stderr) == ("machine-id" in shared)
-    assert ("SSH host key" in done.stderr) == ("host-key" in shared)
+    assert ("SSH" in done.stderr) == ("host-key" in shared)
+    golden(done.stderr)
 
 
 def test_what_hosts_say_and_no_plan_can_hold(desk: Desk) -> None:
@@ -374,11 +381,11 @@ def test_what_hosts_say_and_no_plan_can_hold(desk: Desk) -> None:
         k: (v or "").replace("--name=m2", "--name=m2=x,y") for k, v in desk.machines[1].files.items()
     }
     done = desk.init(*ALL, "-o", "plan.yaml", code=3)
-    assert "do not make a valid plan" in done.stderr
+    golden(done.stderr)
     assert "spec.nodes[1].name" in done.stderr
     assert not desk.out.exists()
     known = f"--identity-file {desk.key} --known-hosts-file {desk.known} -o plan.yaml --force"
-    assert f"Type next:     runbook init {' '.join(ALL)} {known}   # after correcting" in done.stderr
+    assert f"Type next:     runbook init {' '.join(ALL)} {known}   # " in done.stderr
 
 
 @pytest.mark.parametrize("change", [("host: 10.0.1.11", "host: 10.0.1.99"), ("10.0.1.11:2380", "10.0.1.99:2380")])
@@ -405,37 +412,37 @@ def test_a_manifest_that_lies_aside_is_put_back_by_the_next_command(desk: Desk) 
 
 
 @pytest.mark.parametrize(
-    ("args", "told"),
+    "args",
     [
-        (["--host", "root@"], "USER@HOST:PORT"),
-        (["--host", "a b"], "contains whitespace"),
-        (["--host", "10.0.1"], "not an IPv4 address"),
-        (["--host", "x y@10.0.1.10"], "contains whitespace"),
-        ([*ALL, "--snapshot", "none.db"], "none.db: it does not exist"),
-        ([*ALL, "--snapshot", "."], "is a directory"),
-        ([*ALL, "--snapshot", "sftp://a/b"], "download the file"),
-        ([*ALL, "--snapshot", "s3://backups/prod"], "does not name a snapshot"),
-        ([*ALL, "--snapshot", "s3://backups/prod?latest"], "allowed: latest=verified"),
-        ([*ALL, "--snapshot", "etcd.db.part"], ".part"),
-        ([*ALL, "--snapshot", "host://m1/../x"], "contains .."),
-        ([*ALL, "--snapshot", "host://m9/x.db"], "m9 is not one of the hosts (m1, m2, m3)"),
-        ([*ALL, "--jump", "a,b"], "more than one jump host"),
-        ([*ALL, "-o", "."], "this is a directory"),
-        ([*ALL, "-o", "no/plan.yaml"], "does not exist"),
-        ([*ALL, "--identity-file", "nothing"], "--identity-file nothing: No such file"),
-        ([*ALL, "--identity-file", "etcd.db"], "--identity-file etcd.db: this is not a private key"),
-        ([*ALL, "--identity-file", "key.pub"], "--identity-file key.pub: this is not a private key"),
-        ([], "Missing option '--host'"),
+        ["--host", "root@"],
+        ["--host", "a b"],
+        ["--host", "10.0.1"],
+        ["--host", "x y@10.0.1.10"],
+        [*ALL, "--snapshot", "none.db"],
+        [*ALL, "--snapshot", "."],
+        [*ALL, "--snapshot", "sftp://a/b"],
+        [*ALL, "--snapshot", "s3://backups/prod"],
+        [*ALL, "--snapshot", "s3://backups/prod?latest"],
+        [*ALL, "--snapshot", "etcd.db.part"],
+        [*ALL, "--snapshot", "host://m1/../x"],
+        [*ALL, "--snapshot", "host://m9/x.db"],
+        [*ALL, "--jump", "a,b"],
+        [*ALL, "-o", "."],
+        [*ALL, "-o", "no/plan.yaml"],
+        [*ALL, "--identity-file", "nothing"],
+        [*ALL, "--identity-file", "etcd.db"],
+        [*ALL, "--identity-file", "key.pub"],
     ],
+    ids=lambda args: " ".join(args[-2:]),
 )
-def test_bad_usage(desk: Desk, args: list[str], told: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_bad_usage(desk: Desk, args: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     (desk.home / "etcd.db.part").touch()
     (desk.home / "key.pub").write_text("ssh-ed25519 AAAA ann")
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     files = [] if "--identity-file" in args else ["--identity-file", str(desk.key)]
     done = CliRunner().invoke(cli, ["init", *args, *files])
     assert done.exit_code == 2, done.output
-    assert told in done.stderr
+    golden(done.stderr.partition("\nReference:")[0])
 
 
 @pytest.mark.parametrize(
@@ -465,10 +472,13 @@ def test_bad_usage_ends_with_what_it_means_and_what_to_type(desk: Desk, args: li
     files = [] if "--identity-file" in args else ["--identity-file", str(desk.key)]
     words = [w.replace("{home}", str(desk.home)) for w in args]
     told = CliRunner().invoke(cli, ["init", *words, *files]).stderr
-    assert "\nWhat is true:  no" in told
-    assert "\nWhat it means: " in told
+    golden(told.partition("Type next:")[0])
     typed = told.partition("\nType next:     ")[2].splitlines()[0].partition(NOTE)[0].rstrip()
     assert typed == next_.format(home=desk.home, all=" ".join(ALL))
+
+
+def test_a_host_is_required(desk: Desk) -> None:
+    assert "Missing option '--host'" in desk.init(code=2).stderr  # click's words
 
 
 def test_a_public_key_may_have_its_other_half_in_an_agent(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -481,12 +491,12 @@ def test_a_public_key_may_have_its_other_half_in_an_agent(desk: Desk, monkeypatc
 def test_a_snapshot_that_is_damaged_is_refused(desk: Desk) -> None:
     whole = DB.read_bytes()
     (desk.home / "etcd.db").write_bytes(whole[:5000] + b"!" + whole[5001:])
-    assert "wrong checksum" in desk.init(*ALL, "--snapshot", "etcd.db", code=3).stderr
+    golden(desk.init(*ALL, "--snapshot", "etcd.db", code=3).stderr)
 
 
 def test_no_host_answers(desk: Desk) -> None:
     done = desk.init("--host", "10.0.1.99", code=3)
-    assert "no host answered" in done.stderr
+    golden(done.stderr)
     assert "Type next:" in done.stderr
     assert done.stdout == ""
 
@@ -497,8 +507,9 @@ def test_no_host_answers_and_the_snapshot_is_on_one_of_them(desk: Desk) -> None:
     for machine in desk.machines:
         machine.up = False
     done = desk.init(*ALL, *snapshot, code=3)
-    for told in ("no host answered", "no answer within 10 s", "What is true:", "What it means:", "Type next:"):
-        assert told in done.stderr
+    assert "no answer within 10 s" in done.stderr
+    golden(done.stderr)
     desk.machines[0].up = True
     done = desk.init(*ALL, *snapshot, code=2)
-    assert "so their names are unknown: 10.0.1.11, 10.0.1.12" in done.stderr
+    assert ": 10.0.1.11, 10.0.1.12" in done.stderr
+    golden(done.stderr)

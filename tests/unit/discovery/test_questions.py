@@ -14,6 +14,7 @@ from runbook.cluster import clients, member_database
 from runbook.discovery import questions
 from runbook.discovery.questions import Backup, Looked, Stat
 from runbook.model.step import Result
+from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, four
 
 ETCD = four(NODES[0])["etcd.yaml"] or ""
@@ -139,7 +140,8 @@ def test_a_listing_that_was_cut_off_is_told() -> None:
     found = questions.looked(Result(0, "uid 0\nuid 1\n== manifests\nfile Zm9v\x1b[31m !!\n"))
     assert found
     assert found.words["uid"] == "0"
-    assert "could not be read" in found.unread
+    assert found.unread
+    golden(found.unread.partition(": ")[0])  # the rest is Python's
     assert "\x1b" not in found.unread
 
 

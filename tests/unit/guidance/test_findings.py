@@ -90,8 +90,8 @@ def test_a_run_is_taken_over_by_one_host_of_it_not_by_each() -> None:
     assert not any("likewise" in line or "10.0.1.12" in line for line in told)
 
 
-def test_a_transports_label_is_not_told_beside_the_host() -> None:
-    silent = [Finding("Reachable", h, Severity.BLOCKS, f"{h} (10.0.0.1:22): no answer", "") for h in ("m1", "m2")]
+def test_hosts_that_are_silent_for_one_reason_share_a_line() -> None:
+    silent = [Finding("Reachable", h, Severity.BLOCKS, "no answer", "") for h in ("m1", "m2")]
     assert findings.told(findings.grouped(silent)) == ["✗ m1, m2: no answer"]
 
 

@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 from runbook.model.backup_plan import INTERVALS
 from runbook.model.cron import cron, longest_gap, parse_cron, shortest_gap
 from tests.examples import examples
+from tests.support.golden import golden
 
 HOUR, DAY = 3600.0, 86400.0
 ROBFIG = [
@@ -45,30 +46,31 @@ def test_as_kubernetes_reads_it(row: dict[str, object]) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "says"),
+    "text",
     [
-        ("", "has 0 fields"),
-        ("0 0 * *", "has 4 fields"),
-        ("0 0 * * * *", "has 6 fields"),
-        ("@daily", "is a macro; write 0 0 * * *"),
-        ("@every 6h", "starts with @; write five fields"),
-        ("TZ=Europe/Berlin 0 2 * * *", "time zone"),
-        ("60 * * * *", "has the minute 60; allowed: 0 to 59"),
-        ("0 0 * * 7", "allowed: 0 to 6; Sunday is 0"),
-        ("0 0 * jänner *", "invalid character"),
-        ("0 0 * janus *", "has the month 'janus'; allowed: 1 to 12, jan to dec"),
-        ("0 0 * * fri-mon", "starts after its end"),
-        ("*/0 * * * *", "with a step of 0"),
-        ("*-5 * * * *", "allowed: *, N or N-N"),
-        ("1,,2 * * * *", "allowed: *, N or N-N"),
-        ("0 0 30 2 *", "never runs"),
-        ("0 0 31 4,6,9,11 *", "never runs"),
-        ("0 0\n* * *", "invalid character"),
-        ("0 99999999999999999999 * * *", "has the hour"),
+        "",
+        "0 0 * *",
+        "0 0 * * * *",
+        "@daily",
+        "@every 6h",
+        "TZ=Europe/Berlin 0 2 * * *",
+        "60 * * * *",
+        "0 0 * * 7",
+        "0 0 * jänner *",
+        "0 0 * janus *",
+        "0 0 * * fri-mon",
+        "*/0 * * * *",
+        "*-5 * * * *",
+        "1,,2 * * * *",
+        "0 0 30 2 *",
+        "0 0 31 4,6,9,11 *",
+        "0 0\n* * *",
+        "0 99999999999999999999 * * *",
     ],
 )
-def test_what_is_wrong_with_it(text: str, says: str) -> None:
-    assert says in cron(text)
+def test_what_is_wrong_with_it(text: str) -> None:
+    assert cron(text)
+    golden(cron(text))
 
 
 @pytest.mark.parametrize(

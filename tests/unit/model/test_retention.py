@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from runbook.model.retention import Keep, Taken, reasons
+from tests.support.golden import golden
 
 NOW = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
 
@@ -37,7 +38,8 @@ def test_days_without_a_snapshot_do_not_count() -> None:
 
 def test_tiers_add_up_and_tell_why() -> None:
     why = reasons(hourly(30), Keep(last=1, hourly=2, daily=2, weekly=1, monthly=1), NOW)
-    assert why["s0"] == ["newest verified snapshot", "last", "hourly", "daily", "weekly", "monthly"]
+    assert why["s0"][1:] == ["last", "hourly", "daily", "weekly", "monthly"]
+    golden(why["s0"][0])
     assert why["s1"] == ["hourly"]
     assert why["s15"] == ["daily"]
     assert sum(bool(w) for w in why.values()) == 3
@@ -67,8 +69,9 @@ def test_another_time_zone_is_the_same_moment() -> None:
 
 @pytest.mark.parametrize("numbers", [{"last": -1}, {}, {"daily": 3, "weekly": -2}])
 def test_numbers_that_make_no_sense(numbers: dict[str, int]) -> None:
-    with pytest.raises(ValueError, match=r"negative|every tier is 0"):
+    with pytest.raises(ValueError, match=r"\w") as caught:
         Keep(**numbers)
+    golden(caught.value)
 
 
 NUMBERS = st.integers(0, 5)

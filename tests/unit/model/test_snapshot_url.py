@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
@@ -11,6 +10,7 @@ from hypothesis import strategies as st
 
 from runbook.model.snapshot_url import Reference, is_reference, moment, parse_reference
 from runbook.planfile.locations import snapshot_url
+from tests.support.golden import golden
 
 NAME = "prod-20260409t140000z-3f2a.db.zst.age"
 
@@ -42,40 +42,41 @@ def test_what_is_meant(text: str, reference: Reference) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "wrong"),
+    "text",
     [
-        ("s3://bucket", "does not name a snapshot"),
-        ("s3://bucket/prod", "does not name a snapshot"),
-        ("s3://bucket/etcd-snapshots", "if etcd-snapshots is itself a snapshot file"),
-        ("s3://bucket/a.db.json", "does not name a snapshot"),
-        ("s3://bucket/etcd-snapshot-m1-1719006129.zip", "names a packed file (.zip)"),
-        ("s3://bucket/snapshot.db.gz", "names a packed file (.gz)"),
-        ("s3://bucket/backup.tar.gz", "names a packed file (.gz)"),
-        ("s3://bucket/prod/", "does not name a snapshot"),
-        ("s3://bucket/a b.db", "characters other than letters"),
-        ("s3://bucket/..db", "characters other than letters"),
-        ("s3://etcd.db", "no bucket or directory"),
-        ("s3:///etcd.db", "no bucket or directory"),
-        ("s3://bucket/a.db#1", "contains #"),
-        ("s3://bucket?", "unknown option ;"),
-        ("s3://bucket?newest=verified", "unknown option newest;"),
-        ("s3://bucket?latest=verified&latest=verified", "latest= twice"),
-        ("s3://bucket?latest=verified&at=2026-04-09T14:00:00Z", "both latest= and at="),
-        ("s3://bucket?latest", "allowed: latest=verified"),
-        ("s3://bucket?latest=VERIFIED", "allowed: latest=verified"),
-        ("s3://bucket?at=yesterday", "2026-04-09T14:00:00Z"),
-        ("s3://bucket?at=2026-04-09T14:00:00", "add Z for UTC"),
-        ("s3://bucket?at=2026-04-09", "add Z for UTC"),
-        ("s3://bucket?at=2026-02-30T14:00:00Z", "not a valid date"),
-        ("s3://bucket/a.db?latest=verified", "also has ?latest= or ?at="),
-        ("file:///srv/a?b.db", "%3F"),
-        ("/srv/a.db", "s3://"),
-        ("http://srv/a.db", "s3://"),
+        "s3://bucket",
+        "s3://bucket/prod",
+        "s3://bucket/etcd-snapshots",
+        "s3://bucket/a.db.json",
+        "s3://bucket/etcd-snapshot-m1-1719006129.zip",
+        "s3://bucket/snapshot.db.gz",
+        "s3://bucket/backup.tar.gz",
+        "s3://bucket/prod/",
+        "s3://bucket/a b.db",
+        "s3://bucket/..db",
+        "s3://etcd.db",
+        "s3:///etcd.db",
+        "s3://bucket/a.db#1",
+        "s3://bucket?",
+        "s3://bucket?newest=verified",
+        "s3://bucket?latest=verified&latest=verified",
+        "s3://bucket?latest=verified&at=2026-04-09T14:00:00Z",
+        "s3://bucket?latest",
+        "s3://bucket?latest=VERIFIED",
+        "s3://bucket?at=yesterday",
+        "s3://bucket?at=2026-04-09T14:00:00",
+        "s3://bucket?at=2026-04-09",
+        "s3://bucket?at=2026-02-30T14:00:00Z",
+        "s3://bucket/a.db?latest=verified",
+        "file:///srv/a?b.db",
+        "/srv/a.db",
+        "http://srv/a.db",
     ],
 )
-def test_what_cannot_be_meant(text: str, wrong: str) -> None:
-    with pytest.raises(ValueError, match=re.escape(wrong)):
+def test_what_cannot_be_meant(text: str) -> None:
+    with pytest.raises(ValueError, match=r"\w") as caught:
         parse_reference(text)
+    golden(caught.value)
 
 
 @pytest.mark.parametrize(

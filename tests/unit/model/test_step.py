@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 import pytest
 
 from runbook.model.step import Action, Irreversible, Phase, Result, Step, Target
+from tests.support.golden import golden
 
 
 def undo(self: Step, n: Target) -> Sequence[Action]:
@@ -29,8 +30,9 @@ def test_an_undo_needs_a_text_for_the_preview(way: Callable[..., object]) -> Non
 
 
 def test_a_text_without_an_undo_is_a_promise_that_nobody_keeps() -> None:
-    with pytest.raises(TypeError, match=r"Toy .*undo\(\)"):
+    with pytest.raises(TypeError, match="Toy ") as caught:
         define(undo_short="remove it")
+    golden(caught.value)
 
 
 @pytest.mark.parametrize("name", ["phase", "after"])

@@ -15,6 +15,7 @@ from runbook.model.retention import Keep
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import PlanErrors, load, load_backup, validate
 from runbook.planfile.schema import BACKUP, schema
+from tests.support.golden import golden
 
 ROOT = Path(__file__).parents[3]
 KEY = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
@@ -102,51 +103,48 @@ def test_what_both_kinds_have_is_the_same(name: str) -> None:
 
 def test_each_kind_is_for_its_own_commands(tmp_path: Path) -> None:
     restore = ROOT / "plans" / "single-node.yaml"
-    with pytest.raises(PlanErrors, match=r'found "EtcdRestore", .*runbook preview.*; allowed here: EtcdB'):
+    with pytest.raises(PlanErrors, match=r'"EtcdRestore".*EtcdBackup') as caught:
         load_backup(restore)
-    with pytest.raises(PlanErrors, match=r'found "EtcdBackup", .*runbook snapshot save.*; allowed here: EtcdR'):
+    golden(caught.value.problems[0].message)
+    with pytest.raises(PlanErrors, match=r'"EtcdBackup".*EtcdRestore') as caught:
         load(written(tmp_path))
+    golden(caught.value.problems[0].message)
 
 
 WRONG: list[tuple[dict[str, Any], str]] = [
-    (
-        {"store": {"url": "s3://bucket", "kmsKey": "abc"}},
-        "spec.store.kmsKey: kmsKey needs serverSideEncryption: aws:kms",
-    ),
-    (
-        {"store": {"url": "gs://bucket", "serverSideEncryption": "AES256"}},
-        "spec.store.serverSideEncryption: serverSideEncryption is only for s3://",
-    ),
-    ({"store": {"url": "file:///srv/x", "region": "eu"}}, "spec.store.region: region is only for object stores"),
-    ({"store": {"url": "s3://key:secret@bucket/x"}}, 'spec.store.url: found "s3://…@bucket/x", which contains a user'),
-    ({"store": {"url": "s3://bucket/../x"}}, "spec.store.url: found"),
-    ({"store": {"url": "s3://bucket/x?latest=verified"}}, "spec.store.url: found"),
-    ({"store": {"url": "ftp://bucket/x"}}, "spec.store.url: found"),
-    ({"store": {"url": "/srv/backups"}}, "spec.store.url: found"),
-    ({"store": {"url": "file://srv/backups"}}, "spec.store.url: found"),
-    ({"store": {"url": "s3://b/x"}}, "spec.store.url: found"),
-    ({"store": {"url": "s3://bkt/x", "endpoint": "localhost:9000"}}, "spec.store.endpoint: found"),
-    ({"store": {}}, "spec.store.url: this required key is missing"),
-    ({"encrypt": {"recipients": ["AGE-SECRET-KEY-1QQQ"]}}, "spec.encrypt.recipients[0]: found"),
-    ({"encrypt": {"recipients": ["age1abc"]}}, "spec.encrypt.recipients[0]: found"),
-    ({"keep": {"last": 0, "daily": 0, "weekly": 0, "monthly": 0}}, "spec.keep: every key is 0"),
-    ({"keep": {"last": -1}}, "spec.keep.last: found"),
-    ({"keep": {"lasts": 1}}, "spec.keep.lasts: unknown key; allowed: last, hourly"),
-    ({"schedule": {"pace": "slow"}}, "spec.schedule.pace: found"),
-    ({"schedule": {"cron": "every day"}}, "spec.schedule.cron: found"),
-    ({"schedule": {"image": "Not An Image"}}, "spec.schedule.image: found"),
-    ({"tools": {"uploads": "/opt"}}, "spec.tools.uploads: unknown key"),
-    ({"tools": {"upload": ["x"]}}, "spec.tools.upload: found"),
-    ({"paths": {"dataDir": "/etc"}}, "spec.paths.dataDir: found"),
-    ({"snapshot": {"from": "x"}}, "spec.snapshot: unknown key; allowed: store"),
+    ({"store": {"url": "s3://bucket", "kmsKey": "abc"}}, "spec.store.kmsKey"),
+    ({"store": {"url": "gs://bucket", "serverSideEncryption": "AES256"}}, "spec.store.serverSideEncryption"),
+    ({"store": {"url": "file:///srv/x", "region": "eu"}}, "spec.store.region"),
+    ({"store": {"url": "s3://key:secret@bucket/x"}}, "spec.store.url"),
+    ({"store": {"url": "s3://bucket/../x"}}, "spec.store.url"),
+    ({"store": {"url": "s3://bucket/x?latest=verified"}}, "spec.store.url"),
+    ({"store": {"url": "ftp://bucket/x"}}, "spec.store.url"),
+    ({"store": {"url": "/srv/backups"}}, "spec.store.url"),
+    ({"store": {"url": "file://srv/backups"}}, "spec.store.url"),
+    ({"store": {"url": "s3://b/x"}}, "spec.store.url"),
+    ({"store": {"url": "s3://bkt/x", "endpoint": "localhost:9000"}}, "spec.store.endpoint"),
+    ({"store": {}}, "spec.store.url"),
+    ({"encrypt": {"recipients": ["AGE-SECRET-KEY-1QQQ"]}}, "spec.encrypt.recipients[0]"),
+    ({"encrypt": {"recipients": ["age1abc"]}}, "spec.encrypt.recipients[0]"),
+    ({"keep": {"last": 0, "daily": 0, "weekly": 0, "monthly": 0}}, "spec.keep"),
+    ({"keep": {"last": -1}}, "spec.keep.last"),
+    ({"keep": {"lasts": 1}}, "spec.keep.lasts"),
+    ({"schedule": {"pace": "slow"}}, "spec.schedule.pace"),
+    ({"schedule": {"cron": "every day"}}, "spec.schedule.cron"),
+    ({"schedule": {"image": "Not An Image"}}, "spec.schedule.image"),
+    ({"tools": {"uploads": "/opt"}}, "spec.tools.uploads"),
+    ({"tools": {"upload": ["x"]}}, "spec.tools.upload"),
+    ({"paths": {"dataDir": "/etc"}}, "spec.paths.dataDir"),
+    ({"snapshot": {"from": "x"}}, "spec.snapshot"),
 ]
 
 
-@pytest.mark.parametrize(("spec", "says"), WRONG, ids=[says[:40] for _, says in WRONG])
-def test_one_mistake_is_one_error(tmp_path: Path, spec: dict[str, Any], says: str) -> None:
+@pytest.mark.parametrize(("spec", "path"), WRONG, ids=[path for _, path in WRONG])
+def test_one_mistake_is_one_error(tmp_path: Path, spec: dict[str, Any], path: str) -> None:
     found = told(changed(tmp_path, **spec))
     assert len(found) == 1
-    assert found[0].startswith(says)
+    assert found[0].startswith(f"{path}: ")
+    golden(*found)
 
 
 def test_tools_are_brought_from_beside_the_plan(tmp_path: Path) -> None:
@@ -156,7 +154,7 @@ def test_tools_are_brought_from_beside_the_plan(tmp_path: Path) -> None:
 
 def test_no_secret_is_repeated(tmp_path: Path) -> None:
     [said] = told(changed(tmp_path, encrypt={"recipients": ["AGE-SECRET-KEY-1" + "Q" * 58]}))
-    assert "is a private key" in said
+    golden(said)
     assert "QQ" not in said
 
 
@@ -191,35 +189,39 @@ OTHER = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKFPkKd+alFxGBjZNywntJW+oktrBdfpwmp
 
 
 @pytest.mark.parametrize(
-    ("key", "says"),
+    "key",
     [
-        (KEY.replace("ql3z7", "ql3z8"), "has a wrong checksum"),
-        (KEY.replace("hjy", "jhy"), "has a wrong checksum"),
-        ("ssh-ed25519 AAAA", "is not a valid SSH key"),
-        (OTHER[:-4], "is not a valid SSH key"),
-        ("ssh-rsa AAAAB3NzaC1yc2E=", "is not a valid SSH key"),
+        KEY.replace("ql3z7", "ql3z8"),
+        KEY.replace("hjy", "jhy"),
+        "ssh-ed25519 AAAA",
+        OTHER[:-4],
+        "ssh-rsa AAAAB3NzaC1yc2E=",
     ],
+    ids=["changed", "swapped", "short", "cut off", "rsa"],
 )
-def test_a_key_that_the_encrypting_library_refuses_is_told_with_its_place(tmp_path: Path, key: str, says: str) -> None:
+def test_a_key_that_the_encrypting_library_refuses_is_told_with_its_place(tmp_path: Path, key: str) -> None:
     path = changed(tmp_path, encrypt={"recipients": [KEY, OTHER, key]})
     [said] = [str(problem) for problem in validate(path)]
     line = next(at for at, text in enumerate(path.read_text().splitlines(), 1) if text.strip() == f"- {key}")
-    assert said.startswith(f'{path}:{line}:7: spec.encrypt.recipients[2]: found "{key[:12]}')
-    assert f", which {says}" in said
-    assert "allowed: age1 and 58 more characters" in said
+    assert said.startswith(f"{path}:{line}:7: spec.encrypt.recipients[2]: ")
+    assert f'"{key[:12]}' in said
     assert "age-keygen -y" in said
+    golden(said.partition("[2]: ")[2])
 
 
 def test_a_store_on_a_node_that_is_not_there(tmp_path: Path) -> None:
     found = told(changed(tmp_path, store={"url": "host://m9/srv"}))
-    assert found[0].startswith('spec.store.url: found the node "m9", which is not in spec.nodes; allowed: m1')
+    assert found[0].startswith("spec.store.url: ")
+    golden(found[0])
 
 
 def test_a_store_on_the_cluster_is_warned_of(tmp_path: Path) -> None:
     [said] = told(changed(tmp_path, store={"url": "host://m1/srv/backups"}))
-    assert said.startswith("warning: spec.store.url: the store is on a node of this cluster")
+    assert said.startswith("warning: spec.store.url: ")
+    golden(said)
 
 
 def test_a_store_that_all_can_read_is_warned_of(tmp_path: Path) -> None:
     [said] = told(changed(tmp_path, encrypt={"recipients": []}))
-    assert said.startswith("warning: spec.encrypt.recipients: snapshots are not encrypted")
+    assert said.startswith("warning: spec.encrypt.recipients: ")
+    golden(said)

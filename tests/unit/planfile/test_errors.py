@@ -12,6 +12,7 @@ from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import PlanErrors, read, validate
 from runbook.planfile.schema import schema
 from tests.patience import patient
+from tests.support.golden import golden
 
 GOOD = """\
 apiVersion: runbook/v1
@@ -70,21 +71,22 @@ def is_one(found: list[str], place: str, data: list[str]) -> None:
     assert line.startswith(f"p.yaml:{place}: ")
     message = line.removeprefix(f"p.yaml:{place}: ")
     assert [text for text in data if text not in message] == [], message
+    golden(message)
 
 
 CHANGED: list[tuple[str, str, str, list[str]]] = [  # what in GOOD, becomes what, the place, and what the error has
-    ("name: prod", "name: prod\n  tikcet: x", "5:3: metadata.tikcet", ["name, ticket", "did you mean ticket?"]),
-    ("name: prod", "name: Prod_1", "4:9: metadata.name", ['"Prod_1"', allowed("plan-name"), "DNS label"]),
-    ("name: prod", "name:", "4:8: metadata.name", [allowed("plan-name"), "nothing"]),
-    ("name: prod", "name: [prod]", "4:9: metadata.name", [allowed("plan-name"), "1", "list"]),
-    ("name: prod", "name: prod\n  name: other", "5:3: metadata.name", ["line 4, column 3", "duplicate"]),
+    ("name: prod", "name: prod\n  tikcet: x", "5:3: metadata.tikcet", ["name, ticket", "ticket?"]),
+    ("name: prod", "name: Prod_1", "4:9: metadata.name", ['"Prod_1"', allowed("plan-name")]),
+    ("name: prod", "name:", "4:8: metadata.name", [allowed("plan-name")]),
+    ("name: prod", "name: [prod]", "4:9: metadata.name", [allowed("plan-name"), "1"]),
+    ("name: prod", "name: prod\n  name: other", "5:3: metadata.name", []),
     ("  name: prod", "  name: prod\n  ticket: |\n    a\n    b\n", "5:11: metadata.ticket",
      ['"a\\nb\\n"', allowed("line")]),
     ("kind: EtcdRestore", "kind: EtcdRestor", "2:7: kind",
-     ['"EtcdRestor"', "EtcdRestore, EtcdBackup", "did you mean EtcdRestore?"]),
+     ['"EtcdRestor"', "EtcdRestore, EtcdBackup", "EtcdRestore?"]),
     ("kind: EtcdRestore", "kind: EtcdBackup", "2:7: kind", ['"EtcdBackup"', "EtcdRestore"]),
     ("apiVersion: runbook/v1", "apiVersion: v1", "1:13: apiVersion", ['"v1"', "runbook/v1"]),
-    ("apiVersion: runbook/v1\n", "", "1:1: apiVersion", ["missing", "format"]),
+    ("apiVersion: runbook/v1\n", "", "1:1: apiVersion", []),
     ("file:///srv/etcd.db", "sftp://bucket/etcd.db", "7:11: spec.snapshot.from",
      ['"sftp://bucket/etcd.db"', FROM, "sftp://"]),
     ("file:///srv/etcd.db", "azblob://bucket/etcd.db", "7:11: spec.snapshot.from",
@@ -102,52 +104,52 @@ CHANGED: list[tuple[str, str, str, list[str]]] = [  # what in GOOD, becomes what
     ("file:///srv/etcd.db", "s3://KEY:SECRET@bucket/etcd.db", "7:11: spec.snapshot.from",
      ['"s3://…@bucket/etcd.db"', FROM, "store.endpoint"]),
     ("file:///srv/etcd.db", "host://m4/srv?latest=verified", "7:11: spec.snapshot.from",
-     ['"m4"', "m1, m2, m3", "did you mean m1?"]),
+     ['"m4"', "m1, m2, m3", "m1?"]),
     ("file:///srv/etcd.db", "file:///srv/etcd.db\n    store: {region: eu-1}", "8:21: spec.snapshot.store.region",
-     ['"file:///srv/etcd.db"', "region", "object stores"]),
+     ['"file:///srv/etcd.db"']),
     ("file:///srv/etcd.db", "s3://bucket/etcd.db\n    store: {url: s3://bucket}", "8:13: spec.snapshot.store.url",
      ["endpoint, region"]),
     ("file:///srv/etcd.db", "s3://bucket/etcd.db\n    store: {endpoint: nowhere}", "8:23: spec.snapshot.store.endpoint",
      ['"nowhere"', allowed("endpoint-or-empty"), "http://", "https://"]),
     ("file:///srv/etcd.db", "host://m4/etcd.db", "7:11: spec.snapshot.from",
-     ['"m4"', "m1, m2, m3", "did you mean m1?"]),
+     ['"m4"', "m1, m2, m3", "m1?"]),
     ("file:///srv/etcd.db", "../etcd.db", "7:11: spec.snapshot.from", ['"../etcd.db"', FROM, ".."]),
     ("file:///srv/etcd.db", "etcd.db.part", "7:11: spec.snapshot.from", ['"etcd.db.part"', FROM, ".part"]),
     ("file:///srv/etcd.db", "file://srv/etcd.db", "7:11: spec.snapshot.from",
      ['"file://srv/etcd.db"', FROM, "file:///path", "/"]),
-    ("name: m2", "name: m1", "12:13: spec.nodes[1].name", ['"m1"', "spec.nodes[0].name", "member"]),
-    ("name: m2", "name: m,2", "12:13: spec.nodes[1].name", ['"m,2"', NAME, "character ,"]),
-    ("name: m2", "name: m=2", "12:13: spec.nodes[1].name", ['"m=2"', NAME, "=", "character ="]),
-    ("name: m2", 'name: "-m"', "12:13: spec.nodes[1].name", ['"-m"', NAME, "option"]),
+    ("name: m2", "name: m1", "12:13: spec.nodes[1].name", ['"m1"', "spec.nodes[0].name"]),
+    ("name: m2", "name: m,2", "12:13: spec.nodes[1].name", ['"m,2"', NAME]),
+    ("name: m2", "name: m=2", "12:13: spec.nodes[1].name", ['"m=2"', NAME, "="]),
+    ("name: m2", 'name: "-m"', "12:13: spec.nodes[1].name", ['"-m"', NAME]),
     ("name: m2", "name: all", "12:13: spec.nodes[1].name", ['"all"', NAME, "verify.checks[].on"]),
     ("name: m2", 'name: "m2\\n"', "12:13: spec.nodes[1].name", ['"m2\\n"', NAME, "U+000A"]),
     ("host: cp2", "host: ops@cp2", "13:13: spec.nodes[1].host", ['"ops@cp2"', HOST, "ssh.user"]),
     ("host: cp2", "host: cp2:22", "13:13: spec.nodes[1].host", ['"cp2:22"', HOST, "ssh.port"]),
-    ("host: cp2", "host: -oProxyCommand=x", "13:13: spec.nodes[1].host", ['"-oProxyCommand=x"', HOST, "option"]),
-    ("host: cp2", "host: CP1", "13:13: spec.nodes[1].host", ['"CP1"', "spec.nodes[0].host", "node"]),
+    ("host: cp2", "host: -oProxyCommand=x", "13:13: spec.nodes[1].host", ['"-oProxyCommand=x"', HOST]),
+    ("host: cp2", "host: CP1", "13:13: spec.nodes[1].host", ['"CP1"', "spec.nodes[0].host"]),
     ("host: cp2", "host: 10.0.1", "13:13: spec.nodes[1].host", ['"10.0.1"', HOST, "IPv4"]),
     ("10.0.1.11:2380", "10.0.1.11:2380/", "14:18: spec.nodes[1].peerURLs[0]", ['"https://10.0.1.11:2380/"', URL, "/"]),
     ("https://10.0.1.11:2380", "10.0.1.11:2380", "14:18: spec.nodes[1].peerURLs[0]",
      ['"10.0.1.11:2380"', URL, "http://", "https://"]),
-    ("10.0.1.11:2380", "10.0.1.11", "14:18: spec.nodes[1].peerURLs[0]", ['"https://10.0.1.11"', URL, "port"]),
+    ("10.0.1.11:2380", "10.0.1.11", "14:18: spec.nodes[1].peerURLs[0]", ['"https://10.0.1.11"', URL]),
     ("10.0.1.11:2380", "u@10.0.1.11:2380", "14:18: spec.nodes[1].peerURLs[0]",
-     ['"https://u@10.0.1.11:2380"', URL, "user"]),
+     ['"https://u@10.0.1.11:2380"', URL]),
     ("10.0.1.11:2380", "10.0.1.11:2380?x", "14:18: spec.nodes[1].peerURLs[0]",
      ['"https://10.0.1.11:2380?x"', URL, "?x"]),
     ("10.0.1.11:2380", "10.0.1.11:70000", "14:18: spec.nodes[1].peerURLs[0]",
      ['"https://10.0.1.11:70000"', URL, "70000"]),
-    ("10.0.1.11:2380", "0.0.0.0:2380", "14:18: spec.nodes[1].peerURLs[0]", ['"https://0.0.0.0:2380"', URL, "address"]),
+    ("10.0.1.11:2380", "0.0.0.0:2380", "14:18: spec.nodes[1].peerURLs[0]", ['"https://0.0.0.0:2380"', URL]),
     ("10.0.1.11:2380", "10.0.1.11:2379", "14:18: spec.nodes[1].peerURLs[0]",
-     ['"https://10.0.1.11:2379 (clientURLs by default)"', "spec.nodes[1].peerURLs[0]"]),
+     ['"https://10.0.1.11:2379', "spec.nodes[1].peerURLs[0]"]),
     ('["https://10.0.1.11:2380"]', "https://10.0.1.11:2380", "14:17: spec.nodes[1].peerURLs",
-     ['"https://10.0.1.11:2380"', "a list", "[https://10.0.1.11:2380]"]),
-    ('["https://10.0.1.11:2380"]', "[]", "14:17: spec.nodes[1].peerURLs", ["1", "empty list"]),
+     ['"https://10.0.1.11:2380"', "[https://10.0.1.11:2380]"]),
+    ('["https://10.0.1.11:2380"]', "[]", "14:17: spec.nodes[1].peerURLs", ["1"]),
     ('["https://10.0.1.11:2380"]', '["https://a:1", "https://a:1"]', "14:33: spec.nodes[1].peerURLs[1]",
-     ['"https://a:1"', "twice"]),
+     ['"https://a:1"']),
 ]  # fmt: skip
 
 
-@pytest.mark.parametrize(("old", "new", "place", "data"), CHANGED)
+@pytest.mark.parametrize(("old", "new", "place", "data"), CHANGED, ids=[row[1] for row in CHANGED])
 def test_one_mistake_is_one_error(old: str, new: str, place: str, data: list[str]) -> None:
     assert old in GOOD
     is_one(errors(GOOD.replace(old, new, 1)), place, data)
@@ -156,117 +158,116 @@ def test_one_mistake_is_one_error(old: str, new: str, place: str, data: list[str
 def test_a_typo_in_a_required_key_is_two_errors() -> None:
     """The one too many, and the one that is missing."""
     missing, unknown = errors(GOOD.replace("name: prod", "nmae: prod"))
-    is_one([missing], "4:3: metadata.name", ["missing", description("metadata", "name")])
-    is_one([unknown], "4:3: metadata.nmae", ["name, ticket", "did you mean name?"])
+    is_one([missing], "4:3: metadata.name", [description("metadata", "name")])
+    is_one([unknown], "4:3: metadata.nmae", ["name, ticket", "name?"])
 
 
 def test_a_missing_key_is_told_where_it_belongs() -> None:
     found = errors(GOOD.replace("      host: cp2\n", ""))
-    is_one(found, "12:7: spec.nodes[1].host", ["missing", description("node", "host")])
+    is_one(found, "12:7: spec.nodes[1].host", [description("node", "host")])
 
 
 def test_a_url_of_two_nodes() -> None:
     found = errors(GOOD.replace("10.0.1.11", "10.0.1.10"))
     assert len(found) == 2
-    for line, url in zip(
-        found, ("https://10.0.1.10:2379 (clientURLs by default)", "https://10.0.1.10:2380"), strict=True
-    ):
-        is_one([line], "14:18: spec.nodes[1].peerURLs[0]", [f'found "{url}"', "spec.nodes[0].peerURLs[0]"])
+    for line, url in zip(found, ("https://10.0.1.10:2379", "https://10.0.1.10:2380"), strict=True):
+        is_one([line], "14:18: spec.nodes[1].peerURLs[0]", [url, "spec.nodes[0].peerURLs[0]"])
 
 
 def test_the_loopback_of_two_nodes() -> None:
     """They are on two machines: what is wrong is the address, and where it comes from."""
     for name in ("127.0.0.1", "localhost", "[::1]"):
         found = errors(GOOD.replace("10.0.1.10", name).replace("10.0.1.11", name))
-        assert all("loopback" in text and "--advertise-client-urls" in text for text in found)
+        assert all("--advertise-client-urls" in text for text in found)
+        golden(*found)
         assert len(found) == 2
     alone = errors(GOOD.replace("10.0.1.11:2380", "127.0.0.1:2379"))
-    assert ["loopback" in text for text in alone] == [False]
+    assert ["--advertise-client-urls" in text for text in alone] == [False]
 
 
 ADDED: list[tuple[str, str, list[str]]] = [  # what is below spec at the end of GOOD, the place, and what the error has
     ("sssh: {user: x}", "0:3: spec.sssh",
-     ["snapshot, cluster, nodes, workers, ssh, tools, paths, restore, timeouts, verify", "did you mean ssh?"]),
+     ["snapshot, cluster, nodes, workers, ssh, tools, paths, restore, timeouts, verify", "ssh?"]),
     ("dataDir: /d", "0:3: spec.dataDir",
      ["snapshot, cluster, nodes, workers, ssh, tools, paths, restore, timeouts, verify", "dataDir",
       "spec.nodes[].paths", "spec.paths"]),
-    ("ssh: {port: 022}", "0:15: spec.ssh.port", ['"022"', "a whole number from 1 to 65535", "22"]),
-    ('ssh: {port: "22"}', "0:15: spec.ssh.port", ['"22"', "a whole number from 1 to 65535", "without quotes"]),
-    ("ssh: {port: 0}", "0:15: spec.ssh.port", ['"0"', "a whole number from 1 to 65535"]),
-    ("ssh: {port: 65536}", "0:15: spec.ssh.port", ['"65536"', "a whole number from 1 to 65535"]),
-    ("ssh: {sudo: atuo}", "0:15: spec.ssh.sudo", ['"atuo"', "auto, always, never", "did you mean auto?"]),
+    ("ssh: {port: 022}", "0:15: spec.ssh.port", ['"022"', "65535", "22"]),
+    ('ssh: {port: "22"}', "0:15: spec.ssh.port", ['"22"', "65535"]),
+    ("ssh: {port: 0}", "0:15: spec.ssh.port", ['"0"', "65535"]),
+    ("ssh: {port: 65536}", "0:15: spec.ssh.port", ['"65536"', "65535"]),
+    ("ssh: {sudo: atuo}", "0:15: spec.ssh.sudo", ['"atuo"', "auto, always, never", "auto?"]),
     ("ssh: {sudo: no}", "0:15: spec.ssh.sudo", ['"no"', "auto, always, never"]),
-    ("ssh: {user: -l}", "0:15: spec.ssh.user", ['"-l"', allowed("user"), "option"]),
+    ("ssh: {user: -l}", "0:15: spec.ssh.user", ['"-l"', allowed("user")]),
     ("ssh: {jump: a@b@c}", "0:15: spec.ssh.jump", ['"a@b@c"', allowed("jump"), "@"]),
-    ("ssh: {jump: -J}", "0:15: spec.ssh.jump", ['"-J"', allowed("jump"), "option"]),
+    ("ssh: {jump: -J}", "0:15: spec.ssh.jump", ['"-J"', allowed("jump")]),
     ("ssh: {identityFile: ../key}", "0:23: spec.ssh.identityFile", ['"../key"', allowed("local-path-or-empty"), ".."]),
-    ("ssh: {connectTimeout: 10}", "0:25: spec.ssh.connectTimeout", ['"10"', GO, "10s", "unit"]),
+    ("ssh: {connectTimeout: 10}", "0:25: spec.ssh.connectTimeout", ['"10"', GO, "10s"]),
     ("ssh:", "0:7: spec.ssh",
-     ["a mapping with the keys user, port, identityFile, knownHostsFile, jump, sudo, connectTimeout", "nothing"]),
-    ("timeouts: {stop: 0s}", "0:20: spec.timeouts.stop", ['"0s"', GO, "zero"]),
-    ("timeouts: {stop: 25h}", "0:20: spec.timeouts.stop", ['"25h"', GO, "more than 24h"]),
-    ("timeouts: {stop: 1:30}", "0:20: spec.timeouts.stop", ['"1:30"', GO, "not a duration"]),
-    ("timeouts: {stop: -5s}", "0:20: spec.timeouts.stop", ['"-5s"', GO, "not a duration"]),
-    ("paths: {dataDir: var/lib/etcd}", "0:20: spec.paths.dataDir", ['"var/lib/etcd"', PATH, "not absolute"]),
+     ["user, port, identityFile, knownHostsFile, jump, sudo, connectTimeout"]),
+    ("timeouts: {stop: 0s}", "0:20: spec.timeouts.stop", ['"0s"', GO]),
+    ("timeouts: {stop: 25h}", "0:20: spec.timeouts.stop", ['"25h"', GO, "24h"]),
+    ("timeouts: {stop: 1:30}", "0:20: spec.timeouts.stop", ['"1:30"', GO]),
+    ("timeouts: {stop: -5s}", "0:20: spec.timeouts.stop", ['"-5s"', GO]),
+    ("paths: {dataDir: var/lib/etcd}", "0:20: spec.paths.dataDir", ['"var/lib/etcd"', PATH]),
     ("paths: {dataDir: /var/lib/../etcd}", "0:20: spec.paths.dataDir", ['"/var/lib/../etcd"', PATH, ".."]),
     ("paths: {dataDir: /data/etcd/}", "0:20: spec.paths.dataDir", ['"/data/etcd/"', PATH, "/"]),
     ("paths: {dataDir: //data}", "0:20: spec.paths.dataDir", ['"//data"', PATH, "//"]),
-    ("paths: {dataDir: /}", "0:20: spec.paths.dataDir", ['"/"', PATH, "root directory"]),
-    ("paths: {dataDir: /a;b}", "0:20: spec.paths.dataDir", ['"/a;b"', PATH, "character ;"]),
-    ("paths: {dataDir: $HOME}", "0:20: spec.paths.dataDir", ['"$HOME"', PATH, "not absolute"]),
-    ("paths: {dataDir: /var/lib}", "0:20: spec.paths.dataDir", ['"/var/lib"', "below it", "system"]),
-    ("paths: {dataDir: /proc/etcd}", "0:20: spec.paths.dataDir", ['"/proc/etcd"', "a directory on a disk", "kernel"]),
-    ("paths: {workspace: /tmp/runs}", "0:22: spec.paths.workspace", ['"/tmp/runs"', "a directory on a disk", "reboot"]),
+    ("paths: {dataDir: /}", "0:20: spec.paths.dataDir", ['"/"', PATH]),
+    ("paths: {dataDir: /a;b}", "0:20: spec.paths.dataDir", ['"/a;b"', PATH]),
+    ("paths: {dataDir: $HOME}", "0:20: spec.paths.dataDir", ['"$HOME"', PATH]),
+    ("paths: {dataDir: /var/lib}", "0:20: spec.paths.dataDir", ['"/var/lib"']),
+    ("paths: {dataDir: /proc/etcd}", "0:20: spec.paths.dataDir", ['"/proc/etcd"']),
+    ("paths: {workspace: /tmp/runs}", "0:22: spec.paths.workspace", ['"/tmp/runs"']),
     ("paths: {workspace: /var/lib/etcd/runs}", "0:22: spec.paths.workspace",
-     ["/var/lib/etcd/runs", "dataDir", "/var/lib/etcd", "inside"]),
+     ["/var/lib/etcd/runs", "dataDir", "/var/lib/etcd"]),
     ("paths: {workspace: /var/lib/etcd-runbook.lock}", "0:22: spec.paths.workspace",
-     ['"/var/lib/etcd-runbook.lock"', "/var/lib/etcd-runbook.lock", "lock"]),
-    ("paths: {walDir: /var/lib/etcd}", "0:19: spec.paths.walDir", ["walDir", "/var/lib/etcd", "dataDir", "same"]),
+     ['"/var/lib/etcd-runbook.lock"', "/var/lib/etcd-runbook.lock"]),
+    ("paths: {walDir: /var/lib/etcd}", "0:19: spec.paths.walDir", ["walDir", "/var/lib/etcd", "dataDir"]),
     ("paths: {walDir: /var/lib/etcd/wal}", "0:19: spec.paths.walDir",
-     ["walDir", "/var/lib/etcd/wal", "dataDir", "/var/lib/etcd", "inside"]),
+     ["walDir", "/var/lib/etcd/wal", "dataDir", "/var/lib/etcd"]),
     ("paths: {dataDir: /etc/kubernetes/manifests}", "0:20: spec.paths.dataDir",
-     ["dataDir", "/etc/kubernetes/manifests", "same"]),
+     ["dataDir", "/etc/kubernetes/manifests"]),
     ("paths: {manifests: /var/lib/etcd/m}", "0:22: spec.paths.manifests",
-     ["dataDir", "/var/lib/etcd", "/var/lib/etcd/m", "contains"]),
+     ["dataDir", "/var/lib/etcd", "/var/lib/etcd/m"]),
     ("paths: {etcdCA: /etc/kubernetes/manifests/ca.crt}", "0:19: spec.paths.etcdCA",
-     ["etcdCA", "/etc/kubernetes/manifests/ca.crt", "/etc/kubernetes/manifests", "inside"]),
+     ["etcdCA", "/etc/kubernetes/manifests/ca.crt", "/etc/kubernetes/manifests"]),
     ("cluster: {bumpRevision: 0}", "0:27: spec.cluster.bumpRevision", ["0", "markCompacted"]),
     ("cluster: {markCompacted: false}", "0:28: spec.cluster.markCompacted", ["bumpRevision", "1000000000", "0"]),
-    ("cluster: {markCompacted: yes}", "0:28: spec.cluster.markCompacted", ['"yes"', "write true"]),
+    ("cluster: {markCompacted: yes}", "0:28: spec.cluster.markCompacted", ['"yes"']),
     ("cluster: {bumpRevision: -1}", "0:27: spec.cluster.bumpRevision",
-     ['"-1"', "a whole number from 0 to 4611686018427387904"]),
+     ['"-1"', "4611686018427387904"]),
     ("cluster: {bumpRevision: 1_000_000}", "0:27: spec.cluster.bumpRevision",
-     ['"1_000_000"', "a whole number from 0 to 4611686018427387904", "1000000"]),
+     ['"1_000_000"', "4611686018427387904", "1000000"]),
     ("cluster: {bumpRevision: 1e9}", "0:27: spec.cluster.bumpRevision",
-     ['"1e9"', "a whole number from 0 to 4611686018427387904"]),
+     ['"1e9"', "4611686018427387904"]),
     ("cluster: {token: $USER}", "0:20: spec.cluster.token", ['"$USER"', allowed("token"), "$", "$RUN"]),
-    ("cluster: {token: 'a,b=c'}", "0:20: spec.cluster.token", ['"a,b=c"', allowed("token"), "character ,"]),
-    ("tools: {etcdctl: ./etcdctl}", "0:20: spec.tools.etcdctl", ['"./etcdctl"', allowed("program"), "relative"]),
-    ("tools: {etcdctl: --help}", "0:20: spec.tools.etcdctl", ['"--help"', allowed("program"), "option"]),
-    ("restore: {owner: etcd}", "0:20: spec.restore.owner", ['"etcd"', allowed("owner"), "user:group"]),
-    ("restore: {owner: '-R:x'}", "0:20: spec.restore.owner", ['"-R:x"', allowed("owner"), "option"]),
-    ("workers: [w1, w1]", "0:17: spec.workers[1]", ['"w1"', "spec.workers[0]", "worker"]),
-    ("workers: [cp1]", "0:13: spec.workers[0]", ['"cp1"', "spec.nodes[0].host", "node"]),
-    ("workers: [{host: m2}]", "0:20: spec.workers[0].host", ['"m2"', "spec.nodes[1].name", "node"]),
+    ("cluster: {token: 'a,b=c'}", "0:20: spec.cluster.token", ['"a,b=c"', allowed("token")]),
+    ("tools: {etcdctl: ./etcdctl}", "0:20: spec.tools.etcdctl", ['"./etcdctl"', allowed("program")]),
+    ("tools: {etcdctl: --help}", "0:20: spec.tools.etcdctl", ['"--help"', allowed("program")]),
+    ("restore: {owner: etcd}", "0:20: spec.restore.owner", ['"etcd"', allowed("owner")]),
+    ("restore: {owner: '-R:x'}", "0:20: spec.restore.owner", ['"-R:x"', allowed("owner")]),
+    ("workers: [w1, w1]", "0:17: spec.workers[1]", ['"w1"', "spec.workers[0]"]),
+    ("workers: [cp1]", "0:13: spec.workers[0]", ['"cp1"', "spec.nodes[0].host"]),
+    ("workers: [{host: m2}]", "0:20: spec.workers[0].host", ['"m2"', "spec.nodes[1].name"]),
     ("verify: {secrets: [known]}", "0:22: spec.verify.secrets[0]", ['"known"', allowed("secret"), "namespace/name"]),
     ("verify: {rbac: [clusterroles/x]}", "0:19: spec.verify.rbac[0]",
-     ['"clusterroles/x"', allowed("rbac"), "did you mean clusterrole?"]),
+     ['"clusterroles/x"', allowed("rbac"), "clusterrole?"]),
     ("verify: {rbac: [role/x]}", "0:19: spec.verify.rbac[0]", ['"role/x"', allowed("rbac"), "role/namespace/name"]),
     ("verify: {checks: [{name: a, on: m4, run: x}]}", "0:35: spec.verify.checks[0].on",
-     ['"m4"', "local, all, m1, m2, m3", "did you mean m1?"]),
+     ['"m4"', "local, all, m1, m2, m3", "m1?"]),
     ("verify: {checks: [{name: a, run: x}, {name: a, run: y}]}", "0:47: spec.verify.checks[1].name",
-     ['"a"', "spec.verify.checks[0].name", "check"]),
-    ("verify: {checks: [{name: a, run: ' '}]}", "0:36: spec.verify.checks[0].run", ['" "', allowed("shell"), "empty"]),
-    ("verify: {pods: 'true'}", "0:18: spec.verify.pods", ['"true"', "write true"]),
+     ['"a"', "spec.verify.checks[0].name"]),
+    ("verify: {checks: [{name: a, run: ' '}]}", "0:36: spec.verify.checks[0].run", ['" "', allowed("shell")]),
+    ("verify: {pods: 'true'}", "0:18: spec.verify.pods", ['"true"']),
     ("tools: !!python/object/apply:os.system {}", "0:10: spec.tools",
-     ['"tag:yaml.org,2002:python/object/apply:os.system"', "tag"]),
-    ("tools: {<<: {}}", "0:11: spec.tools", ["<<", "write the keys out", "merge key"]),
-    ("tools: {[a]: b}", "0:11: spec.tools", ["key"]),
-    ("? {a: b}\n  : c", "0:5: spec", ["key"]),
+     ['"tag:yaml.org,2002:python/object/apply:os.system"']),
+    ("tools: {<<: {}}", "0:11: spec.tools", ["<<"]),
+    ("tools: {[a]: b}", "0:11: spec.tools", []),
+    ("? {a: b}\n  : c", "0:5: spec", []),
 ]  # fmt: skip
 
 
-@pytest.mark.parametrize(("text", "place", "data"), ADDED)
+@pytest.mark.parametrize(("text", "place", "data"), ADDED, ids=[row[0] for row in ADDED])
 def test_one_mistake_more(text: str, place: str, data: list[str]) -> None:
     is_one(errors(GOOD + f"  {text}\n"), f"{END}{place.removeprefix('0')}", data)
 
@@ -285,28 +286,28 @@ def test_a_node_s_own_paths_are_checked_with_the_plan_s() -> None:
     text = (
         GOOD.replace("host: cp2\n", "host: cp2\n      paths: {dataDir: /data/wal}\n") + "  paths: {walDir: /data/wal}\n"
     )
-    is_one(errors(text), "14:24: spec.nodes[1].paths.dataDir", ["walDir (/data/wal)", "same", "dataDir (/data/wal)"])
+    is_one(errors(text), "14:24: spec.nodes[1].paths.dataDir", ["walDir", "dataDir", "/data/wal"])
 
 
 NOT_YAML: list[tuple[bytes, str, list[str]]] = [
-    (b"", "1:1", ["empty", "apiVersion"]),
-    (b"# only a comment\n", "1:1", ["empty", "apiVersion"]),
-    (b"- a\n", "1:1", ["found a list", "apiVersion"]),
-    (b"\n  text\n", "2:3", ['found "text"', "apiVersion"]),
-    (b"a: b\n---\nc: d\n", "2:1", ["second"]),
+    (b"", "1:1", ["apiVersion"]),
+    (b"# only a comment\n", "1:1", ["apiVersion"]),
+    (b"- a\n", "1:1", ["apiVersion"]),
+    (b"\n  text\n", "2:3", ['"text"', "apiVersion"]),
+    (b"a: b\n---\nc: d\n", "2:1", []),
     (b"a: b\nc: \xff\n", "2:4", ["0xff", "UTF-8"]),
     ("ä: ö\nü: ".encode() + b"\xc3\n", "2:4", ["0xc3", "UTF-8"]),
     ("a: b".encode("utf-16"), "1:1", ["0xff", "UTF-8"]),
-    (b"a: b\nc: d\0\n", "2:5", ["control character U+0000"]),
-    (b"\x1b[2J: x\n", "1:1", ["control character U+001B"]),
-    (b"a" * (1 << 20) + b"b", "1:1", ["1,048,576 bytes", "snapshot"]),
-    (b"a: *b\n", "1:4: a", ["*b", "no anchor"]),
-    (b"a: &b [*b]\n", "1:8: a[0]", ["*b", "inside"]),
+    (b"a: b\nc: d\0\n", "2:5", ["U+0000"]),
+    (b"\x1b[2J: x\n", "1:1", ["U+001B"]),
+    (b"a" * (1 << 20) + b"b", "1:1", ["1,048,576"]),
+    (b"a: *b\n", "1:4: a", ["*b"]),
+    (b"a: &b [*b]\n", "1:8: a[0]", ["*b"]),
     (b"a: " + b"[" * 60 + b"]" * 60, "1:27", ["24"]),
 ]
 
 
-@pytest.mark.parametrize(("data", "place", "says"), NOT_YAML)
+@pytest.mark.parametrize(("data", "place", "says"), NOT_YAML, ids=[repr(row[0][:20]) for row in NOT_YAML])
 def test_what_is_no_plan_at_all(data: bytes, place: str, says: list[str]) -> None:
     is_one(errors(data), place, says)
 
@@ -323,7 +324,8 @@ def test_what_is_no_plan_at_all(data: bytes, place: str, says: list[str]) -> Non
 )
 def test_broken_yaml_is_placed(data: bytes, position: str) -> None:
     [line] = errors(data)
-    assert line.startswith(f"p.yaml:{position}: this is not valid YAML: ")
+    assert line.startswith(f"p.yaml:{position}: ")
+    golden(line.split(": ")[1])  # the rest is PyYAML's
 
 
 def test_aliases_serve_until_they_explode() -> None:
@@ -336,14 +338,15 @@ def test_aliases_serve_until_they_explode() -> None:
     bomb += "".join(f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 9)}]\n" for n in range(1, 12))
     started = time.monotonic()
     [line] = errors(bomb)
-    assert "more than 20,000 values" in line
+    assert "20,000" in line
+    golden(line)
     assert time.monotonic() - started < patient(2)
 
 
 def test_depth_by_aliases() -> None:
     """Each line is shallow, and stands on the one before."""
     tower = "a0: &a0 [x]\n" + "".join(f"a{n}: &a{n} [*a{n - 1}]\n" for n in range(1, 2000))
-    assert "nested more than 24 levels" in errors(tower)[0]
+    golden(errors(tower)[0])
 
 
 def test_a_byte_order_mark_moves_nothing() -> None:
@@ -362,15 +365,16 @@ def test_yaml_1_1_has_no_say() -> None:
 def test_files(tmp_path: Path) -> None:
     missing = tmp_path / "none.yaml"
     assert [str(p).startswith(f"{missing}:1:1: ") for p in validate(missing)] == [True]
-    assert [str(p).startswith(f"{tmp_path}:1:1: this is a directory") for p in validate(tmp_path)] == [True]
+    assert [str(p).startswith(f"{tmp_path}:1:1: ") for p in validate(tmp_path)] == [True]
+    golden(*validate(tmp_path))
     odd = tmp_path / "a\nb.yaml"
     assert "\n" not in str(validate(odd)[0])
     assert "a\\nb.yaml:1:1: " in str(validate(odd)[0])
-    assert "cannot be read" in str(validate(Path("a\0b"))[0])
+    golden(validate(Path("a\0b"))[0].message.partition(": ")[0])  # the rest is Python's
     large = tmp_path / "large.yaml"
     large.touch()
     os.truncate(large, 1 << 40)
-    assert "is it the snapshot?" in str(validate(large)[0])
+    golden(*validate(large))
 
 
 def test_warnings_come_with_the_errors() -> None:

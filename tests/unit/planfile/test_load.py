@@ -20,6 +20,7 @@ from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import load, load_backup, load_with_warnings, pinned_differences, read, validate
 from runbook.planfile.schema import resolved, schema
+from tests.support.golden import golden
 
 ROOT = Path(__file__).parents[3]
 PLANS = sorted((ROOT / "plans").glob("*.yaml"))
@@ -353,27 +354,25 @@ def test_names_and_tickets_are_pinned() -> None:
 
 
 WARNED = [
-    ({"nodes": THREE[:2]}, "spec.nodes", "even number"),
-    ({"cluster": {"markCompacted": False, "bumpRevision": 0}}, "spec.cluster.markCompacted", "watches"),
-    ({"cluster": {"token": "fixed"}}, "spec.cluster.token", "$RUN"),
-    ({"snapshot": {"from": "x", "identityFile": "k"}}, "spec.snapshot.identityFile", "no effect"),
-    ({"snapshot": {"from": "x", "allowMissingTrailer": True}}, "spec.snapshot.allowMissingTrailer", "set sha256"),
-    ({"snapshot": {"from": "x", "allowMissingTrailer": True, "sha256": "0" * 64}},
-     "spec.snapshot.allowMissingTrailer", "only sha256"),
-    ({"timeouts": {"stop": "29s"}}, "spec.timeouts.stop", "30 s"),
-    ({"ssh": {"user": "ops", "sudo": "never"}}, "spec.ssh.sudo", "user is ops"),
-    ({"nodes": [*THREE[:2], {**THREE[2], "peerURLs": ["http://a:2380"]}]}, "spec.nodes[2].peerURLs[0]", "typo"),
-    ({"nodes": [*THREE[:2], {**THREE[2], "peerURLs": ["https://127.0.0.1:2380"]}]},
-     "spec.nodes[2].peerURLs[0]", "loopback"),
+    ({"nodes": THREE[:2]}, "spec.nodes"),
+    ({"cluster": {"markCompacted": False, "bumpRevision": 0}}, "spec.cluster.markCompacted"),
+    ({"cluster": {"token": "fixed"}}, "spec.cluster.token"),
+    ({"snapshot": {"from": "x", "identityFile": "k"}}, "spec.snapshot.identityFile"),
+    ({"snapshot": {"from": "x", "allowMissingTrailer": True}}, "spec.snapshot.allowMissingTrailer"),
+    ({"snapshot": {"from": "x", "allowMissingTrailer": True, "sha256": "0" * 64}}, "spec.snapshot.allowMissingTrailer"),
+    ({"timeouts": {"stop": "29s"}}, "spec.timeouts.stop"),
+    ({"ssh": {"user": "ops", "sudo": "never"}}, "spec.ssh.sudo"),
+    ({"nodes": [*THREE[:2], {**THREE[2], "peerURLs": ["http://a:2380"]}]}, "spec.nodes[2].peerURLs[0]"),
+    ({"nodes": [*THREE[:2], {**THREE[2], "peerURLs": ["https://127.0.0.1:2380"]}]}, "spec.nodes[2].peerURLs[0]"),
 ]  # fmt: skip
 
 
-@pytest.mark.parametrize(("change", "path", "says"), WARNED)
-def test_warnings(change: dict[str, Any], path: str, says: str) -> None:
+@pytest.mark.parametrize(("change", "path"), WARNED)
+def test_warnings(change: dict[str, Any], path: str) -> None:
     text = with_spec(**change)
     _, warnings = read(text.encode(), Path("p.yaml"))
     assert [w.path for w in warnings] == [path]
-    assert says in warnings[0].message
+    golden(warnings[0].message)
     assert str(warnings[0]).startswith(f"p.yaml:{warnings[0].line}:{warnings[0].column}: warning: {path}: ")
     assert text.splitlines()[warnings[0].line - 1].strip()
 

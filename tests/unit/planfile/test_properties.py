@@ -36,6 +36,7 @@ from runbook.planfile.load import PlanErrors, Problem, format_duration, parse_du
 from runbook.planfile.problems import nearest, shown
 from runbook.planfile.schema import schema
 from tests.examples import examples
+from tests.support.golden import golden
 from tests.unit.planfile.test_load import ROOT, every_key
 
 FILE = Path("/plans/p.yaml")
@@ -280,10 +281,12 @@ def test_every_typo_in_a_key_is_found_and_a_key_suggested(spot: tuple[str, int, 
     if typo in KEYS:  # it became another key that is known, perhaps here
         assert problems(text.encode())
         return
-    [told] = [p for p in problems(text.encode()) if (p.line, p.column) == (line, column) and "unknown key" in p.message]
-    assert "did you mean " in told.message
+    there = [p for p in problems(text.encode()) if (p.line, p.column) == (line, column)]
+    [told] = [p for p in there if p.path.rpartition(".")[2] == typo]
+    meant = told.message.rpartition(" ")[2]
+    assert meant in {f"{known}?" for known in KEYS}
     if len(key) > 4 and not key.startswith("etcd"):
-        assert told.message.endswith(f"did you mean {key}?")
+        assert meant == f"{key}?"
 
 
 @given(st.text(max_size=12), st.lists(st.text(max_size=12), max_size=5))
@@ -322,8 +325,9 @@ def test_durations_are_go_s(text: str, seconds: float) -> None:
              "1e3s", "٣s", "1s\n", "9" * 80 + "s", "1h30", "1m m"]
 )  # fmt: skip
 def test_durations_are_nothing_else(text: str) -> None:
-    with pytest.raises(ValueError, match=r"^(is|has) "):
+    with pytest.raises(ValueError, match=r"\w") as caught:
         parse_duration(text)
+    golden(caught.value)
 
 
 SAFE = {

@@ -15,6 +15,7 @@ from runbook.cli.main import cli
 from runbook.model.webhook import EVENTS, Fault, UrlFrom, Webhook
 from runbook.planfile.load import PlanErrors, pinned_differences, validate
 from runbook.planfile.webhooks import NoUrl, url_of
+from tests.support.golden import golden
 from tests.unit.planfile.test_load import plan, with_spec
 
 SECRET = "T0000/B0000/very-secret"
@@ -44,16 +45,16 @@ def test_the_digest_covers_them_and_is_the_old_one_without_them() -> None:
     ("entry", "path", "data"),
     [
         ({"urlFrom": URL}, "spec.notify[0].urlFrom", ["env, file"]),
-        ({"urlFrom": {"env": URL}}, "spec.notify[0].urlFrom.env", ["environment variable"]),
-        ({"urlFrom": {"file": URL}}, "spec.notify[0].urlFrom.file", ["relative to the plan file"]),
-        ({"urlFrom": {}}, "spec.notify[0].urlFrom", ["neither env nor file"]),
-        ({"urlFrom": {"env": "A", "file": "b"}}, "spec.notify[0].urlFrom", ["both env and file"]),
-        ({"urlFrom": {"evn": "A"}}, "spec.notify[0].urlFrom.evn", ["did you mean env?"]),
+        ({"urlFrom": {"env": URL}}, "spec.notify[0].urlFrom.env", []),
+        ({"urlFrom": {"file": URL}}, "spec.notify[0].urlFrom.file", []),
+        ({"urlFrom": {}}, "spec.notify[0].urlFrom", []),
+        ({"urlFrom": {"env": "A", "file": "b"}}, "spec.notify[0].urlFrom", []),
+        ({"urlFrom": {"evn": "A"}}, "spec.notify[0].urlFrom.evn", ["env?"]),
         ({"url": URL}, "spec.notify[0].url", ["urlFrom, on, as"]),
-        ({"on": URL}, "spec.notify[0].on", ["a list"]),
+        ({"on": URL}, "spec.notify[0].on", []),
         ({"on": [URL]}, "spec.notify[0].on[0]", ["outage, halted"]),
-        ({"on": ["complet"]}, "spec.notify[0].on[0]", ["did you mean complete?"]),
-        ({"on": []}, "spec.notify[0].on", ["at least 1"]),
+        ({"on": ["complet"]}, "spec.notify[0].on[0]", ["complete?"]),
+        ({"on": []}, "spec.notify[0].on", ["1"]),
         ({"as": URL}, "spec.notify[0].as", ["generic, slack"]),
     ],
 )
@@ -64,6 +65,7 @@ def test_each_mistake_is_reported_once_and_without_the_url(entry: dict[str, Any]
     assert problem.path == path
     assert [text for text in data if text not in problem.message] == [], problem.message
     assert SECRET not in str(caught.value)
+    golden(problem.message)
 
 
 @pytest.mark.parametrize(

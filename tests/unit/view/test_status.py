@@ -301,8 +301,8 @@ def test_what_was_begun_and_not_proven_is_told_with_what_is_known() -> None:
 
 def test_the_same_of_several_hosts_is_one_sentence() -> None:
     said = [
-        ("m1", "m1 (10.0.0.1:22): no answer; look"),
-        ("m2", "m2: no answer; look"),
+        ("m1", "no answer; look"),
+        ("m2", "no answer; look"),
         ("", "odd"),
         ("m3", "full: 1 GB"),
     ]

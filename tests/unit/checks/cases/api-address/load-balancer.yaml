@@ -6,5 +6,5 @@ hosts:
 finds:
 - host: plan
   severity: warns
-  saw: m2 reach the API through https://api.internal:6443
+  saw: [m2, 'https://api.internal:6443']
   do: kube-vip

@@ -7,4 +7,3 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: etcd members on other hosts

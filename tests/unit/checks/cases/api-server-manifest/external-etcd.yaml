@@ -7,6 +7,5 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: external etcd
 also:
 - peers

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: --etcd-servers is not set
+  saw: --etcd-servers

@@ -5,4 +5,3 @@ plan:
 finds:
 - host: plan
   severity: warns
-  saw: no revision bump

@@ -5,4 +5,4 @@ finds:
 - host: plan
   severity: blocks
   saw: 51 + 1000 = 1051
-  do: 'set spec.cluster.bumpRevision: 1001000000'
+  do: 'spec.cluster.bumpRevision: 1001000000'

@@ -7,5 +7,5 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: admin.conf expired
-  do: renew admin.conf
+  saw: admin.conf
+  do: admin.conf

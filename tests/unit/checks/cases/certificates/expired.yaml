@@ -8,5 +8,5 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: /etc/kubernetes/pki/etcd/server.crt expired
+  saw: /etc/kubernetes/pki/etcd/server.crt
   do: kubeadm certs renew etcd-server

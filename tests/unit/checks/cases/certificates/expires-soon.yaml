@@ -6,4 +6,4 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: apiserver.crt expires in 9 days
+  saw: apiserver.crt

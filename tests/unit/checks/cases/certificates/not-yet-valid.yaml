@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: apiserver.crt is not valid before
+  saw: apiserver.crt

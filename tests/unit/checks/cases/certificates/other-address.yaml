@@ -6,4 +6,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: peer.crt is not valid for 10.0.1.11, only for m2, 10.0.1.12
+  saw: [peer.crt, 10.0.1.11, 'm2, 10.0.1.12']

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: p2.crt was not checked
+  saw: p2.crt

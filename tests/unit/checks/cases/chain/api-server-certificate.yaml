@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: apiserver.crt was not signed
+  saw: apiserver.crt

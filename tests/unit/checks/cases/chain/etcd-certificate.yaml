@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: server.crt was not signed by /etc/kubernetes/pki/etcd/ca.crt
+  saw: [server.crt, /etc/kubernetes/pki/etcd/ca.crt]

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: peer.crt was not signed by /etc/kubernetes/pki/etcd/ca.crt
+  saw: [peer.crt, /etc/kubernetes/pki/etcd/ca.crt]

@@ -5,5 +5,4 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: ahead
   do: timedatectl

@@ -9,5 +9,5 @@ hosts:
 finds:
 - host: plan
   severity: blocks
-  saw: control-plane node m9
-  do: kubectl delete node m9
+  saw: m9
+  do: m9

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: /var/lib/etcd is not a directory
+  saw: /var/lib/etcd

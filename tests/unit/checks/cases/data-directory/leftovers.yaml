@@ -10,5 +10,5 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: 'earlier runs: prod-20260401t000000z-ffff'
+  saw: prod-20260401t000000z-ffff
   do: runbook finish prod-20260401t000000z-ffff

@@ -8,4 +8,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: /var/lib/etcd/member is not on the same file system
+  saw: /var/lib/etcd/member

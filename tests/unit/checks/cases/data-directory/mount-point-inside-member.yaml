@@ -9,4 +9,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: /var/lib/etcd/member/wal is a mount point
+  saw: /var/lib/etcd/member/wal

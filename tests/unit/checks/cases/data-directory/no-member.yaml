@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: /var/lib/etcd has no directory
+  saw: /var/lib/etcd

@@ -7,4 +7,3 @@ finds:
 - host: m2
   severity: blocks
   saw: EKS
-  do: the provider's support

@@ -6,5 +6,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: no etcd.yaml
-  do: its own hosts
+  saw: etcd.yaml

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: -force-new-cluster is set
+  saw: -force-new-cluster

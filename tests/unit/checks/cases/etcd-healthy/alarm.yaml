@@ -6,4 +6,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: NOSPACE on bdae9bbc11dd390d
+  saw: [NOSPACE, bdae9bbc11dd390d]

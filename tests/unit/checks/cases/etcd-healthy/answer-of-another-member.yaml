@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: m1 answers instead of m2
+  saw: [m1, m2]

@@ -8,4 +8,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: no answer from m3
+  saw: m3

@@ -7,4 +7,3 @@ hosts:
 finds:
 - host: m1
   severity: blocks
-  saw: hashes come from 2 members

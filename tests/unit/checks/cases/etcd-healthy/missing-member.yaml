@@ -7,4 +7,3 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: differ from those in the plan

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: --cert-file is /etc/kubernetes/pki/etcd/s.crt
+  saw: [--cert-file, /etc/kubernetes/pki/etcd/s.crt]

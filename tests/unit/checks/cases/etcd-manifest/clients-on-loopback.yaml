@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: --listen-client-urls is https://[::1]:2379, so etcd does not listen on 10.0.1.11
+  saw: [--listen-client-urls, 'https://[::1]:2379', 10.0.1.11]

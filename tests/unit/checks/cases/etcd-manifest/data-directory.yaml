@@ -8,4 +8,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: --data-dir is /var/lib/etcd-restored in etcd.yaml
+  saw: [--data-dir, /var/lib/etcd-restored, etcd.yaml]

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: --data-dir is /data, on no volume
+  saw: [--data-dir, /data]

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: --advertise-client-urls has https://[::1]:2379
+  saw: [--advertise-client-urls, 'https://[::1]:2379']

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: --name is cp2 in etcd.yaml
+  saw: [--name, cp2, etcd.yaml]

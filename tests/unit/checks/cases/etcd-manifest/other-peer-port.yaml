@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: --listen-peer-urls is https://10.0.1.11:12380
+  saw: [--listen-peer-urls, 'https://10.0.1.11:12380']

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: 10.0.1.99:2380 in etcd.yaml
+  saw: ['10.0.1.99:2380', etcd.yaml]

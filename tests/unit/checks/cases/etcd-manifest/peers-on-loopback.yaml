@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: --listen-peer-urls is https://127.0.0.1:2380, so etcd does not listen on 10.0.1.11
+  saw: [--listen-peer-urls, 'https://127.0.0.1:2380', 10.0.1.11]

@@ -9,4 +9,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: --wal-dir is /var/lib/etcd/w in etcd.yaml
+  saw: [--wal-dir, /var/lib/etcd/w, etcd.yaml]

@@ -3,9 +3,6 @@ plan:
     paths:
       wal_dir: /var/lib/etcd-wal
 finds:
-- host:
-  - m1
-  - m2
-  - m3
+- host: [m1, m2, m3]
   severity: blocks
-  saw: --wal-dir is not set in etcd.yaml
+  saw: [--wal-dir, etcd.yaml]

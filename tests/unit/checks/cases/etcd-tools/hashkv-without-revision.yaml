@@ -5,4 +5,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: no --rev
+  saw: --rev

@@ -6,5 +6,5 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: has no --bump-revision, --mark-compacted
+  saw: --bump-revision, --mark-compacted
   do: spec.tools.upload

@@ -6,4 +6,3 @@ hosts:
 finds:
 - host: [m1, m2, m3]
   severity: warns
-  saw: 'data may become inconsistent'

@@ -7,5 +7,5 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: is 3.6.5, but etcd is 3.5.24
+  saw: [3.6.5, 3.5.24]
   do: '3.5'

@@ -18,6 +18,5 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: neither
 also:
 - bump

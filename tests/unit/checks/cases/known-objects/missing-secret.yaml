@@ -7,5 +7,5 @@ plan:
 finds:
 - host: plan
   severity: blocks
-  saw: 'Secret default/none'
+  saw: default/none
   do: spec.verify

@@ -7,4 +7,3 @@ finds:
 - host: plan
   severity: warns
   saw: m1, m2, m3
-  do: do not restart a kubelet

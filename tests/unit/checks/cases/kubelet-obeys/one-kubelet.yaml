@@ -6,4 +6,4 @@ hosts:
 finds:
 - host: plan
   severity: warns
-  saw: 'kubelets on m2 '
+  saw: m2

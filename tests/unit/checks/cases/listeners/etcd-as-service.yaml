@@ -8,5 +8,5 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: 127.0.0.1:2379 is used by etcd (process 900, unit etcd.service)
+  saw: ['127.0.0.1:2379', '900', etcd.service]
   do: systemctl disable --now etcd.service

@@ -8,5 +8,5 @@ hosts:
 finds:
 - host: m2
   severity: held
-  saw: ada@desk since 2026-04-01T00:00:00Z; last activity 1970-01-01T00:15:58Z
+  saw: [ada@desk, '2026-04-01T00:00:00Z', '1970-01-01T00:15:58Z']
   do: runbook status

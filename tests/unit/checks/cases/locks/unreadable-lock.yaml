@@ -8,4 +8,4 @@ hosts:
 finds:
 - host: m2
   severity: held
-  saw: 'names no run: garbage'
+  saw: garbage

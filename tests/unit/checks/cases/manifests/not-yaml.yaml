@@ -5,4 +5,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: 'kube-scheduler.yaml: not YAML'
+  saw: [kube-scheduler.yaml, YAML]

@@ -6,4 +6,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: runs kube-c
+  saw: kube-c

@@ -10,4 +10,3 @@ hosts:
 finds:
 - host: plan
   severity: warns
-  saw: no quorum

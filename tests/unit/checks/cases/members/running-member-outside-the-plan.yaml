@@ -22,5 +22,5 @@ hosts:
 finds:
 - host: plan
   severity: blocks
-  saw: member m4 at https://10.0.1.13:2380 is running
+  saw: [m4, 'https://10.0.1.13:2380']
   do: spec.nodes

@@ -11,4 +11,4 @@ hosts:
 finds:
 - host: plan
   severity: warns
-  saw: [member m4 at https://10.0.1.13:2380, does not answer]
+  saw: [m4, 'https://10.0.1.13:2380']

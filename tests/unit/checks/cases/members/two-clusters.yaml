@@ -6,7 +6,6 @@ hosts:
 finds:
 - host: plan
   severity: warns
-  saw: different clusters
 also:
 - etcd-version
 - bump

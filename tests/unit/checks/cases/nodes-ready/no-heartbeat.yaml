@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: plan
   severity: blocks
-  saw: m2 (no heartbeat since the restore)
+  saw: m2

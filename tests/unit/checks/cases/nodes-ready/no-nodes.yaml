@@ -6,4 +6,3 @@ hosts:
 finds:
 - host: plan
   severity: blocks
-  saw: has no nodes

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: plan
   severity: blocks
-  saw: m2 (its last heartbeat
+  saw: m2

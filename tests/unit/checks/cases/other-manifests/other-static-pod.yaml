@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: vip.yaml (pod kube-vip)
+  saw: [vip.yaml, kube-vip]

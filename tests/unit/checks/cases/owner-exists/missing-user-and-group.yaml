@@ -9,4 +9,3 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: no user etcd and no group etcd

@@ -8,4 +8,3 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: no chcon

@@ -7,5 +7,5 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: etcd as user 2379
+  saw: '2379'
   do: 2379:2379

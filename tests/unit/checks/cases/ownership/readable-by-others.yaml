@@ -7,5 +7,5 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: /var/lib/etcd has mode 755
+  saw: [/var/lib/etcd, '755']
   do: chmod 700

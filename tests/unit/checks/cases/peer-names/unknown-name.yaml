@@ -11,7 +11,7 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: cannot resolve m3.internal
+  saw: m3.internal
 also:
 - etcd-manifest
 - certificates

@@ -5,5 +5,5 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: m3 at 10.0.1.12:2380 (no answer in 3 s)
+  saw: [m3, '10.0.1.12:2380']
   do: nc -vz 10.0.1.12

@@ -5,4 +5,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: m3 at 10.0.1.12:2380
+  saw: [m3, '10.0.1.12:2380']

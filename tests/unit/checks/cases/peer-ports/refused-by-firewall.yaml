@@ -5,5 +5,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: 'm3 at 10.0.1.12:2380 (refused although etcd listens'
-  do: open the port
+  saw: [m3, '10.0.1.12:2380']

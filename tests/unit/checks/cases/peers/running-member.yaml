@@ -10,5 +10,5 @@ hosts:
 finds:
 - host: plan
   severity: blocks
-  saw: member m4 at https://10.0.1.13:2380 (named in etcd.yaml of m2) is running
+  saw: [m4, 'https://10.0.1.13:2380', etcd.yaml, m2]
   do: spec.nodes

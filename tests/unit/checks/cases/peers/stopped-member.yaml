@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: plan
   severity: warns
-  saw: member m4 at https://10.0.1.13:2380 (named in etcd.yaml of m2) does not answer
+  saw: [m4, 'https://10.0.1.13:2380', etcd.yaml, m2]

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: the namespace is default
+  saw: default

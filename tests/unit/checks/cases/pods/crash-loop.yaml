@@ -10,4 +10,4 @@ hosts:
 finds:
 - host: m1
   severity: blocks
-  saw: etcd-m1 is CrashLoopBackOff
+  saw: [etcd-m1, CrashLoopBackOff]

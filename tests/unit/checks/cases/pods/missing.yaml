@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: etcd-m2 is missing
+  saw: etcd-m2

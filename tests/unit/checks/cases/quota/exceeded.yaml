@@ -7,5 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: 24 KiB, etcd's quota (--quota-backend-bytes) is 20 KiB
-  do: raise
+  saw: [24 KiB, (--quota-backend-bytes), 20 KiB]

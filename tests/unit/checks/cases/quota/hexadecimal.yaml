@@ -7,5 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: is 20 KiB
-  do: raise
+  saw: 20 KiB

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: less than 10 %
+  saw: 10 %

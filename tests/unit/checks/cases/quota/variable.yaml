@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: --quota-backend-bytes is $(Q)
+  saw: [--quota-backend-bytes, $(Q)]

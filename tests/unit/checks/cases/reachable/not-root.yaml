@@ -6,5 +6,6 @@ hosts:
 finds:
 - host: m2
   severity: blocks
+  reference: sudo-refused
   saw: '1000'
   do: NOPASSWD

@@ -7,5 +7,5 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: as root
+  reference: sudo-refused
   do: NOPASSWD

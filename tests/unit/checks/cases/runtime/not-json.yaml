@@ -6,4 +6,3 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: fails

@@ -6,6 +6,6 @@ hosts:
 finds:
 - host: plan
   severity: blocks
-  saw: 'ca.crt differs between the hosts: m1'
+  saw: [ca.crt, m1]
 also:
 - chain

@@ -6,6 +6,6 @@ hosts:
 finds:
 - host: plan
   severity: blocks
-  saw: the etcd CA differs
+  saw: CA
 also:
 - chain

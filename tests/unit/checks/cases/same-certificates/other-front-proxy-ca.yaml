@@ -6,4 +6,4 @@ hosts:
 finds:
 - host: plan
   severity: warns
-  saw: front-proxy-ca.crt differs
+  saw: front-proxy-ca.crt

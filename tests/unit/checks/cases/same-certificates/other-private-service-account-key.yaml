@@ -6,4 +6,4 @@ hosts:
 finds:
 - host: plan
   severity: blocks
-  saw: sa.key differs
+  saw: sa.key

@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: plan
   severity: blocks
-  saw: sa.pub differs
+  saw: sa.pub

@@ -13,4 +13,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: 24600 bytes
+  saw: '24600'

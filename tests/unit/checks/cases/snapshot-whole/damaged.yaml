@@ -12,4 +12,3 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: the file is damaged

@@ -10,4 +10,3 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: empty

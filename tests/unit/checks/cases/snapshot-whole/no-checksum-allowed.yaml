@@ -14,4 +14,3 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: no checksum at its end

@@ -13,4 +13,3 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: no checksum at its end

@@ -10,5 +10,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: running etcd
   do: snapshot save /root/etcd-newest.db

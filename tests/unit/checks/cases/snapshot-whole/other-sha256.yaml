@@ -7,4 +7,3 @@ plan:
 finds:
 - host: m2
   severity: blocks
-  saw: the plan has

@@ -13,4 +13,3 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: not an etcd snapshot

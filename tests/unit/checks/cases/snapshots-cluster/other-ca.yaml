@@ -7,4 +7,4 @@ finds:
 - host: plan
   severity: warns
   saw: /etc/kubernetes/pki/etcd/ca.crt (m1, m2, m3)
-  do: the CA was replaced
+  do: CA

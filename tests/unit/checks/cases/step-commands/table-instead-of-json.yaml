@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: '`etcdctl endpoint status`: the output is not JSON'
+  saw: JSON

@@ -6,5 +6,4 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: 'crictl'
-  do: install
+  saw: crictl

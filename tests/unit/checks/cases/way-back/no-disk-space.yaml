@@ -7,4 +7,4 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: 445 MiB may be needed, 347 MiB free
+  saw: [445 MiB, 347 MiB]

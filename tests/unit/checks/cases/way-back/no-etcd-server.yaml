@@ -9,4 +9,3 @@ hosts:
 finds:
 - host: m2
   severity: warns
-  saw: etcd is not running

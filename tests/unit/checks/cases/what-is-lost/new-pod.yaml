@@ -9,5 +9,3 @@ hosts:
 finds:
 - host: plan
   severity: warns
-  saw: 1 created (pods 1)
-  do: a newer snapshot

@@ -7,5 +7,5 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: /var/lib/etcd-runbook (owner 1000:1000, mode 700)
+  saw: [/var/lib/etcd-runbook, '1000:1000', '700']
   do: spec.paths.workspace

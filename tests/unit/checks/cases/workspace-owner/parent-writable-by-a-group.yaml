@@ -8,5 +8,5 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: /var/lib (owner 0:50, mode 775)
+  saw: [/var/lib, '0:50', '775']
   do: spec.paths.workspace

@@ -7,5 +7,5 @@ hosts:
 finds:
 - host: m2
   severity: blocks
-  saw: /var/lib/etcd-runbook (owner 0:0, mode 1777)
+  saw: [/var/lib/etcd-runbook, '0:0', '1777']
   do: spec.paths.workspace

@@ -1,0 +1,5 @@
+# Arguments: the database in place, etcd's client port. Prints the size in bytes of the snapshot that a rollback keeps
+# of the discarded data; 0 if etcd does not run, because then no snapshot is taken.
+
+set -u
+if [ -n "$(ss -Hltn sport = ":$2")" ]; then stat -L -c %s -- "$1"; else echo 0; fi

@@ -1,0 +1,3 @@
+# Arguments: the kubectl command. Its output may be a Secret, which never leaves the host, or even this shell.
+
+if "$@" > /dev/null; then echo there; else exit 1; fi

@@ -1,0 +1,5 @@
+# Arguments: host names. Prints those that this host cannot resolve.
+
+for name in "$@"; do
+  getent hosts "$name" > /dev/null || echo "$name"
+done

@@ -1,0 +1,13 @@
+# Arguments: a member's database, seconds. Prints its members as etcd stores them (JSON), possibly with former ones, and
+# ``late`` if the file could not be read to the end or has more than 200.
+#
+# For a cluster that can no longer list its members. The file is only read, and its free pages are searched too.
+
+export LC_ALL=C
+{ timeout "${2:-4}" grep -a -o -E \
+  '\{"id":[0-9]+,"peerURLs":\[("[^"{}]*"(,"[^"{}]*")*)?\](,"isLearner":(true|false))?(,"name":"[^"{}]*")?'\
+'(,"clientURLs":\[("[^"{}]*"(,"[^"{}]*")*)?\])?\}' \
+  -- "$1"
+  [ "$?" -ne 124 ] || echo late
+} | sort -u | awk 'NR <= 200 { print } NR == 201 { print "late" }'
+:
