@@ -10,10 +10,15 @@ import pytest
 
 from runbook.engine.executor import FRESH
 from runbook.lab.fill import etcd_of
+from runbook.model.step import Binding, Target
+from runbook.planfile.load import load
+from runbook.procedures.kubeadm.proof import same_data_everywhere
+from runbook.snapshots.format.integrity import inspect_source
 from tests.faults.conftest import Fresh
 from tests.faults.kit import Row, reaches
 from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP
+from tests.lab.kit import BUMP, mentions
+from tests.lab.proofkit import HASHES, clause_of, objection
 
 DATA = "/var/lib/etcd"
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -171,7 +176,10 @@ def test_one_member_has_other_data(row: Row) -> None:
     row.lab.exec_bytes("m3", ["sh", "-c", "cat > /root/other.db"], (row.home / "other.db").read_bytes())
     other_copy(row, "m3", snapshot="/root/other.db")
     said = row.runbook("resume", code=4)
-    assert "hashes" in said.stderr
+    plan = load(row.plan)
+    proof = same_data_everywhere(Target(plan, Binding(run_of(row)), plan.nodes[0]))
+    (claim,) = [question.says for question in proof.questions if clause_of(question) == HASHES]
+    assert objection(proof, HASHES) in said.stderr or claim in said.stderr
     assert not begun(row, "StartApiServers")
     row.runbook("rollback")
     row.outcome = "halted by the hashes, no API server was started; rolled back"
@@ -250,7 +258,9 @@ def test_authentication_in_the_snapshot(row: Row) -> None:
     row.lab.wait_healthy(120)
     row.write_plan(timeouts={"quorum": "40s"})
     said = row.runbook("run", row.plan, "--yes", code=4)
-    assert "authentication enabled" in said.stdout + said.stderr, "told before anything is touched"
+    facts = inspect_source(load(row.plan).snapshot)
+    assert facts.asks_for_a_login
+    assert facts.warnings()[-1].partition(":")[0] in said.stdout + said.stderr, "told before anything is touched"
     assert "auth disable" in said.stderr, said.stderr
     assert not begun(row, "StartApiServers")
     disable()
@@ -313,7 +323,7 @@ def test_the_old_directory_was_removed(row: Row) -> None:
     before = seen()
     said = row.runbook("rollback", code=4)
     assert f"m2: the old data that was at {place} is gone: put it back there" in said.stderr
-    assert "By hand:       as root on m2:\n" in said.stderr
+    assert mentions(said.stderr, "By hand:", "m2:")
     assert f"mv -T /WHERE/IT/IS/member {place}" in said.stderr
     assert seen() == before
     row.sh("m2", f"mv /root/old-member {place}")
@@ -333,7 +343,7 @@ def test_finish_of_a_cluster_that_is_gone(fresh: Fresh) -> None:
         row.sh(host, f"rm -rf {DATA}/member")
     run = run_of(row)
     done = row.runbook("finish", "--yes", code=4)
-    assert "nothing was removed" in done.stderr
+    assert "cluster-not-serving" in done.stderr
     for host in ("m1", "m2", "m3"):
         assert row.sh(host, f"ls {DATA}/.{run}.old/member/snap/db")
         assert row.sh(host, f"ls /var/lib/etcd-runbook/{run}/manifests/etcd.yaml")

@@ -78,7 +78,7 @@ def test_two_engines(row: Row) -> None:
     def second() -> None:
         for command in (("resume",), ("rollback",), ("resume", "--without", "m3")):
             refused = row.runbook(*command, code=6)
-            assert "is in use by process" in refused.stderr
+            assert "run-active" in refused.stderr
 
     row.during(typed(row), begins("StopEtcd"), second)
     row.restored()

@@ -92,10 +92,10 @@ def test_hostile_copies(row: Row, forge: Callable[[Row, str], None]) -> None:
     second = row.lose_laptop()
     forge(row, run)
     said = second.adopt("m1")
-    assert "taken over" in said
+    assert f"{run}: " in said
     assert second.status()["state"] == "outage"
     woken = second.runbook("finish", "--yes", "--accept", code=2)
-    assert "nothing was removed" in woken.stderr
+    assert "run-not-finished" in woken.stderr
     second.runbook("resume")
     assert not (row.home / "owned").exists()
     second.restored()
@@ -156,7 +156,7 @@ def test_an_end_that_is_known_from_copies(row: Row) -> None:
     second.adopt("m2")
     assert second.status()["state"] == "verifying", "nobody has asked the hosts yet"
     refused = second.runbook("finish", "--yes", code=2)
-    assert "nothing was removed" in refused.stderr
+    assert "run-not-finished" in refused.stderr
     second.runbook("resume")
     assert second.status()["state"] == "complete"
     second.restored()

@@ -8,10 +8,11 @@ from functools import partial
 
 import pytest
 
+from runbook.checks.preflight.members import ADD_MEMBER
 from tests.faults.conftest import Fresh
 from tests.faults.kit import Row, reaches
 from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP
+from tests.lab.kit import BUMP, mentions
 from tests.lab.test_other_hosts_env import LOGIN
 
 DATA = "/var/lib/etcd"
@@ -80,7 +81,8 @@ def test_a_member_is_not_in_the_plan(row: Row) -> None:
     nodes = [{"name": h.name, "host": h.ip, "peerURLs": [f"https://{h.ip}:2380"]} for h in row.lab.nodes[:2]]
     row.write_plan(nodes=nodes)
     said = row.runbook("run", row.plan, "--yes", code=3)
-    assert "member m3 at https://10.0.1.12:2380 is running" in said.stderr
+    assert mentions(said.stderr, "m3", "https://10.0.1.12:2380")
+    assert ADD_MEMBER in said.stderr
     row.untouched()
 
 
@@ -151,7 +153,7 @@ def test_a_listener_is_left_on_6443(row: Row) -> None:
 
     row.later(end)
     said = row.runbook("run", row.plan, "--yes", code=4)
-    assert "m2: something still listens on port 6443" in said.stderr
+    assert mentions(said.stderr, "Error: ", "m2: ", " 6443")
     assert "runbook resume" in said.stderr
     end()
     row.runbook("resume")
@@ -165,7 +167,7 @@ def test_a_static_pod_does_not_come_back(row: Row) -> None:
     row.later(lambda: row.sh("m2", "systemctl start kubelet"))
     starting = reaches("StartApiServers", "ACTING")
     said = row.during(("run", row.plan, "--yes"), starting, lambda: row.sh("m2", "systemctl stop kubelet"), code=4)
-    assert "m2: kube-apiserver is not running" in said.stderr
+    assert "m2: kube-apiserver " in said.stderr
     assert f"runbook rollback {run_of(row)} --discard-writes" in said.stderr
     row.sh("m2", "systemctl start kubelet")
     row.runbook("rollback", "--discard-writes")
@@ -208,8 +210,8 @@ def test_the_card_for_going_back_by_hand(row: Row) -> None:
     said = row.runbook("rollback", code=4)
     assert "rollback-stuck" in said.stderr
     card = [line.strip() for line in said.stderr.partition("By hand:")[2].splitlines()]
-    assert card[0] == "as root on m2:"
-    assert not [line for line in card[1:] if line.startswith("as root")], "the others are back"
+    assert card[0].endswith(" m2:")
+    assert not [line for line in card[1:] if line.endswith((" m1:", " m2:", " m3:"))], "the others are back"
     row.sh("m2", unmount)
     row.sh("m2", "\n".join(card[1:]))
     assert row.lab.exec("m2", ["test", "-e", old]).returncode == 1

@@ -45,10 +45,11 @@ def test_a_line_in_the_middle_is_forged(row: Row) -> None:
     path.write_bytes(b"".join(lines))
     for command in ("resume", "rollback"):
         refused = row.runbook(command, code=4)
-        assert f"journal.jsonl:{middle + 1}: the journal is damaged" in refused.stderr
+        assert "journal-damaged" in refused.stderr
+        assert f"journal.jsonl:{middle + 1}: " in refused.stderr
         assert "runbook adopt --host" in refused.stderr
     said = row.adopt()
-    assert re.search(r"taken over, .* m[1-3]$", said, re.MULTILINE)
+    assert re.search(rf"^{path.parent.name}: .* m[1-3]$", said, re.MULTILINE), "the journal is a host's"
     assert list(path.parent.glob("journal.jsonl.before-*"))
     row.runbook("resume")
     row.restored()
@@ -71,7 +72,8 @@ def test_the_disk_is_full(row: Row) -> None:
         assert os.statvfs(state).f_bavail == 0
 
     done = row.during(typed(row), reaches("StopApiServers", "DONE"), fill, code=4)
-    assert "the journal cannot be written: No space left on device" in done.stderr
+    assert "journal-unwritable" in done.stderr
+    assert "No space left on device" in done.stderr
     announced = {line["key"] for line in row.lines() if line["event"] == "begin"}
     for node in row.lab.nodes:
         names = row.sh(node.name, "cd /var/lib/etcd-runbook/*/commands && ls *.intent").split()

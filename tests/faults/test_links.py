@@ -127,7 +127,7 @@ def test_the_host_key_changed(row: Row) -> None:
     row.sh("m2", f"rm -f {key}.new.pub; systemctl restart ssh")
     row.boot("m2")
     halted = row.runbook("resume", code=4)
-    halts(row, halted.stderr, "m2", "THE HOST KEY HAS CHANGED", str(row.lab.known_hosts))
+    halts(row, halted.stderr, "m2", "ssh-keygen -R", str(row.lab.known_hosts))
     row.sh("m2", back)
     row.boot("m2")
     row.runbook("resume")
@@ -164,7 +164,7 @@ def test_sudo_asks_for_a_password_half_way(row: Row) -> None:
         row.cut("m2")
 
     done = row.during(typed(row), reaches("StopApiServers", "DONE"), lose, code=4)
-    halts(row, done.stderr, "m2", "sudo refused")
+    halts(row, done.stderr, "m2", "NOPASSWD")
     row.sh("m2", back)
     row.runbook("resume")
     row.restored()

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
+from runbook.checks.preflight.members import ADD_MEMBER
 from tests.faults.kit import Row
+from tests.lab.kit import mentions
 from tests.lab.test_other_hosts_pods import Pod, edit, put
 
 
@@ -42,8 +44,8 @@ def test_a_living_member_stands_in_another_form(row: Row) -> None:
     row.write_plan(nodes=[{"name": "m3", "host": node.ip, "peerURLs": [f"https://{node.ip}:2380"]}])
     said = refusal(row)
     for name in ("m1", "m2"):
-        assert f"member {name} at " in said
-    assert "is running, but not in the plan" in said
+        assert mentions(said, name, f"https://{row.lab.host(name).ip}:2380")
+    assert ADD_MEMBER in said
     row.sh("m3", "pkill -CONT -x etcd")
     undo()
     row.lab.wait_healthy(120)
@@ -53,7 +55,7 @@ def test_a_living_member_stands_in_another_form(row: Row) -> None:
 def test_etcd_forces_a_new_cluster(row: Row) -> None:
     """etcd.yaml still has --force-new-cluster, from an earlier recovery | on one host."""
     undo = frozen(row, "m1", lambda pod: pod.command.append("--force-new-cluster"))
-    assert "--force-new-cluster is set" in refusal(row)
+    assert "--force-new-cluster " in refusal(row)
     undo()
     row.lab.wait_healthy(120)
     row.untouched()
@@ -69,8 +71,8 @@ def test_a_pod_has_another_name(row: Row) -> None:
 
     undo = frozen(row, "m2", change)
     said = refusal(row)
-    assert "name is etcd-container" in said
-    assert "name is etcd-server" in said
+    assert mentions(said, "m2", "etcd-container", "etcd-server")
+    assert row.blocker("PodNames", "etcd-server")
     undo()
     row.lab.wait_healthy(120)
     row.untouched()

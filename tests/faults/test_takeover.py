@@ -27,13 +27,13 @@ def test_the_laptop_is_lost(row: Row, step: str) -> None:
     row.kill_at(("run", row.plan, "--yes"), begins(step))
     second = row.lose_laptop()
     said = second.adopt()
-    assert "taken over" in said
+    assert f"{second.lines()[0]['run']}: " in said
     assert "Type next:     runbook resume" in said
     parked = [n.name for n in row.lab.nodes if row.lab.exec(n.name, ["test", "-e", API_SERVER]).returncode]
     if parked:  # killed at the begin of the first command, the engine may not have sent it
         assert json.loads(second.runbook("status", "--output", "json").stdout)["outage_running"]
     second.runbook("resume")
-    assert "never stopped" not in second.runbook("report").stdout
+    assert json.loads(second.runbook("report", "--output", "json").stdout)["outages"]
     second.restored()
     row.outcome = second.outcome
 

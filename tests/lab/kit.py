@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -23,6 +24,17 @@ from runbook.runs.journal import Line, read
 from tests.support.events import check_events
 
 BUMP = 1_000_000_000
+ETCD_ID = r"\b[0-9a-f]{12,16}\b"
+
+
+def etcd_ids(text: str) -> list[str]:
+    """The ids of clusters and members in a message."""
+    return re.findall(ETCD_ID, text)
+
+
+def mentions(text: str, *facts: str) -> bool:
+    """Whether one line of the text has all of these facts."""
+    return any(all(fact in line for fact in facts) for line in text.splitlines())
 
 
 @dataclass
@@ -78,6 +90,13 @@ class Desk:
         """The newest run's journal, as far as it is written."""
         found = sorted((self.home / "state/runs").glob("*/journal.jsonl"), key=lambda p: p.stat().st_mtime)
         return read(found[-1])[0] if found else []
+
+    def blocker(self, check: str, fact: str) -> Line:
+        """The finding of this check that names the fact and blocked the newest run; fails where there is none."""
+        blocking = [line for line in self.lines() if line.get("severity") == "blocks"]
+        found = [line for line in blocking if line["check"] == check and fact in line["saw"]]
+        assert found, blocking
+        return found[-1]
 
     def kill_at(self, command: tuple[str | Path, ...], when: Callable[[Line], bool], *, after: int = 0) -> Line:
         """Type a command, and SIGKILL it at the first journal line, past ``after`` lines, for which ``when`` holds."""

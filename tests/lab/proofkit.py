@@ -16,12 +16,13 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from runbook.base.clock import RealClock
+from runbook.cluster.member_view import planned
 from runbook.engine.probing import ask_once, ask_until
 from runbook.hosts.fleet import Fleet, connect
 from runbook.lab import Lab
 from runbook.model.plan import Node, Paths, Plan, Snapshot, Ssh, Worker
 from runbook.model.states import Verdict, View, judge
-from runbook.model.step import Action, Binding, Command, Probe, Result, Target
+from runbook.model.step import Action, Binding, Command, Probe, Question, Result, Target
 from runbook.model.transport import Claim
 
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -58,6 +59,24 @@ def on_all(names: Iterable[str], work: Callable[[str], T]) -> dict[str, T]:
         return dict(zip(hosts, pool.map(work, hosts), strict=True))
 
 
+CLAUSES = MEMBERS, HASHES, ANSWERS, ALARMS, COMPACTED = "member", "hashkv", "status", "alarm", "get"
+"""The clauses of the proof, each by the etcdctl command that it sends."""
+
+
+def clause_of(question: Question) -> str:
+    """Which clause of the proof this is."""
+    (clause,) = set(CLAUSES).intersection(question.ask.words())
+    return clause
+
+
+def objection(probe: Probe, clause: str = "", code: int = 1) -> str:
+    """What a clause, or else the first question, objects to a command that ends with this code and prints nothing."""
+    question = next(q for q in probe.questions if not clause or clause_of(q) == clause)
+    text = judge(question, Result(code)).saw.strip()
+    assert text
+    return text
+
+
 class Silent:
     """A witness who tells nobody."""
 
@@ -82,6 +101,11 @@ class Rig:
         self._fleet: Fleet = connect([*self.nodes, *self.workers], Claim(1))
         self._acts = 0
 
+    @property
+    def cluster_id(self) -> str:
+        """The id of the restored cluster, as messages show it."""
+        return f"{planned(self.nodes[0])[0]:x}"
+
     def close(self) -> None:
         """Drop the connections."""
         self._fleet.close()
@@ -99,12 +123,12 @@ class Rig:
         return self.lab.in_operator(lambda: self._fleet.ask(asks))
 
     def objections(self, probes: Mapping[str, Probe]) -> dict[str, dict[str, str]]:
-        """By host, what is objected to each claim: every question is asked, whatever the others say."""
+        """By host, what is objected to each clause of the proof: every question is asked, whatever the others say."""
         answers = self.answers({host: [q.ask for q in probe.questions] for host, probe in probes.items()})
         found: dict[str, dict[str, str]] = {}
         for host, probe in probes.items():
-            views = {q.says: judge(q, r) for q, r in zip(probe.questions, answers[host], strict=True)}
-            found[host] = {says: view.saw for says, view in views.items() if view.verdict is not Verdict.YES}
+            views = {clause_of(q): judge(q, r) for q, r in zip(probe.questions, answers[host], strict=True)}
+            found[host] = {clause: view.saw for clause, view in views.items() if view.verdict is not Verdict.YES}
         return found
 
     def act(self, actions: Mapping[str, Sequence[Action]], what: str = "test") -> dict[str, Result]:

@@ -42,7 +42,8 @@ def stops(row: Row, *words: str) -> str:
     began = time.monotonic()
     done = row.runbook(*words, code=4)
     assert time.monotonic() - began < patient(30), "not after the whole time for a quorum"
-    assert "m1: etcd.yaml was changed" in done.stderr
+    assert "manifest-changed" in done.stderr
+    assert "m1: etcd.yaml " in done.stderr
     assert "+# edited" in done.stderr
     return done.stderr
 
@@ -97,7 +98,7 @@ def test_rollback(halted: Row, way: str) -> None:
 def test_a_file_that_would_lose_the_data_is_not_accepted(halted: Row) -> None:
     edit(halted, "other data")
     said = halted.runbook("resume", "--accept-manifest", "m1", code=4).stderr
-    assert "cannot be accepted" in said
+    assert "manifest-not-accepted" in said
     assert "/var/lib/other" in said
     assert not halted.status()["accepted_manifests"]
     halted.runbook("resume", "--accept-manifest", "m9", code=2)

@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any, cast
 
 import pytest
 from cryptography import x509
@@ -20,8 +22,10 @@ from cryptography.x509.oid import NameOID
 from runbook.base.clock import RealClock
 from runbook.checks.base import Check
 from runbook.checks.preflight.connectivity import PeerNames
+from runbook.checks.preflight.data_loss import taken
 from runbook.checks.registry import all_checks
 from runbook.checks.runner import inspect
+from runbook.cluster.etcd_versions import BAD
 from runbook.hosts.fleet import connect
 from runbook.lab import Lab
 from runbook.model.finding import Finding, Severity
@@ -29,6 +33,7 @@ from runbook.model.plan import Cluster, Node, Plan, Snapshot, Ssh, Timeouts, Too
 from runbook.model.step import Binding, Target
 from runbook.model.transport import Claim
 from tests.lab.conftest import eventually
+from tests.lab.kit import etcd_ids, mentions
 
 pytestmark = pytest.mark.lab
 
@@ -89,7 +94,12 @@ def told(found: Sequence[Finding]) -> Told:
     The lab's etcd may be of a version with known faults, the cluster has changed since the snapshot, and it is healthy.
     """
     odd = [f for f in found if f.severity is not Severity.OK and f.check not in ("WhatIsLost", "RestoreNeeded")]
-    return {(f.check, f.host, f.severity.value) for f in odd if "corrupts data" not in f.saw}
+    return {(f.check, f.host, f.severity.value) for f in odd if not any(bug in f.saw for *_, bug in BAD)}
+
+
+def by_a_lease() -> str:
+    """What the program says of a snapshot's age if a Lease tells it, and not the file's date."""
+    return taken(cast(Any, SimpleNamespace(renewed=1, touched=(0, 0, 0, 2e9))))[1]
 
 
 def test_all_are_silent_on_a_healthy_lab(lab: Lab, plan: Plan) -> None:
@@ -139,7 +149,7 @@ until ss -Hltn | grep -q ':6443 '; do sleep 0.1; done
 """With a new manifest, the old API server first waits for its clients' watches, until it is killed."""
 
 FAULTS = {
-    "mode": Fault("Ownership", "chmod 755 /var/lib/etcd", "chmod 700 /var/lib/etcd", "mode 755", "warns"),
+    "mode": Fault("Ownership", "chmod 755 /var/lib/etcd", "chmod 700 /var/lib/etcd", " 755 ", "warns"),
     "a tool missing": Fault(
         "Tools",
         "t=$(command -v ionice); mv $t $t.off; echo $t > /tmp/ionice",
@@ -149,20 +159,20 @@ FAULTS = {
     "no bump": Fault(
         "EtcdTools",
         *wrapper("etcdutl", '"$real" "$@" | grep -v -e --bump-revision -e --mark-compacted; exit 0'),
-        "has no --bump-revision, --mark-compacted",
+        "--bump-revision, --mark-compacted",
     ),
     "another version": Fault(
         "EtcdVersion",
         *wrapper("etcdctl", 'if [ "$1" = version ]; then echo "etcdctl version: 3.4.27"; else exec "$real" "$@"; fi'),
         "3.4.27",
     ),
-    "clock": Fault("Clocks", *wrapper("date", 'exec "$real" -d "+5 seconds" "$@"'), "ahead of this machine's", "warns"),
+    "clock": Fault("Clocks", *wrapper("date", 'exec "$real" -d "+5 seconds" "$@"'), "ahead", "warns"),
     "runtime": Fault("Runtime", *wrapper("crictl", "echo 'no such socket' >&2; exit 1"), "no such socket"),
     "manifest missing": Fault(
         "Manifests",
         f"mv {M}/kube-scheduler.yaml {M}/.kube-scheduler.yaml",
         f"mv {M}/.kube-scheduler.yaml {M}/kube-scheduler.yaml",
-        "kube-scheduler.yaml is missing",
+        "kube-scheduler.yaml",
     ),
     "second etcd": Fault(
         "OtherManifests",
@@ -182,34 +192,34 @@ FAULTS = {
         f"cp {M}/kube-apiserver.yaml /root/api; sed 's|servers=https://127.0.0.1:2379|&,{OTHERS}|' "
         f"/root/api > {M}/.a; mv {M}/.a {M}/kube-apiserver.yaml; {ANEW}",
         f"cp /root/api {M}/.a; mv {M}/.a {M}/kube-apiserver.yaml; {ANEW}",
-        "members on other hosts",
+        "https://10.0.1.10:2379, https://10.0.1.11:2379",
         "warns",
     ),
-    "kubelet": Fault("KubeletActive", "systemctl stop kubelet", "systemctl start kubelet", "the kubelet is inactive"),
+    "kubelet": Fault("KubeletActive", "systemctl stop kubelet", "systemctl start kubelet", "inactive"),
     "disk": Fault(
         "DiskSpace",
         "mkdir -p /var/lib/etcd-runbook; mount -t tmpfs -o size=1m,mode=700 tmpfs /var/lib/etcd-runbook",
         "umount /var/lib/etcd-runbook; rmdir /var/lib/etcd-runbook",
-        "/var/lib/etcd-runbook: 1 MiB free",
+        "/var/lib/etcd-runbook: 1 MiB",
     ),
     "member mounted": Fault(
         "DataDirectory",
         "mount --bind /var/lib/etcd/member /var/lib/etcd/member",
         "umount /var/lib/etcd/member",
-        "/var/lib/etcd/member is a mount point",
+        "/var/lib/etcd/member ",
     ),
     "leftovers": Fault(
         "DataDirectory",
         f"mkdir -p /var/lib/etcd/.{OTHER}.old/member",
         f"rm -r /var/lib/etcd/.{OTHER}.old",
-        f"earlier runs: {OTHER}",
+        OTHER,
         "warns",
     ),
     "certificate missing": Fault(
         "Certificates",
         f"mv {PKI}/front-proxy-ca.crt /root/",
         f"mv /root/front-proxy-ca.crt {PKI}/",
-        "front-proxy-ca.crt is missing",
+        "front-proxy-ca.crt",
         "warns",
     ),
 }
@@ -253,7 +263,7 @@ def test_a_host_of_another_run_is_told_alone_and_at_once(lab: Lab, plan: Plan) -
             lab.exec(n.name, ["pkill", "-CONT", "-x", "etcd"])
         lab.exec("m1", ["rm", "/var/lib/etcd-runbook.lock"], check=True)
     assert told(found) == {("Locks", "m1", "held")}
-    assert any("ada@desk since 2026-04-01T00:00:00Z" in f.saw for f in found)
+    assert any(mentions(f.saw, "ada@desk", "2026-04-01T00:00:00Z") for f in found)
     assert took < 4, "not as long as one question to a dead etcd"
 
 
@@ -287,15 +297,17 @@ def on_m2(lab: Lab) -> Iterator[Callable[[str, bytes], None]]:
         lab.exec_bytes("m2", ["sh", "-c", 'cat > "$0"', path], content)
 
 
-@pytest.mark.parametrize(("days", "severity", "text"), [(-1, "blocks", "expired on"), (20, "warns", "expires in 19 d")])
+@pytest.mark.parametrize(("days", "severity", "left"), [(-1, "blocks", []), (20, "warns", ["19"])])
 def test_certificates(
-    lab: Lab, plan: Plan, on_m2: Callable[[str, bytes], None], days: float, severity: str, text: str
+    lab: Lab, plan: Plan, on_m2: Callable[[str, bytes], None], days: float, severity: str, left: list[str]
 ) -> None:
-    on_m2(f"{PKI}/apiserver-etcd-client.crt", pem(days))
+    certificate = pem(days)
+    on_m2(f"{PKI}/apiserver-etcd-client.crt", certificate)
     found = survey(lab, plan)
     assert told(found) == {("Certificates", "m2", severity), ("Chain", "m2", "warns")}, "it is of nobody's CA, too"
     (finding,) = [f for f in found if f.severity.value == severity and f.check == "Certificates"]
-    assert text in finding.saw
+    assert f"{x509.load_pem_x509_certificate(certificate).not_valid_after_utc:%F %T}" in finding.saw
+    assert [word for word in finding.saw.split() if word.isdigit()] == left
     assert "kubeadm certs renew apiserver-etcd-client" in finding.do
 
 
@@ -333,9 +345,9 @@ def test_the_dead_member_alone_in_the_plan(lab: Lab, plan: Plan) -> None:
     finally:
         lab.exec("m3", ["pkill", "-CONT", "-x", "etcd"])
     assert {("Peers", "", "blocks")} <= told(found)
-    said = " ".join(f.saw for f in found if f.check == "Peers")
-    assert "member m1 at https://10.0.1.10:2380 (named in etcd.yaml of m3" in said
-    assert "member m2 at " in said
+    said = "\n".join(f.saw for f in found if f.check == "Peers")
+    assert mentions(said, "m1", "https://10.0.1.10:2380", "etcd.yaml", "m3")
+    assert mentions(said, "m2", "https://10.0.1.11:2380")
 
 
 def etcdctl(lab: Lab, *words: str, check: bool = True) -> str:
@@ -376,14 +388,14 @@ def test_a_control_plane_node_that_is_not_in_the_plan(lab: Lab, plan: Plan) -> N
     finally:
         etcdctl(lab, "del", "/registry/minions/m9")
     assert told(found) == {("ControlPlaneNodes", "", "blocks")}
-    assert any("control-plane node m9" in f.saw for f in found)
+    assert any("m9" in f.saw for f in only(found, "ControlPlaneNodes"))
 
 
 def test_a_bump_that_is_too_small(lab: Lab, plan: Plan) -> None:
     lab.fill(objects=5)
     found = survey(lab, replace(plan, cluster=Cluster(bump_revision=1)))
     assert told(found) == {("Bump", "", "blocks")}
-    assert any("set spec.cluster.bumpRevision: " in f.do for f in found)
+    assert any("spec.cluster.bumpRevision: " in f.do for f in found)
 
 
 def test_an_owner_that_does_not_exist(lab: Lab, plan: Plan) -> None:
@@ -453,10 +465,11 @@ def test_what_would_be_lost_and_nothing_of_it_right_after_the_snapshot(lab: Lab,
         for key in (f"{pv}/pv-old", f"{pv}/pv-new", "/registry/x.io/things/a/new", "/registry/x.io/things/a/changed"):
             etcdctl(lab, "del", key)
     (nothing,) = only(fresh, "WhatIsLost")  # a kubelet may have told of its pods since
-    assert not any(word in nothing.saw for word in ("created", "deleted", "things.x.io", "pv-old")), nothing
+    assert not any(nothing.data.get(what) for what in ("created", "deleted")), nothing
+    assert not any(name in nothing.saw for name in ("things.x.io", "pv-old")), nothing
     assert {f.severity for f in (told_, created, deleted)} == {Severity.WARNS}
-    assert "revisions before the current one on m2" in told_.saw
-    assert "its newest Lease" in told_.saw
+    assert " m2" in told_.saw
+    assert by_a_lease() in told_.saw
     assert "2 created (persistentvolumes 1, things.x.io 1)" in told_.saw
     assert "1 deleted (persistentvolumes 1)" in told_.saw
     assert "things.x.io 1" in told_.saw.partition("changed ")[2]
@@ -557,7 +570,7 @@ def test_the_serving_cluster(lab: Lab, plan: Plan) -> None:
     found = survey(lab, good, "verify")
     # Nothing was restored here, and that is what the proof says.
     assert told(found) == {("EtcdHealthy", n.name, "blocks") for n in plan.nodes}
-    assert all("not in the restored cluster" in f.saw for f in found if f.severity is Severity.BLOCKS)
+    assert all(len(set(etcd_ids(f.saw))) == 2 for f in found if f.severity is Severity.BLOCKS), "two cluster ids"
 
 
 def test_what_is_wrong_with_the_serving_cluster(lab: Lab, plan: Plan) -> None:

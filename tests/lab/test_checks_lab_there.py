@@ -66,8 +66,8 @@ def test_the_checks_say_the_same_of_it(lab: Lab, plan: Plan, there: Plan, tmp_pa
     assert [t for t in of(found) if t[0] != "Bump"] == [t for t in of(plain) if t[0] != "Bump"]
     saw = {f.check: f.saw for f in found}
     assert "Secret default/none" in saw["KnownObjects"]
-    assert " keys (" in saw["SnapshotContent"]
-    assert "its newest Lease" in saw["WhatIsLost"]
+    assert re.search(r"\d+ .*\(\S+ \d+", saw["SnapshotContent"]), "the keys, and how many of each kind"
+    assert kit.by_a_lease() in saw["WhatIsLost"]
     assert saw["SnapshotWhole"].startswith(f"{THERE}: ")
     assert not any(kit.SECRET in f.saw + f.do for f in found)
 
@@ -103,12 +103,10 @@ def test_who_waits_for_it_is_told_how_far_it_is(
     # sparse: it takes seconds to come over, and is no snapshot any more
     lab.exec("m2", ["truncate", "-s", "2G", str(THERE)], check=True)
     done = desk.runbook("preview", desk.plan, "--check", "--output", output, code=3)
-    told = [line for line in done.stderr.splitlines() if line.startswith("reading the snapshot on m2: ")]
-    may = r"[^:]*: (waiting for the host|\d+ of 2048 MiB|all 2048 MiB fetched, .*)"
+    told = [line for line in done.stderr.splitlines() if "2048 MiB" in line]
     assert told, done.stderr
-    assert all(re.fullmatch(may, line) for line in told), done.stderr
-    assert any("2048 MiB" in line for line in told), done.stderr
-    assert "reading the snapshot" not in done.stdout
+    assert all("m2: " in line for line in told), done.stderr
+    assert not any(line in done.stdout for line in told)
     if output == "json":
         assert json.loads(done.stdout)["exit_code"] == 3
 

@@ -156,7 +156,7 @@ def test_half_dead_and_full_of_secrets(lab: Lab, desk: Desk) -> None:
     assert [name for name in files if "/m3/" in name] == ["hosts/m3/no-answer.txt"]
     m1 = {name.split("/")[-1]: text for name, text in files.items() if "/m1/" in name}
     for name, words in {
-        "etcd-log.txt": ["this line is harmless", '"msg":"', "a private key"],
+        "etcd-log.txt": ["this line is harmless", '"msg":"', "••• ("],
         "kubelet-log.txt": ["this line is harmless", "https://ops:•••@10.0.1.10:2379/"],
         "manifests.txt": ["--initial-advertise-peer-urls=https://10.0.1.10:2380", "name: SOMETHING", "kind: Secret"],
         "encryption.txt": ["aescbc", "name: key1", "identity"],

@@ -14,7 +14,7 @@ import pytest
 
 from runbook.lab import Lab, etcdbuild, toolchain
 from runbook.lab.programs import cache_dir, on_path
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, Desk, mentions
 from tests.lab.test_restore import begins
 
 pytestmark = pytest.mark.lab
@@ -61,8 +61,7 @@ def test_a_cluster_that_runs_etcd_3_6(fresh_lab: Callable[..., Lab], tmp_path: P
         desk.write_plan(tools={"upload": str(other)})
         before = desk.tree()
         refused = desk.runbook("run", desk.plan, "--yes", code=3)
-        assert "is 3.5" in refused.stderr
-        assert "etcd is 3.6" in refused.stderr
+        assert mentions(refused.stderr, " 3.5.", " 3.6.")
         assert desk.tree() == before
     desk.write_plan()
     desk.kill_at(("run", desk.plan, "--yes"), begins("StartEtcd", "m1"))
@@ -92,7 +91,7 @@ def test_tools_that_cannot_bump_the_revision_are_refused(lab: Lab, old_etcd: Pat
     there = desk.runbook("run", desk.plan, "--yes", code=3)
     for said in (brought.stderr, there.stderr):
         assert "--bump-revision" in said
-        assert "no host is changed" in said
+        assert "checks-failed" in said
     assert desk.tree() == before
     for host in lab.nodes:
         lab.exec(host.name, ["rm", "-r", "/opt/old"], check=True)

@@ -8,7 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from runbook.guidance.outage import last_seen
 from runbook.lab import Lab
+from runbook.procedures.replay import replay
 from tests.faults.kit import Row
 from tests.lab.conftest import eventually
 
@@ -72,7 +74,7 @@ def refused(row: Row, who: str) -> str:
     before = kept(row)
     done = row.runbook("finish", "--yes", code=4)
     assert who in done.stderr
-    assert "nothing was removed" in done.stderr
+    assert "cluster-not-serving" in done.stderr
     assert "--accept" in done.stderr
     assert kept(row) == before
     return done.stderr
@@ -85,7 +87,9 @@ def test_a_cluster_that_does_not_serve_keeps_its_old_data(row: Row, what: str) -
     do, who = BREAKS[what]
     do(row)
     refused(row, who)
-    assert "serves" not in str(row.status()["means"])
+    past = replay(row.lines())
+    assert not past.served_at
+    assert last_seen(past) in row.status()["means"]
     row.runbook("finish", "--accept", "--yes")
     assert not any(text.strip() for text in kept(row).values())
     assert who in row.status()["means"]
@@ -128,4 +132,7 @@ def test_a_rolled_back_run_asks_for_the_old_cluster(row: Row) -> None:
     row.lab.wait_healthy(90)
     row.runbook("finish", "--yes")
     assert not any(text.strip() for text in kept(row).values())
-    assert "served" in row.status()["means"]
+    past = replay(row.lines())
+    assert past.served_at
+    assert not past.not_serving
+    assert last_seen(past) in row.status()["means"]

@@ -78,7 +78,7 @@ def test_a_cable_that_stays_out_makes_the_result_unknown_and_bars_the_late_start
         result = fleet.act({"m1": actions}, key, witness)["m1"]
     assert result.unknown
     assert time.monotonic() - begun < patient(25)
-    assert "may have run" in result.err
+    assert remote_command.Errand.doubt in result.err
     assert witness.ends == [("m1", f"{key}.0", None)]
     bench.lab.plug("m1")
     assert fleet.settle(["m1"], 10)["m1"].ok
@@ -97,7 +97,7 @@ def test_a_host_that_stays_away_is_not_waited_for_until_a_long_deadline(
         result = fleet.act({"m1": [do("sleep 12; exit 5", 1800)]}, key, Witness())["m1"]
     assert result.unknown
     assert 5 < time.monotonic() - begun < patient(40)
-    assert "may have run" in result.err
+    assert remote_command.Errand.doubt in result.err
     bench.lab.plug("m1")
     assert fleet.settle(["m1"], 30)["m1"].ok, "what ran on is found, and waited for"
     assert fleet.act({"m1": [do("exit 6")]}, key, Witness())["m1"].code == 5
@@ -109,7 +109,8 @@ def test_a_host_that_cannot_be_reached_has_started_nothing(bench: Bench) -> None
     begun = time.monotonic()
     result = fleet.act({"m1": [do("true", 600)]}, bench.key(), Witness())["m1"]
     assert result.unknown
-    assert "nothing was started" in result.err
+    assert result.trouble
+    assert remote_command.Errand.doubt not in result.err
     assert time.monotonic() - begun < patient(8), "there is nothing to wait for"
 
 

@@ -22,6 +22,7 @@ from runbook.model.trouble import Cause
 from tests.lab import hosts_kit
 from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, Witness, ask, do, meanwhile
+from tests.lab.kit import mentions
 from tests.patience import patient
 
 pytestmark = pytest.mark.lab
@@ -32,6 +33,10 @@ ID = ask("id -un")
 
 def only(answers: dict[str, tuple[Result, ...]], host: str = "m1") -> Result:
     return answers[host][0]
+
+
+def cause(answer: Result) -> Cause | None:
+    return answer.trouble.cause if answer.trouble else None
 
 
 def seen_key(bench: Bench) -> tuple[str, bytes]:
@@ -68,7 +73,7 @@ def test_an_unknown_host_is_refused_and_the_message_says_what_to_type(bench: Ben
 def test_a_missing_known_hosts_file(bench: Bench, hosts_file: Path) -> None:
     answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
     assert answer.unknown
-    assert f"cannot read the known_hosts file {hosts_file}: No such file" in answer.err
+    assert f"{hosts_file}: No such file" in answer.err
 
 
 def test_a_changed_key_is_refused_loudly(bench: Bench, hosts_file: Path) -> None:
@@ -78,9 +83,9 @@ def test_a_changed_key_is_refused_loudly(bench: Bench, hosts_file: Path) -> None
     answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
     assert answer.unknown
     assert time.monotonic() - begun < patient(3), "not tried again"
+    assert cause(answer) is Cause.KEY_CHANGED
     _, blob = seen_key(bench)
     for words in (
-        "HAS CHANGED",
         str(hosts_file),
         fingerprint(blob),
         fingerprint(base64.b64decode(other)),
@@ -94,7 +99,7 @@ def test_a_key_of_another_type_than_the_file_holds_is_refused(bench: Bench, host
     hosts_file.write_text("10.0.1.10 " + (tmp_path / "k.pub").read_text())
     answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
     assert answer.unknown
-    assert "none of the key types" in answer.err
+    assert cause(answer) is Cause.KEY_CHANGED
     assert "ecdsa-sha2-nistp256" in answer.err
 
 
@@ -165,7 +170,7 @@ def test_sudo_that_wants_a_password_is_named(bench: Bench, name: str, sudoers: s
         fleet.settle(["m1"], 1)["m1"],
     ):
         assert answer.code == 1
-        assert "sudo refused" in answer.err
+        assert cause(answer) is Cause.SUDO_REFUSED
         assert "a password is required" in answer.err
         assert "NOPASSWD" in answer.err
     assert bench.sh("ls /root/t") == ""
@@ -177,21 +182,27 @@ def test_a_refused_login_names_the_key_and_is_not_tried_again(bench: Bench, tmp_
     answer = only(bench.connect(identity_file=tmp_path / "k").ask({"m1": [ID]}))
     assert answer.unknown
     assert time.monotonic() - begun < patient(3)
-    assert f"login as root failed with the key {tmp_path / 'k'}" in answer.err
+    assert answer.trouble
+    assert answer.trouble.cause is Cause.LOGIN_REFUSED
+    assert mentions(answer.trouble.text, " root ", str(tmp_path / "k"))
     assert answer.err.endswith(f"ssh -i {tmp_path / 'k'} root@{bench.lab.nodes[0].ip} true")
     subprocess.run(["ssh-keygen", "-q", "-p", "-N", "secret", "-f", str(tmp_path / "k")], check=True)
-    answer = only(bench.connect(identity_file=tmp_path / "k").ask({"m1": [ID]}))
-    assert "passphrase" in answer.err
+    locked = only(bench.connect(identity_file=tmp_path / "k").ask({"m1": [ID]}))
+    assert locked.unknown
+    assert locked.err != answer.err, "a key with a passphrase has a reason of its own"
+    assert "encrypted" not in locked.err, "and not paramiko's"
     answer = only(bench.connect(identity_file=tmp_path / "none").ask({"m1": [ID]}))
-    assert "does not exist" in answer.err
+    assert cause(answer) is Cause.SETTINGS
+    assert str(tmp_path / "none") in answer.err
 
 
 def test_what_is_no_private_key_is_not_refused_by_anybody(bench: Bench, tmp_path: Path) -> None:
     (tmp_path / "text.db").write_text("no key\n")
     answer = only(bench.connect(identity_file=tmp_path / "text.db").ask({"m1": [ID]}))
     assert answer.unknown
-    assert f"{tmp_path / 'text.db'} is not a private key" in answer.err
-    assert "refused" not in answer.err
+    assert str(tmp_path / "text.db") in answer.err
+    assert answer.trouble
+    assert not answer.trouble.check, "there is no login to try by hand"
 
 
 def test_an_agents_key_serves(bench: Bench, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -216,7 +227,7 @@ def test_a_login_shell_that_talks_and_one_that_is_none(bench: Bench) -> None:
     user(bench, "nobodyhome", "/usr/sbin/nologin")
     answer = only(bench.connect(user="nobodyhome").ask({"m1": [ID]}))
     assert answer.code == 1
-    assert "cannot start a shell" in answer.err
+    assert cause(answer) is Cause.UNREACHABLE
 
 
 @pytest.mark.parametrize("shell", ["tcsh", "csh", "fish", "zsh", "ksh"])
@@ -240,12 +251,12 @@ def test_through_a_jump_host_with_strict_keys_at_each(bench: Bench, hosts_file: 
     hosts_file.write_text("\n".join(bench.known(without="m1").values()))
     answer = only(bench.connect("m2", jump="root@10.0.1.10", known_hosts_file=hosts_file).ask({"m2": [ID]}), "m2")
     assert answer.unknown
-    assert "jump host 10.0.1.10" in answer.err
+    assert "10.0.1.10:22" in answer.err
     assert answer.trouble
     assert answer.trouble.cause is Cause.KEY_UNKNOWN
     hosts_file.write_text("\n".join(bench.known(without="m2").values()))
     answer = only(bench.connect("m2", jump="root@10.0.1.10", known_hosts_file=hosts_file).ask({"m2": [ID]}), "m2")
-    assert "jump host" not in answer.err
+    assert "10.0.1.10:22" not in answer.err
     assert "10.0.1.11" in answer.err
     assert answer.trouble
     assert answer.trouble.cause is Cause.KEY_UNKNOWN
@@ -289,7 +300,8 @@ def test_a_fabric_file_changes_nothing_and_a_broken_ssh_config_is_named(
     (tmp_path / ".ssh" / "config").write_text("Match nonsense\n")
     answer = only(bench.connect().ask({"m1": [ID]}))
     assert answer.unknown
-    assert "cannot use ~/.ssh/config" in answer.err
+    assert cause(answer) is Cause.SETTINGS
+    assert "~/.ssh/config" in answer.err
 
 
 def test_nobody_answers_nobody_listens_no_such_name(bench: Bench) -> None:
@@ -304,7 +316,7 @@ def test_nobody_answers_nobody_listens_no_such_name(bench: Bench) -> None:
     assert all(a[0].unknown for a in answers.values())
     causes = {host: answer[0].trouble and answer[0].trouble.cause for host, answer in answers.items()}
     assert causes == {"m1": Cause.UNREACHABLE, "m2": Cause.SSH_UNAVAILABLE, "m3": Cause.NAME_UNKNOWN}
-    assert "port 4711" in answers["m2"][0].err
+    assert "4711" in answers["m2"][0].err
 
 
 def test_a_server_that_is_too_busy_is_tried_again(bench: Bench) -> None:
@@ -460,7 +472,7 @@ def test_a_program_in_a_shells_place_that_ends_with_0_says_no(bench: Bench) -> N
     finally:
         bench.sh("cp /root/t/passwd /etc/passwd")
     assert (answer.ok, answer.unknown) == (False, False)
-    assert "nothing was run" in answer.err
+    assert (answer.code, cause(answer)) == (remote_command.NO_SHELL, Cause.UNREACHABLE)
 
 
 def test_a_host_whose_sshd_hangs_is_given_up(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:

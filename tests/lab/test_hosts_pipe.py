@@ -14,9 +14,11 @@ import pytest
 from runbook.hosts import openssh, remote_command, remote_script
 from runbook.hosts import upload as transfer
 from runbook.hosts.connection import Link
+from runbook.hosts.remote_command import Errand
 from runbook.hosts.upload import Delivery
 from runbook.model.step import Result, Upload
 from runbook.model.transport import Claim
+from runbook.model.trouble import Cause
 from tests.lab import hosts_kit, test_hosts_upload
 from tests.lab.hosts_kit import RUN_DIR, Bench, Witness, meanwhile
 from tests.lab.test_hosts_upload import DEST, large_sha, one, there, wait_for_half
@@ -152,13 +154,14 @@ def test_another_host_key_and_an_unknown_one_are_refused_in_our_words(
     home.mkdir()
     (home / "config").write_text("Host *\n StrictHostKeyChecking no\n")
     monkeypatch.setenv("HOME", str(tmp_path))
-    for line, words in ((f"10.0.1.10 {other}\n", "THE HOST KEY HAS CHANGED"), (f"m2 {other}\n", "unknown host key")):
+    for line, cause in ((f"10.0.1.10 {other}\n", Cause.KEY_CHANGED), (f"m2 {other}\n", Cause.KEY_UNKNOWN)):
         known.write_text(line)
         fleet = bench.connect(known_hosts_file=known)
         result = fleet.act({"m1": [upload(large)]}, bench.key(), Witness())["m1"]
         assert result.unknown
-        assert words in result.err
-        assert "nothing was started" in result.err
+        assert result.trouble
+        assert result.trouble.cause is cause
+        assert Errand.doubt not in result.err
         assert known.read_text() == line, "nothing is added"
     assert (by_interpreter, children(), there(bench)) == (["m1", "m1"], [], [])
 
@@ -210,7 +213,8 @@ def test_a_source_that_changes_meanwhile(
     with meanwhile(0, lambda: wait_for_half(bench), changed):
         result = one(bench, what)
     assert result.code == 1
-    assert "changed while it was being sent" in result.err
+    assert str(source) in result.err
+    assert "sha256 mismatch" not in result.err, "the sender noticed it, not the host"
     assert bench.connect().settle(["m1"], 20)["m1"].ok
     assert (by_interpreter, children(), there(bench)) == ([], [], [])
 

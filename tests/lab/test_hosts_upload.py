@@ -124,8 +124,7 @@ def refused(bench: Bench, upload: Upload, seen: str) -> None:
     result = one(bench, upload)
     assert result.code == 1
     assert "sha256 mismatch" in result.err
-    assert seen in result.err
-    assert "has the SHA-256" in result.err
+    assert result.err.count(seen) >= 2, "the host got that sum, and the source has it too"
     assert there(bench) == []
 
 
@@ -247,12 +246,13 @@ def test_from_one_nodes_disk_to_another_and_to_itself(bench: Bench, large: Path)
     assert [r.code for r in results.values()] == [1, 1]
     assert all("none" in r.err and "No such file" in r.err for r in results.values()), results
     unknown = Upload(DEST, sha(SMALL), source="/x", source_node="m9")
-    assert "its host m9" in fleet.act({"m2": [unknown]}, bench.key(), Witness())["m2"].err
+    assert "m9" in fleet.act({"m2": [unknown]}, bench.key(), Witness())["m2"].err
 
 
 def test_a_source_that_is_missing_or_changes(bench: Bench, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     result = one(bench, Upload(DEST, sha(SMALL), source=str(tmp_path / "none")))
-    assert (result.code, "cannot read" in result.err) == (1, True)
+    assert result.code == 1
+    assert f"{tmp_path / 'none'}: No such file" in result.err
     file = tmp_path / "grows"
     file.write_bytes(os.urandom(20_000_000))
     chunks = transfer.LocalFile.chunks
@@ -266,7 +266,8 @@ def test_a_source_that_is_missing_or_changes(bench: Bench, tmp_path: Path, monke
     monkeypatch.setattr(transfer.LocalFile, "chunks", growing)
     result = one(bench, Upload(DEST, sha(SMALL), source=str(file)))
     assert result.code == 1
-    assert "changed while it was being sent" in result.err
+    assert str(file) in result.err
+    assert "sha256 mismatch" not in result.err, "the sender noticed it, not the host"
     assert bench.connect().settle(["m1"], 10)["m1"].ok
     assert there(bench) == []
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 import subprocess
 from pathlib import Path
 
@@ -58,13 +59,13 @@ def test_a_dead_lab_with_a_host_that_is_off(desk: Desk) -> None:
     plan = planfile.load(desk.plan)
     assert [(n.name, n.host) for n in plan.nodes] == [(h.name, h.ip) for h in (m1, m2, m3)]
     assert plan.workers == ()
-    assert f"warning: {m3.name} ({m3.ip}) did not answer" in done.stderr
+    assert f"warning: {m3.name} ({m3.ip}) " in done.stderr
     assert f"runbook preview --check {desk.plan} --without {m3.name}" in done.stdout
     assert f"runbook run {desk.plan} --without {m3.name}" in done.stdout
     text = desk.plan.read_text()
-    assert "etcd does not answer (connection refused)" in text
-    assert "no API server answered" in text
-    assert "at least revision" in text
+    assert re.search(r"m1; [^;]*\(connection refused\)", text), "why its etcd is silent"
+    assert re.search(r"\(m1(, m2)?: ", text), "why no API server has named the workers"
+    assert re.search(r" \d+; .* \d+ \+ .* = \d+", text), "the revision in the dead members' data, and the restored one"
     refused = desk.runbook("init", *arguments(desk), code=2)
     assert "--force" in refused.stderr
 
@@ -73,7 +74,8 @@ def test_a_snapshot_that_is_not_on_the_host(desk: Desk) -> None:
     words = arguments(desk)
     words[words.index("--snapshot") + 1] = "host://m1/nosuch/x.db"
     refused = desk.runbook("init", *words, code=2)
-    assert f"m1 ({desk.lab.nodes[0].ip}) has no such file" in refused.stderr
+    assert "snapshot-not-found" in refused.stderr
+    assert f"m1 ({desk.lab.nodes[0].ip})" in refused.stderr
     assert "ls -l /nosuch" in refused.stderr
     assert not desk.plan.exists()
 

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.lab.kit import Desk
+from tests.lab.kit import Desk, mentions
 
 pytestmark = pytest.mark.lab
 
@@ -83,7 +83,8 @@ def test_one_host_by_two_addresses(desk: Desk) -> None:
             said = init(desk, "10.0.1.10", "10.0.1.11", "10.0.1.60", "10.0.1.12", code=2)
     finally:
         sh(desk, "m1", f"sed -i '/^{listen}$/d' /etc/ssh/sshd_config; {again}; ip addr del 10.0.1.60/24 {link}")
-    assert "--host root@10.0.1.10 and --host root@10.0.1.60 are the same machine" in said
+    assert "host-given-twice" in said
+    assert mentions(said, "Error: ", "--host root@10.0.1.10", "--host root@10.0.1.60")
     assert not desk.plan.exists()
     retry = said.partition("Type next:")[2]
     assert "10.0.1.60" not in retry
@@ -92,7 +93,7 @@ def test_one_host_by_two_addresses(desk: Desk) -> None:
 
 def test_one_host_typed_twice(desk: Desk) -> None:
     said = init(desk, "10.0.1.10", "10.0.1.11", "10.0.1.11", "10.0.1.12", code=2)
-    assert "same machine" in said
+    assert "host-given-twice" in said
     assert not desk.plan.exists()
 
 
@@ -115,4 +116,4 @@ def test_two_hosts_with_the_same_ssh_host_key(desk: Desk) -> None:
     finally:
         put(own)
     assert nodes(desk) == ["m1", "m2", "m3"]
-    assert "SSH host key" in warned
+    assert "ssh-keygen -A" in warned

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,7 +10,7 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.conftest import NAME
-from tests.lab.kit import Desk
+from tests.lab.kit import Desk, mentions
 from tests.lab.proofkit import sh
 from tests.lab.test_restore import ends
 
@@ -39,13 +40,14 @@ def desk(node: Lab, tmp_path: Path) -> Desk:
     return desk
 
 
-def halted(desk: Desk) -> str:
+def halted(desk: Desk, container: str) -> str:
     """What a resume says, that halts; what it says of a container's end stands in the journal too."""
     run = desk.lines()[0]["run"]
     told = desk.runbook("resume", run, code=4).stderr
-    assert "ended with exit code " in told
-    assert any("ended with exit code " in str(line.get("saw")) for line in desk.lines())
-    assert "ended with exit code " in str(desk.status()["hosts"])
+    ended = re.search(rf" {container} [^;:]*exit code \d+", told)
+    assert ended, told
+    assert any(ended[0] in str(line.get("saw")) for line in desk.lines())
+    assert ended[0] in str(desk.status()["hosts"])
     return told
 
 
@@ -53,17 +55,14 @@ def test_an_etcd_in_a_crash_loop_and_then_an_api_server(desk: Desk) -> None:
     """A certificate of etcd's that went away after the checks, and once it is back, one of the API server's."""
     desk.kill_at(("run", desk.plan, "--yes"), ends("RestoreAside"))
     sh(desk.lab, "m1", f"mv {PKI}/etcd/peer.crt /root")
-    told = halted(desk)
-    assert "; the last container etcd ended with exit code " in told
-    assert "; last log lines: fatal: " in told
-    assert f"open {PKI}/etcd/peer.crt: no such file or directory" in told.partition("last log lines")[2]
+    told = halted(desk, "etcd")
+    assert mentions(told, ": fatal: ", f"open {PKI}/etcd/peer.crt: no such file or directory")
     assert " restart" in told
     assert "stacktrace" not in told
     # The kubelet waits longer and longer after a container's end, as long as it sees the container.
     sh(desk.lab, "m1", f"mv /root/peer.crt {PKI}/etcd; mv {PKI}/apiserver.crt /root; {FORGET}")
-    told = halted(desk)
-    assert "; the last container kube-apiserver ended with" in told
-    assert "apiserver.crt" in told.partition("last log lines")[2]
+    told = halted(desk, "kube-apiserver")
+    assert mentions(told, "kube-apiserver", "apiserver.crt")
     sh(desk.lab, "m1", f"mv /root/apiserver.crt {PKI}")
     desk.runbook("rollback", "--discard-writes")
     assert desk.get("m1", "era") == "lost"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -75,7 +76,7 @@ def test_a_login_environment_reaches_no_tool(desk: Desk, login: str) -> None:
     """The checks see the living cluster, and the run completes."""
     found = preflight(desk)
     said = {f["check"]: f["saw"] for f in found if not f["host"]}
-    assert "3 of 3 members answer" in said["Members"]
+    assert re.findall(r"\d+", said["Members"]) == ["3", "3"], "all members answer"
     assert not [f for f in found if f["severity"] in ("blocks", "held")]
     revision = desk.revision("m1")
     desk.runbook("run", desk.plan, "--yes")
@@ -144,7 +145,7 @@ def test_a_certificate_that_etcd_refuses_from_a_client(lone: Desk) -> None:
     lone.write_plan(verify={}, paths={"etcdCert": f"{CLIENT}.crt", "etcdKey": f"{CLIENT}.key"})
     done = preflight(lone)
     assert not [f for f in done if f["severity"] == "blocks"]
-    assert "1 of 1 members answer" in next(f["saw"] for f in done if f["check"] == "Members")
+    assert re.findall(r"\d+", next(f["saw"] for f in done if f["check"] == "Members")) == ["1", "1"]
 
 
 def test_a_dead_etcd_is_judged_by_the_certificate_itself(lone: Desk) -> None:
@@ -204,4 +205,4 @@ def test_a_busy_host_that_answers_late_blocks_nothing(desk: Desk, tool: str, sec
     finally:
         desk.lab.exec("m2", ["rm", "-f", where], check=True)
     assert not [f for f in found if f["severity"] == "blocks"]
-    assert "3 of 3 members answer" in next(f["saw"] for f in found if f["check"] == "Members")
+    assert re.findall(r"\d+", next(f["saw"] for f in found if f["check"] == "Members")) == ["3", "3"]

@@ -17,10 +17,11 @@ from typing import Any
 import pytest
 import yaml
 
+from runbook.checks.preflight.members import ADD_MEMBER
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from tests.lab.conftest import NAME, eventually
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, Desk, mentions
 
 pytestmark = pytest.mark.lab
 
@@ -89,7 +90,7 @@ def refused(desk: Desk) -> str:
     """``runbook run``, which ends with 3 and changes nothing; what it said."""
     before = desk.tree()
     done = desk.runbook("run", desk.plan, "--yes", code=3)
-    assert "no host is changed" in done.stderr
+    assert "checks-failed" in done.stderr
     assert desk.tree() == before
     return done.stderr
 
@@ -197,7 +198,9 @@ def test_a_living_member_is_found_in_every_form(third: Desk, form: str) -> None:
     edit(third.lab, "m3", "etcd.yaml", FORMS[form])
     said = refused(third)
     for name, ip in (("m1", "10.0.1.10"), ("m2", "10.0.1.11")):
-        assert f"member {name} at https://{ip}:2380 (named in etcd.yaml of m3) is running" in said
+        found = third.blocker("Peers", f"https://{ip}:2380")
+        assert mentions(found["saw"], name, "etcd.yaml", "m3"), said
+        assert found["do"] == ADD_MEMBER
 
 
 def _alone(pod: Pod) -> None:
@@ -217,14 +220,18 @@ def test_a_living_member_that_only_the_data_names(third: Desk) -> None:
             ["sh", "-c", "rm -r /var/lib/etcd/member; touch /var/lib/etcd/member; systemctl start kubelet"],
             check=True,
         )
-    assert "member m1 at https://10.0.1.10:2380 (named in etcd's data of m3) is running" in said, said
+    found = third.blocker("Peers", "https://10.0.1.10:2380")
+    assert mentions(found["saw"], "m1", "m3"), said
+    assert ".yaml" not in found["saw"]
+    assert found["do"] == ADD_MEMBER
 
 
 def test_a_living_etcd_that_only_the_api_server_names(third: Desk) -> None:
     edit(third.lab, "m3", "etcd.yaml", _alone)
     edit(third.lab, "m3", "kube-apiserver.yaml", lambda p: p.flag("etcd-servers", "https://10.0.1.11:2379"))
     said = refused(third)
-    assert "https://10.0.1.11:2379 (named in kube-apiserver.yaml of m3) is running" in said
+    assert mentions(said, "https://10.0.1.11:2379", "kube-apiserver.yaml", "m3")
+    assert third.blocker("Peers", "https://10.0.1.11:2379")["do"] == ADD_MEMBER
 
 
 def test_a_living_member_whose_clients_are_elsewhere(third: Desk) -> None:
@@ -245,13 +252,13 @@ def test_a_living_member_whose_clients_are_elsewhere(third: Desk) -> None:
     finally:
         put(third.lab, "m1", "etcd.yaml", before)
         eventually("etcd listens on its port again", lambda: listens(2379) and listens(2380))
-    assert "member m1 at https://10.0.1.10:2380 (named in etcd.yaml of m3) is not in the plan" in said, said
-    assert "its peer port is open" in said
+    assert mentions(said, "m1", "https://10.0.1.10:2380", "etcd.yaml", "m3"), said
+    assert third.blocker("Peers", "https://10.0.1.10:2380")["do"] != ADD_MEMBER, "it is not known to be a member"
 
 
 def test_members_that_cannot_be_known(third: Desk) -> None:
     edit(third.lab, "m3", "etcd.yaml", lambda p: p.command.append("--discovery-srv=example.com"))
-    assert "--discovery-srv is set" in refused(third)
+    assert "--discovery-srv " in refused(third)
 
 
 # --- flags that throw restored data away (report 03) ---
@@ -266,7 +273,7 @@ def test_a_new_cluster_by_force(desk: Desk, form: str) -> None:
             pod.container["env"] = [{"name": form, "value": "true"}]
 
     edit(desk.lab, "m1", "etcd.yaml", change)
-    assert f"{form.partition('=')[0]} is set" in refused(desk)
+    assert f"{form.partition('=')[0]} " in refused(desk)
 
 
 def test_a_flag_that_is_off_or_only_weakens_is_no_reason_to_refuse(desk: Desk) -> None:
@@ -276,7 +283,7 @@ def test_a_flag_that_is_off_or_only_weakens_is_no_reason_to_refuse(desk: Desk) -
     eventually("the member answers", lambda: "is healthy" in said_by_etcd(desk, "endpoint", "health"), within=60)
     desk.lab.wait_healthy(60)
     done = desk.runbook("preview", "--check", desk.plan)
-    assert "--unsafe-no-fsync is set" in done.stdout
+    assert "--unsafe-no-fsync " in done.stdout
     assert "force-new-cluster" not in done.stdout
 
 
@@ -295,7 +302,7 @@ def _no_namespace(pod: Pod) -> None:
 
 @pytest.mark.parametrize(
     ("change", "found"),
-    [(_named, "the container is etcd-container"), (_no_namespace, "the namespace is default")],
+    [(_named, "etcd-container"), (_no_namespace, "default")],
     ids=["name", "namespace"],
 )
 def test_a_pod_of_another_name(desk: Desk, change: Edit, found: str) -> None:
@@ -314,7 +321,8 @@ def test_a_pod_of_another_name(desk: Desk, change: Edit, found: str) -> None:
     eventually("etcd listens again", another_one_listens, within=90)
     said = refused(desk)
     assert found in said
-    assert "is used by etcd (process" in said, "what listens is not the container that the steps look for"
+    assert desk.blocker("PodNames", found)
+    assert desk.blocker("Listeners", " etcd ("), "what listens is not the container that the steps look for"
 
 
 def test_another_etcd_has_the_port(desk: Desk) -> None:
@@ -334,8 +342,8 @@ mv /root/etcd.yaml {MANIFESTS}/
         said = refused(desk)
     finally:
         desk.lab.exec("m1", ["kill", pid])
-    assert f"127.0.0.1:2379 is used by etcd (process {pid}" in said
-    assert "a restore does not free the port" in said
+    assert mentions(said, "127.0.0.1:2379", " etcd (", f" {pid}")
+    assert desk.blocker("Listeners", f" {pid}")["do"] in said
 
 
 # --- what init says (reports 06, 14, 15) ---
@@ -364,10 +372,10 @@ def _shell(pod: Pod) -> None:
 @pytest.mark.parametrize(
     ("change", "named"),
     [
-        (_config, ["--config-file is /etc/kubernetes/etcd.conf.yaml", "ignores all flags"]),
-        (_downward, ["--name is $(NODE_NAME)", "$(HOST_IP)"]),
+        (_config, ["/etc/kubernetes/etcd.conf.yaml", "--config-file"]),
+        (_downward, ["$(NODE_NAME)", "--name", "$(HOST_IP)"]),
         (_variables, ["ETCD_NAME"]),
-        (_shell, ["runs a shell (/bin/sh -c)"]),
+        (_shell, ["(/bin/sh -c)"]),
     ],
     ids=["config file", "downward", "variables", "shell"],
 )
@@ -440,9 +448,10 @@ def test_a_packed_snapshot_on_a_node(desk: Desk) -> None:
     desk.lab.exec_bytes("m1", ["sh", "-c", f"cat > {name}"], gzip.compress(desk.snapshot.read_bytes()))
     desk.write_plan(snapshot={"from": f"host://m1{name}"})
     said = refused(desk)
-    assert "this is a gzip file. Unpack it" in said
+    assert "(gzip)" in said
     said = init(desk, code=3, snapshot=f"host://m1{name}")
-    assert "this is a gzip file. Unpack it" in said
+    assert "snapshot-invalid" in said
+    assert "(gzip)" in said
     unpack = next(line for line in said.splitlines() if "gzip -dc" in line).removeprefix("Type next:").strip()
     words = shlex.split(unpack)
     desk.lab.exec("m1", ["sh", "-c", words[-1]], check=True)  # as ssh gives the far shell its words

@@ -6,13 +6,15 @@ once it is undone (``walkkit.Walk`` compares). What goes wrong is in ``test_proc
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import pytest
 
-from runbook.model.step import Step
+from runbook.model.step import Probe, Step, Target
+from runbook.procedures.kubeadm.cluster import api_ready
 from runbook.procedures.kubeadm.data import sweep
 from runbook.procedures.kubeadm.procedure import may_roll_back
+from runbook.procedures.kubeadm.proof import same_data_everywhere
 from runbook.procedures.kubeadm.steps.outage import (
     StartApiServers,
     StartControllers,
@@ -29,7 +31,7 @@ from runbook.procedures.kubeadm.steps.prepare import (
     StageSnapshot,
 )
 from runbook.procedures.kubeadm.steps.verify import RestartKubelets, RestartWorkerKubelets, VerifyCluster
-from tests.lab.proofkit import DATA, MANIFESTS, on_all, said, sh, succeeded
+from tests.lab.proofkit import DATA, MANIFESTS, objection, on_all, said, sh, succeeded
 from tests.lab.walkkit import FORWARD, Walk, a_walk, all_object, index_of, key, keys_of, objected, put
 
 pytestmark = pytest.mark.lab
@@ -44,16 +46,19 @@ def walk(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Walk]:
 
 # --- forward and backward ---
 
-NOT_READY: dict[type[Step], tuple[type[Step], str]] = {
+NOT_READY: dict[type[Step], tuple[type[Step], str | Callable[[Target], Probe]]] = {
     RestoreAside: (StageSnapshot, "snapshot.db"),
     StopApiServers: (RestoreAside, "the restore was not completed"),
     StopEtcd: (StopApiServers, f"{MANIFESTS}/kube-apiserver.yaml is still there"),
     SwapData: (StopEtcd, f"{MANIFESTS}/etcd.yaml is still there"),
     StartEtcd: (SwapData, "the new data was not moved"),
-    StartApiServers: (StartEtcd, "etcd does not answer"),
-    StartControllers: (StartApiServers, "does not answer"),
+    StartApiServers: (StartEtcd, same_data_everywhere),
+    StartControllers: (StartApiServers, api_ready),
 }
-"""For each step that asks, the step before it, at which it must still say no, and why."""
+"""For each step that asks, the step before it, at which it must still say no, and why.
+
+The reason is what a script prints, or the probe that gets no answer.
+"""
 
 
 def test_every_step_that_asks_is_shown_saying_no() -> None:
@@ -67,7 +72,8 @@ def test_forward(walk: Walk, kind: type[Step]) -> None:
     step = walk.to(kind)
     following = FORWARD[walk.at + 1] if walk.at + 1 < len(FORWARD) else None
     if following and type(following) in NOT_READY:
-        all_object(objected(walk, following), NOT_READY[type(following)][1])
+        _, why = NOT_READY[type(following)]
+        all_object(objected(walk, following), why if isinstance(why, str) else objection(why(walk.rig.nodes[0])))
     said(walk.rig.wait(walk.probes(step.ready, step)))
     all_object(objected(walk, step, "done"), "")
     assert all(objected(walk, step, "done").values()), "it is done before it was done"

@@ -13,6 +13,7 @@ import pytest
 from runbook.cluster import crictl
 from runbook.lab import Lab
 from runbook.model.plan import Timeouts
+from runbook.model.reason import BUMP_TOO_SMALL
 from runbook.model.step import Command
 from runbook.procedures.kubeadm import pods
 from runbook.procedures.kubeadm.scripts import LEADER_LAST
@@ -20,6 +21,7 @@ from runbook.procedures.kubeadm.steps.outage import StartEtcd, StopApiServers, S
 from runbook.procedures.kubeadm.steps.prepare import LockHosts
 from runbook.procedures.kubeadm.steps.verify import RestartKubelets
 from tests.lab.conftest import NAME, eventually
+from tests.lab.kit import etcd_ids
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, on_all, said, sh, succeeded
 from tests.lab.walkkit import FORWARD, Walk, a_walk, all_object, index_of, key, keys_of, objected, single
 from tests.patience import patient
@@ -51,7 +53,7 @@ def test_a_listener_on_the_api_servers_port(walk: Walk) -> None:
         assert listener.stdout.readline() == b"up\n"
         found = objected(walk, before, "done")
         listener.stdin.close()  # it ends by that
-    assert found.pop("m2").startswith("something still listens on port 6443: python3")
+    assert "6443: python3" in found.pop("m2")
     assert found == {"m1": "", "m3": ""}
     eventually("it is gone", lambda: not any(objected(walk, before, "done").values()))
     assert not any(objected(walk, step).values())
@@ -62,7 +64,7 @@ def test_a_bump_that_the_living_etcd_has_overtaken(walk: Walk) -> None:
     step = walk.to(StopEtcd)
     small = replace(walk.plan, cluster=replace(walk.plan.cluster, bump_revision=1))
     views = walk.rig.ask({n.name: step.ready(replace(n, plan=small)) for n in walk.rig.nodes})
-    all_object({host: view.saw for host, view in views.items()}, "etcd is at revision")
+    assert all(view.reason(BUMP_TOO_SMALL) for view in views.values()), views
     assert views["m1"].reasons
     enough = int(views["m1"].reasons[0].data["bump"])
     large = replace(walk.plan, cluster=replace(walk.plan.cluster, bump_revision=enough))
@@ -220,12 +222,13 @@ def test_data_never_moves_under_etcd(walk: Walk) -> None:
     sh(walk.lab, "m3", f"systemctl stop kubelet; rm {MANIFESTS}/etcd.yaml")
     succeeded(walk.rig.act({n.name: stop.do(n) for n in walk.rig.nodes if n.name != "m3"}, "stop"))
     eventually("the others stopped", lambda: {h for h, saw in objected(walk, step).items() if saw} == {"m3"})
-    assert objected(walk, step)["m3"].startswith("etcd still runs: ")
+    (container,) = sh(walk.lab, "m3", "crictl ps -q --name '^etcd$'").split()
+    assert container[:13] in objected(walk, step)["m3"]
     assert objected(walk, stop, "done") == {"m1": "", "m2": "", "m3": objected(walk, step)["m3"]}
     sh(walk.lab, "m3", "crictl stop --timeout 10 $(crictl ps -q --name '^etcd$')")
     assert not sh(walk.lab, "m3", "crictl ps -q --name '^etcd$'")
-    assert objected(walk, step)["m3"].startswith("the kubelet still keeps the pod of etcd ready: etcd-m3 (")
-    assert objected(walk, stop, "done")["m3"].startswith("the kubelet still keeps the pod of etcd ready: ")
+    assert "etcd-m3 (" in objected(walk, step)["m3"], "the pod"
+    assert "etcd-m3 (" in objected(walk, stop, "done")["m3"]
     sh(walk.lab, "m3", "systemctl start kubelet")
     m3 = walk.rig.nodes[2]
     results = walk.rig.act({"m3": stop.do(replace(m3, plan=replace(walk.plan, timeouts=Timeouts(stop=1))))}, "stopp")
@@ -327,12 +330,14 @@ def test_a_wal_directory_of_its_own(tmp_path: Path) -> None:
         walk.do(start)
         if lab.spec["etcd"].startswith("3.5."):
             eventually("etcd is healthy", lambda: healthy(lab))
-            all_object(objected(walk, start, "done"), "not in the restored cluster")
+            all_object(objected(walk, start, "done"), walk.rig.cluster_id)
         else:
             # Before each panic its initial corrupt check waits seven seconds for the data's member, which nobody is.
             eventually("etcd panicked, and again", lambda: panicked_again(lab), within=60)
-            down = ("no container etcd runs", "nothing listens on 2379", "etcd does not answer")
-            all_object(objected(walk, start, "done"), *down)
+            said(walk.rig.ask({"m1": pods.in_place(node, "etcd")}))
+            down = objected(walk, start, "done")["m1"]
+            assert down
+            assert not etcd_ids(down), "no member answers, of whatever cluster"
         walk.undo(start)
         said(walk.rig.wait(walk.probes(start.undone, start)))
         sh(lab, "m1", UNREPLAY, *words)

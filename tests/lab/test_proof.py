@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Any
 
 import pytest
 
+from runbook.cluster.member_view import planned
 from runbook.lab import Lab
 from runbook.lab.fill import etcd_of
 from runbook.model.plan import Cluster
@@ -21,16 +23,33 @@ from runbook.model.states import Verdict
 from runbook.model.step import Probe, Question, Result
 from runbook.procedures.kubeadm.proof import same_data_everywhere
 from tests.lab.conftest import NAME, eventually
-from tests.lab.proofkit import BUMP, ETCDCTL, OWN, ByHand, Restored, Rig, on_all, plan_of, sh
+from tests.lab.kit import ETCD_ID, etcd_ids, mentions
+from tests.lab.proofkit import (
+    ALARMS,
+    ANSWERS,
+    BUMP,
+    CLAUSES,
+    COMPACTED,
+    ETCDCTL,
+    HASHES,
+    MEMBERS,
+    OWN,
+    ByHand,
+    Restored,
+    Rig,
+    clause_of,
+    objection,
+    on_all,
+    plan_of,
+    sh,
+)
 
 pytestmark = pytest.mark.lab
 
-MEMBERS = "the restored cluster has the planned members"
-HASHES = "equal hashes at the restored revision"
-ANSWERS = "every member answers"
-ALARMS = "no alarms"
-COMPACTED = "older revisions are compacted"
-ALL = {MEMBERS, HASHES, ANSWERS, ALARMS, COMPACTED}
+ALL = set(CLAUSES)
+EACH_HASH = r"(:2379 \D+\d+\D+\d+.*){3}"
+NO_FIGURE = r"^\D+$"
+"""Of the objections to the hashes, only the one to another cluster's member names no figure."""
 HEALTHY = {"m1": True, "m2": True, "m3": True}
 RUN = "proof-20260409t140000z-0a1b"
 GOOD = Restored()
@@ -124,6 +143,13 @@ def on_every_host(found: dict[str, dict[str, str]], clauses: set[str]) -> dict[s
     return {clause: [said[clause] for said in found.values() if clause in said] for clause in clauses}
 
 
+def other_members(rig: Rig, saw: str) -> bool:
+    """Whether the objection lists the ids of members, and not just the planned ones."""
+    ids = {int(id_, 16) for id_ in etcd_ids(saw)}
+    cluster, members = planned(rig.nodes[0])
+    return bool(ids) and cluster not in ids and ids != set(members)
+
+
 # --- yes ---
 
 
@@ -132,7 +158,7 @@ def test_yes_on_every_host_of_a_restored_cluster(hand: ByHand, rig: Rig) -> None
     views = rig.wait({host: probe.within(30) for host, probe in proof(rig).items()})
     assert {host: (v.verdict, v.saw) for host, v in views.items()} == dict.fromkeys(views, (Verdict.YES, ""))
     assert set(rig.objections(proof(rig))["m1"]) == set()
-    assert {q.says for q in proof(rig)["m1"].questions} == ALL
+    assert {clause_of(q) for q in proof(rig)["m1"].questions} == ALL
     assert rig.objections(proof(rig, brief=True)) == {"m1": {}, "m2": {}, "m3": {}}
 
 
@@ -153,7 +179,6 @@ def test_a_member_more_than_planned(hand: ByHand, rig: Rig) -> None:
     settled(hand)
     reconfigure(hand, "add", "m4", "--peer-urls=https://10.0.1.99:2380")
     said = on_every_host(rig.objections(proof(rig)), {MEMBERS})[MEMBERS]
-    assert all("members differ from those in the plan: " in s for s in said)
     assert all("(unstarted)=https://10.0.1.99:2380" in s for s in said)
     assert hand.healthy() == HEALTHY
     reconfigure(hand, "remove", id_of(hand, "10.0.1.99"))
@@ -183,7 +208,7 @@ def test_a_learner_is_never_a_planned_member(hand: ByHand, rig: Rig) -> None:
     reconfigure(hand, "add", "m4", "--learner", "--peer-urls=https://10.0.1.99:2380")
     assert '"isLearner":true' in hand.etcdctl("member", "list", "-w", "json")
     said = on_every_host(rig.objections(proof(rig)), {MEMBERS})[MEMBERS]
-    assert all("members differ from those in the plan" in s for s in said)
+    assert all("=https://10.0.1.99:2380" in s for s in said)
     reconfigure(hand, "remove", id_of(hand, "10.0.1.99"))
     assert rig.objections(proof(rig)) == {"m1": {}, "m2": {}, "m3": {}}
 
@@ -202,10 +227,10 @@ def test_the_planned_members_in_another_cluster(hand: ByHand, rig: Rig) -> None:
     reconfigure(hand, "remove", id_of(hand, "10.0.1.99"))
     settled(hand)
     said = on_every_host(rig.objections(proof(rig)), {MEMBERS, HASHES, ANSWERS})
-    assert all("not in the restored cluster" in s for s in said[MEMBERS])
-    assert all("is in the cluster" in s for s in said[ANSWERS])
+    assert all(rig.cluster_id in s for s in said[MEMBERS])
+    assert all(rig.cluster_id in s for s in said[ANSWERS])
     (hashes,) = said[HASHES]
-    assert "another cluster" in hashes
+    assert re.search(NO_FIGURE, hashes)
     assert hand.healthy() == HEALTHY
 
 
@@ -214,10 +239,10 @@ def test_restored_with_another_token(hand: ByHand, rig: Rig) -> None:
     hand.build(replace(GOOD, token="etcd-cluster"), RUN)
     settled(hand)
     said = on_every_host(rig.objections(proof(rig)), {MEMBERS, HASHES, ANSWERS})
-    assert all("not in the restored cluster" in s for s in said[MEMBERS])
-    assert all("members in the plan; their member IDs" in s for s in said[ANSWERS])
-    assert all("hashes come from 3 members" in s for s in said[HASHES])
-    assert all("not in the restored cluster" in s for s in told(rig).values())
+    assert all(rig.cluster_id in s for s in said[MEMBERS])
+    assert all(other_members(rig, s) for s in said[ANSWERS])
+    assert all(other_members(rig, s) and len(etcd_ids(s)) == 3 for s in said[HASHES])
+    assert all(rig.cluster_id in s for s in told(rig).values())
 
 
 def test_healthy_singletons(hand: ByHand, rig: Rig) -> None:
@@ -225,9 +250,9 @@ def test_healthy_singletons(hand: ByHand, rig: Rig) -> None:
     hand.build(replace(GOOD, alone=True), RUN)
     eventually("all are healthy", lambda: hand.healthy() == HEALTHY)
     said = on_every_host(rig.objections(proof(rig)), {MEMBERS, HASHES, ANSWERS})
-    assert all("not in the restored cluster" in s for s in said[MEMBERS])
-    assert len({s.split()[5] for s in said[MEMBERS]}) == 3, "three cluster ids"
-    assert all("members in the plan; their member IDs" in s for s in said[ANSWERS])
+    assert all(rig.cluster_id in s for s in said[MEMBERS])
+    assert len({id_ for s in said[MEMBERS] for id_ in etcd_ids(s)} - {rig.cluster_id}) == 3, "three cluster ids"
+    assert all(other_members(rig, s) for s in said[ANSWERS])
 
 
 def test_an_empty_cluster_after_a_wrong_host_path(hand: ByHand, rig: Rig) -> None:
@@ -239,11 +264,11 @@ def test_an_empty_cluster_after_a_wrong_host_path(hand: ByHand, rig: Rig) -> Non
     hand.start("m1", edit="s|path: /var/lib/etcd$|path: /var/lib/etcd-typo|")
     eventually("m1 is healthy", lambda: hand.healthy() == HEALTHY)
     found = rig.objections(proof(rig))
-    assert "not in the restored cluster" in found["m1"][MEMBERS]
+    assert rig.cluster_id in found["m1"][MEMBERS]
     assert "future revision" in found["m1"][HASHES]
     for host in ("m2", "m3"):
         assert set(found[host]) == {ANSWERS}
-        assert "members in the plan; their member IDs" in found[host][ANSWERS]
+        assert other_members(rig, found[host][ANSWERS])
 
 
 # --- every member answers ---
@@ -261,9 +286,10 @@ def test_one_member_stopped(hand: ByHand, rig: Rig) -> None:
     found = rig.objections(probes)
     for host in ("m1", "m2"):
         assert set(found[host]) == ({HASHES, ANSWERS} if host == "m1" else {ANSWERS})
-        assert found[host][ANSWERS].startswith("no answer from m3")
-    assert found["m1"][HASHES].startswith("the hashes could not be compared")
-    assert (own.verdict, own.saw.split(":")[0]) == (Verdict.NO, "etcd does not answer")
+        assert re.findall(r"\bm\d\b", found[host][ANSWERS].partition(":")[0]) == ["m3"]
+    assert found["m1"][HASHES].startswith(objection(probes["m1"], HASHES))
+    assert own.verdict is Verdict.NO
+    assert own.saw.startswith(objection(probes["m1"], MEMBERS))
 
 
 CUT = "ip rule add ipproto tcp dport 2380 prohibit; ip rule add ipproto tcp sport 2380 prohibit"
@@ -284,8 +310,10 @@ def test_a_member_that_answers_and_has_no_leader(hand: ByHand, rig: Rig) -> None
     finally:
         sh(rig.lab, "m3", JOIN)
     for host in ("m1", "m2"):
-        assert found[host] == {ANSWERS: "https://10.0.1.12:2379 reports etcdserver: no leader"}
-    assert (own.verdict, own.saw.split(":")[0]) == (Verdict.NO, "etcd does not answer")
+        assert set(found[host]) == {ANSWERS}
+        assert mentions(found[host][ANSWERS], "https://10.0.1.12:2379", "etcdserver: no leader")
+    assert own.verdict is Verdict.NO
+    assert own.saw.startswith(objection(probes["m1"], MEMBERS))
     settled(hand)
     assert rig.objections(proof(rig)) == {"m1": {}, "m2": {}, "m3": {}}
 
@@ -302,7 +330,7 @@ def test_different_data_at_the_same_revision(hand: ByHand, rig: Rig) -> None:
     values = {h: hand.etcdctl("get", "/test/key", "--print-value-only", host=h).strip() for h in HEALTHY}
     assert values == {"m1": "one", "m2": "one", "m3": "two"}
     said = on_every_host(rig.objections(proof(rig)), {HASHES})[HASHES]
-    assert all("different data at revision" in s for s in said)
+    assert all(re.search(EACH_HASH, s) for s in said)
     assert hand.healthy() == HEALTHY
     assert set(rig.objections(proof(rig, brief=True))["m1"]) == {HASHES}
 
@@ -314,7 +342,7 @@ def test_another_snapshot_of_the_lineage_on_one_host(hand: ByHand, rig: Rig) -> 
     values = {h: hand.etcdctl("get", "/test/key", "--print-value-only", host=h).strip() for h in HEALTHY}
     assert values == {"m1": "one", "m2": "one", "m3": "two"}
     said = on_every_host(rig.objections(proof(rig)), {HASHES})[HASHES]
-    assert all("the hashes could not be compared" in s for s in said)
+    assert all(s.startswith(objection(proof(rig)["m1"], HASHES)) for s in said)
     assert hand.healthy() == HEALTHY
 
 
@@ -342,7 +370,7 @@ def test_history_that_is_not_compacted(hand: ByHand, rig: Rig) -> None:
     hand.build(replace(GOOD, bump=0), RUN)
     settled(hand)
     said = on_every_host(rig.objections(proof(rig, Cluster(bump_revision=0))), {COMPACTED})
-    assert said[COMPACTED] == ["a read at an older revision succeeded, so the history was not marked as compacted"] * 3
+    assert said[COMPACTED] == [objection(proof(rig)["m1"], COMPACTED, code=0)] * 3
 
 
 def test_history_compacted_one_revision_short(hand: ByHand, rig: Rig) -> None:
@@ -374,7 +402,7 @@ def test_an_alarm(hand: ByHand, rig: Rig, raised: str) -> None:
     finally:
         figures_of(rig, "one")
     assert all("NOSPACE on " in s for s in said[ALARMS])
-    assert all("reports" in s and "NOSPACE" in s for s in said[ANSWERS])
+    assert all(mentions(s, ":2379", "NOSPACE") for s in said[ANSWERS])
     assert all("etcdctl alarm disarm" in s for s in read.values())
 
 
@@ -388,7 +416,7 @@ def recorded(hand: ByHand, rig: Rig) -> dict[str, tuple[Question, Result]]:
     settled(hand)
     probe = proof(rig)["m1"]
     answers = rig.answers({"m1": [q.ask for q in probe.questions]})["m1"]
-    found = {q.says: (q, r) for q, r in zip(probe.questions, answers, strict=True)}
+    found = {clause_of(q): (q, r) for q, r in zip(probe.questions, answers, strict=True)}
     assert {q.judge(r) for q, r in found.values()} == {""}
     return found
 
@@ -438,25 +466,25 @@ def corrupt(alarms: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    ("clause", "change", "says"),
+    ("clause", "change", "figures"),
     [
-        (MEMBERS, learner, "still learners: m2"),
-        (ANSWERS, no_leader, "https://10.0.1.11:2379 has no leader"),
-        (ANSWERS, two_leaders, "the members do not agree on a leader"),
-        (ANSWERS, other_cluster, "https://10.0.1.12:2379 is in the cluster"),
-        (ANSWERS, one_missing, "no answer from m2"),
-        (ANSWERS, twice, "members in the plan; their member IDs"),
-        (HASHES, one_missing, "hashes come from 2 members"),
-        (HASHES, twice, "not from the 3 in the plan"),
-        (HASHES, low, "https://10.0.1.11:2379 is at revision"),
-        (HASHES, other_hash, "different data at revision"),
-        (HASHES, other_compaction, "different data at revision"),
-        (HASHES, foreign_hash, "a data hash comes from a member of another cluster"),
+        (MEMBERS, learner, r": m2$"),
+        (ANSWERS, no_leader, r"https://10.0.1.11:2379\D+$"),
+        (ANSWERS, two_leaders, rf"^\D+{ETCD_ID}, {ETCD_ID}$"),
+        (ANSWERS, other_cluster, rf"https://10.0.1.12:2379.*{ETCD_ID}.*{ETCD_ID}"),
+        (ANSWERS, one_missing, r" 2 .* 3 .* m2$"),
+        (ANSWERS, twice, rf"({ETCD_ID}), \1"),
+        (HASHES, one_missing, rf" 2 .*\({ETCD_ID}, {ETCD_ID}\)"),
+        (HASHES, twice, rf"({ETCD_ID}), \1"),
+        (HASHES, low, r"https://10.0.1.11:2379\D+\d+\D+\d+$"),
+        (HASHES, other_hash, EACH_HASH),
+        (HASHES, other_compaction, EACH_HASH),
+        (HASHES, foreign_hash, NO_FIGURE),
         (ALARMS, corrupt, "CORRUPT on 7"),
     ],
-    ids=lambda value: value.__name__ if callable(value) else value.split()[0] if value in ALL else "",
+    ids=lambda value: value.__name__ if callable(value) else value if value in ALL else "",
 )
-def test_crafted(recorded: dict[str, tuple[Question, Result]], clause: str, change: Edit, says: str) -> None:
+def test_crafted(recorded: dict[str, tuple[Question, Result]], clause: str, change: Edit, figures: str) -> None:
     """Why not on a real cluster.
 
     A learner: see above. No leader, two leaders: a member that knows no leader says so among its errors, and two
@@ -468,7 +496,7 @@ def test_crafted(recorded: dict[str, tuple[Question, Result]], clause: str, chan
     answer = json.loads(body)
     change(answer)
     crafted = "\n".join([*head, json.dumps(answer)])
-    assert says in str(question.judge(replace(result, out=crafted)))
+    assert re.search(figures, str(question.judge(replace(result, out=crafted))))
 
 
 @pytest.mark.parametrize("clause", sorted(ALL))

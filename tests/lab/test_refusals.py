@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from runbook.guidance import foreign_lock
+from runbook.guidance import explanation, foreign_lock
 from runbook.lab import Lab
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, Desk, mentions
 
 pytestmark = pytest.mark.lab
 
@@ -61,7 +61,7 @@ def test_a_damaged_snapshot_never_reaches_a_host(desk: Desk, good: bytes, damage
     before = desk.tree()
     desk.snapshot.write_bytes(DAMAGES[damage](good))
     done = desk.runbook("run", desk.plan, "--yes", code=3)
-    assert "no host is changed" in done.stderr
+    assert "checks-failed" in done.stderr
     assert str(desk.snapshot) in done.stderr
     assert desk.tree() == before
 
@@ -100,7 +100,7 @@ def test_all_hosts_are_reported_at_once(desk: Desk, good: bytes) -> None:
         lab.exec("m1", ["rm", "-f", "/etc/kubernetes/manifests/etcd.yaml.bak"], check=True)
         lab.exec("m2", ["systemctl", "start", "kubelet"], check=True)
         lab.plug("m3")
-    verdict = check.stdout.partition("CHECKED JUST NOW")[2]
+    verdict = check.stdout.partition("✗")[2]
     for said in (done.stderr, verdict):
         assert "etcd.yaml.bak" in said
         assert "m2" in said
@@ -124,11 +124,11 @@ def test_another_run_holds_a_host(desk: Desk, good: bytes) -> None:
         assert desk.tree() == before
     finally:
         desk.lab.exec("m3", ["rm", "-f", "/var/lib/etcd-runbook.lock"], check=True)
-    who = "other-20260101t000000z-beef, by ada@bastion, since 2026-01-01 00:00:00 UTC"
-    assert f"m3: {who}" in done.stderr
-    assert "ask ada@bastion; on that machine, type: runbook status other-20260101t000000z-beef" in done.stderr
+    run = "other-20260101t000000z-beef"
+    assert mentions(done.stderr, f"m3: {run}", "ada@bastion", "2026-01-01 00:00:00 UTC")
+    assert mentions(done.stderr, "Type next:", "ada@bastion", run)
     assert foreign_lock.MEANS in done.stderr
-    assert "as it was" not in done.stderr
+    assert explanation.UNCHANGED not in done.stderr
 
 
 def test_a_bump_too_small_is_refused_with_one_that_would_do(desk: Desk) -> None:
@@ -137,7 +137,7 @@ def test_a_bump_too_small_is_refused_with_one_that_would_do(desk: Desk) -> None:
         desk.put("more", str(number))
     desk.write_plan(cluster={"bumpRevision": 1})
     done = desk.runbook("run", desk.plan, "--yes", code=3)
-    assert "bump" in done.stderr.lower()
+    assert "bumpRevision" in done.stderr
     assert any(word.strip(".,;:()").isdigit() and int(word.strip(".,;:()")) >= 20 for word in done.stderr.split())
 
 
@@ -179,7 +179,7 @@ def test_a_terminal_is_asked(desk: Desk, good: bytes) -> None:
     os.close(leader)
     os.close(follower)
     assert process.returncode == 2
-    assert b"not confirmed" in err
+    assert b"not-confirmed" in err
     assert not desk.lines()
 
 
@@ -204,7 +204,7 @@ def test_a_changed_host_key(desk: Desk, good: bytes) -> None:
         done = desk.runbook("run", desk.plan, "--yes", code=3)
     finally:
         known.write_text(text)
-    assert "host key" in done.stderr.lower()
+    assert "ssh-keygen -R" in done.stderr
     assert str(known) in done.stderr
 
 
@@ -217,7 +217,7 @@ def test_sudo_that_asks_for_a_password(desk: Desk, good: bytes) -> None:
         done = desk.runbook("run", desk.plan, "--yes", code=3)
     finally:
         desk.lab.exec("m2", ["sh", "-c", "mv /root/s/* /etc/sudoers.d/"], check=True)
-    assert "sudo" in done.stderr
+    assert "NOPASSWD" in done.stderr
     assert "m2" in done.stderr
 
 
@@ -227,7 +227,7 @@ def test_two_engines_on_one_run(desk: Desk) -> None:
     while process.poll() is None and not any(line["event"] == "begin" for line in desk.lines()):
         pass
     second = desk.runbook("resume", code=6)
-    assert "process" in second.stderr
+    assert "run-active" in second.stderr
     out, err = process.communicate(timeout=120)
     assert process.returncode == 0, out + err
     desk.assert_restored(revision + BUMP)
@@ -240,7 +240,7 @@ def test_an_edited_plan_is_not_resumed(desk: Desk) -> None:
     copy = next((desk.home / "state/runs").glob("*/plan.yaml"))
     text = copy.read_text()
     copy.write_text(text.replace("secrets:", "secrets: []\n    rbac: []\n    #"))
-    assert "edited" in desk.runbook("resume", code=2).stderr
+    assert "run-plan-edited" in desk.runbook("resume", code=2).stderr
     copy.write_text(text)
     other = desk.home / "other.yaml"
     other.write_text(text.replace("name: m2", "name: mx"))

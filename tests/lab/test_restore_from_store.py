@@ -20,7 +20,7 @@ from runbook.snapshots.sealing import Sealed
 from runbook.snapshots.sidecar import SUFFIX, Sidecar, Stored, new_name
 from runbook.snapshots.stores.files import Files
 from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, Desk, mentions
 from tests.lab.test_restore import begins, ends
 
 pytestmark = pytest.mark.lab
@@ -227,7 +227,7 @@ def test_what_is_wrong_in_the_store_is_refused_before_a_run(desk: Keeper) -> Non
     assert json.loads(refused.stdout.splitlines()[-1])["exit_code"] == 3
     assert f"{desk.store.url}/{name}: " in refused.stderr
     told = desk.runbook("preview", "--check", desk.plan, code=3).stdout
-    assert f"{desk.store.url}/{name}: " in told.partition("CHECKED JUST NOW")[2]
+    assert mentions(told, "✗", f"{desk.store.url}/{name}: ")
     assert desk.lines() == []
     desk.assert_nothing_left()
     assert desk.tree() == before

@@ -18,7 +18,7 @@ from runbook.backup.metrics import read as read_metrics
 from runbook.lab import Lab
 from runbook.snapshots.format.content import read
 from tests.lab.conftest import eventually, make_whole
-from tests.lab.kit import Desk
+from tests.lab.kit import Desk, mentions
 from tests.patience import patient
 
 pytestmark = pytest.mark.lab
@@ -138,7 +138,8 @@ def test_the_list_says_what_is_there_the_newest_good_one_first(desk: Keeper) -> 
     assert document["foreign"] == ["foreign.txt"]
     text = desk.runbook("snapshot", "list", desk.backup).stdout
     assert text.splitlines()[1].startswith("+")
-    assert "no sidecar" in text
+    assert ".json" in document["snapshots"][1]["why"]
+    assert document["snapshots"][1]["why"] in text
 
 
 def test_old_ones_go_as_the_plan_says(desk: Keeper) -> None:
@@ -172,7 +173,7 @@ def test_nobody_answers(desk: Keeper) -> None:
     for host in desk.lab.nodes:
         desk.lab.unplug(host.name)
     done = desk.save(code=3)
-    assert "no member of test can provide a snapshot" in done.stderr
+    assert "no-member-fit" in done.stderr
     for host in desk.lab.nodes:
         assert f"{host.name} ({host.ip}): " in done.stderr
         desk.lab.plug(host.name)
@@ -183,7 +184,8 @@ def test_without_a_quorum_nothing_is_taken(desk: Keeper) -> None:
     for host in desk.lab.nodes[:2]:
         desk.lab.crash(host.name)
     done = desk.save(code=3)
-    assert "not healthy" in done.stderr
+    assert "no-member-fit" in done.stderr
+    assert "crictl ps -a --name etcd" in done.stderr, "the host that is left answers, and its etcd is at fault"
     make_whole(desk.lab)
     assert desk.stored() == []
 
@@ -201,7 +203,7 @@ def test_an_expired_certificate_is_named_with_its_renewal(desk: Keeper) -> None:
     finally:
         for host in desk.lab.nodes:
             desk.lab.exec(host.name, ["sh", "-c", f"mv {crt}.kept {crt}"], check=True)
-    assert "expired on 2021-01-01" in done_.stderr
+    assert mentions(done_.stderr, crt, "2021-01-01")
     assert "kubeadm certs renew etcd-server" in done_.stderr
     assert desk.stored() == []
 
@@ -228,15 +230,21 @@ def test_a_restore_that_is_under_way_is_not_saved(desk: Keeper) -> None:
     desk.lab.exec("m2", ["sh", "-c", text], check=True)
     done = desk.save(code=6)
     desk.lab.exec("m2", ["rm", "/var/lib/etcd-runbook.lock"], check=True)
-    assert "is locked by the run prod-20260101t000000z-abcd of ops@desk" in done.stderr
+    assert "host-locked" in done.stderr
+    assert mentions(done.stderr, "m2", "prod-20260101t000000z-abcd", "ops@desk")
     assert desk.stored() == []
+
+
+def progress(desk: Keeper, said: str) -> list[str]:
+    """The lines before the error, but for warnings about the plan. The first comes before any member is asked."""
+    return [line for line in said.partition("Error: ")[0].splitlines() if desk.backup.name not in line]
 
 
 def test_the_store_is_asked_before_any_host(desk: Keeper) -> None:
     desk.store.rmdir()
     done = desk.save(code=3)
-    assert f"ls -ld {desk.store}" in done.stderr
-    assert "asking" not in done.stderr
+    assert f"-ld {desk.store}" in done.stderr
+    assert not progress(desk, done.stderr)
     desk.store.mkdir(mode=0o700)
 
 
@@ -250,8 +258,8 @@ def test_a_store_that_takes_nothing_is_found_out_before_any_host_has_work(
         assert desk.stored() == []
     finally:
         subprocess.run(["umount", str(desk.store)], check=True)
-    assert f"cannot write into file://{desk.store}: {says}" in done.stderr
-    assert "asking" not in done.stderr
+    assert f"file://{desk.store}: {says}" in done.stderr
+    assert not progress(desk, done.stderr)
 
 
 @pytest.mark.parametrize(("options", "says"), [("ro", "Read-only file system"), ("size=256k", "No space left")])
@@ -264,9 +272,9 @@ def test_a_node_that_takes_nothing_is_found_out_before_any_host_has_work(desk: K
         assert desk.lab.exec("m3", ["ls", "-A", "/var/lib/backups"], check=True).stdout == ""
     finally:
         desk.lab.exec("m3", ["sh", "-c", "umount /var/lib/backups && rm -r /var/lib/backups"], check=True)
-    assert "cannot write into host://m3/var/lib/backups: " in done.stderr
+    assert "host://m3/var/lib/backups: " in done.stderr
     assert says in done.stderr
-    assert "asking" not in done.stderr
+    assert not progress(desk, done.stderr)
 
 
 def test_a_full_disk_on_the_host(desk: Keeper) -> None:
@@ -351,7 +359,7 @@ def test_the_host_dies_while_it_sends(slow: Keeper) -> None:
     _, err = process.communicate(timeout=120)
     make_whole(slow.lab)
     assert process.returncode == 3, err
-    assert "no snapshot was stored" in err
+    assert "snapshot-save-failed" in err
     assert [n for n in slow.stored() if not n.endswith(".part")] == []
     slow.lab.exec(member, ["sh", "-c", f"rm -rf {WORKSPACE}"], check=True)
 
@@ -375,7 +383,7 @@ def toolbox(desk: Keeper) -> Path:
 def test_hosts_without_etcds_programs_are_brought_them(desk: Keeper, toolbox: Path) -> None:
     desk.write_backup(tools=NOWHERE)
     done = desk.save(code=3)
-    assert "/nowhere/etcdctl and /nowhere/etcdutl" in done.stderr
+    assert mentions(done.stderr, *NOWHERE.values())
     assert "spec.tools.upload" in done.stderr
     desk.write_backup(tools=NOWHERE | {"upload": "tools"})
     told = desk.saved()
@@ -393,7 +401,7 @@ def test_what_is_to_be_brought_is_not_there_or_does_not_run_there(desk: Keeper, 
     (toolbox / "etcdutl").unlink()
     done = desk.save(code=3)
     assert f"spec.tools.upload: {toolbox}/etcdutl: No such file or directory" in done.stderr
-    assert "asking" not in done.stderr
+    assert not progress(desk, done.stderr)
     assert desk.stored() == []
 
 
@@ -419,8 +427,8 @@ def test_a_failure_that_no_alert_hears_of_is_told_too(desk: Keeper) -> None:
         metrics=str(desk.home / "gone"), nodes=[{"name": "m1", "host": "m9", "peerURLs": ["https://m9:2380"]}]
     )
     done = desk.save(code=3)
-    assert "no member of test can provide a snapshot" in done.stderr
-    assert f"cannot write metrics to {desk.home / 'gone'}" in done.stderr
+    assert "no-member-fit" in done.stderr
+    assert mentions(done.stderr, str(desk.home / "gone"), "spec.metrics")
 
 
 def test_metrics_are_written_also_where_it_fails(desk: Keeper) -> None:
@@ -447,7 +455,7 @@ def test_metrics_are_written_also_where_it_fails(desk: Keeper) -> None:
 def test_a_directory_of_a_node_is_a_store_too(desk: Keeper) -> None:
     desk.write_backup(store={"url": "host://m3/var/lib/backups"})
     done = desk.save(code=3)
-    assert "mkdir -m 700 /var/lib/backups" in done.stderr
+    assert "-m 700 /var/lib/backups" in done.stderr
     desk.lab.exec("m3", ["mkdir", "-m", "700", "/var/lib/backups"], check=True)
     try:
         told = desk.saved()
@@ -471,8 +479,8 @@ def test_a_directory_of_a_node_is_a_store_too(desk: Keeper) -> None:
 def test_a_damaged_snapshot_is_found_out_wherever_it_lies(desk: Keeper) -> None:
     told = desk.saved()
     url = f"file://{desk.store}/{told['name']}"
-    good = desk.runbook("snapshot", "verify", url, "--identity-file", desk.identity)
-    assert "matches its sidecar" in good.stdout
+    good = desk.runbook("snapshot", "verify", url, "--identity-file", desk.identity, "--output", "json")
+    assert json.loads(good.stdout)["sidecar"]
     path = desk.store / told["name"]
     data = bytearray(path.read_bytes())
     data[len(data) // 2] ^= 1
@@ -500,5 +508,6 @@ def test_a_plain_file_is_pushed_once_it_is_proven(desk: Keeper) -> None:
     desk.snapshot.write_bytes(data)
     before = desk.stored()
     refused = desk.runbook("snapshot", "push", desk.snapshot, desk.backup, code=3)
-    assert "wrong checksum" in refused.stderr
+    assert "snapshot-invalid" in refused.stderr
+    assert data[-32:].hex()[:16] in refused.stderr, "the checksum at its end"
     assert desk.stored() == before

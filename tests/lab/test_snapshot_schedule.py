@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -117,7 +118,8 @@ def test_what_is_damaged_is_not_stored(pod: Pod) -> None:
     assert pod.run("status").returncode == 0
     done = pod.run("verify")
     assert done.returncode == 3
-    assert "sha256" in done.stderr.lower() or "checksum" in done.stderr.lower()
+    assert "snapshot-invalid" in done.stderr
+    assert re.search(r"[0-9a-f]{16}.* [0-9a-f]{16}", done.stderr), "the two checksums"
     assert pod.run("push").returncode == 3  # it would not be stored, even if it came so far
     assert stored(pod) == []
 

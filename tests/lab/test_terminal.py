@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import select
 import subprocess
 import sys
@@ -20,7 +21,8 @@ from tests.lab.kit import Desk
 from tests.patience import patient
 
 pytestmark = pytest.mark.lab
-QUESTION = "Type test to continue"
+QUESTION = r"\n\r*\n[^\n]* test [^\n]*: \Z"
+"""After an empty line, a prompt with the plan's name, where the output stops."""
 LATE = "/registry/configmaps/default/late"
 SLOW_DISK = """#!/bin/sh
 # A stand-in for a slow disk: the file that the real etcdutl wrote has half its size for some seconds.
@@ -36,9 +38,9 @@ class Terminal:
     def __init__(self, fd: int) -> None:
         self.fd, self.silence = fd, 0.0
 
-    def until(self, text: str) -> None:
+    def until(self, pattern: str) -> None:
         shown = b""
-        while text.encode() not in shown:
+        while not re.search(pattern.encode(), shown):
             began = time.monotonic()
             assert select.select([self.fd], [], [], patient(30))[0], shown[-3000:].decode(errors="replace")
             self.silence = max(self.silence, time.monotonic() - began)
@@ -77,7 +79,7 @@ def test_a_write_during_the_question_is_asked_about(fresh_lab: Callable[..., Lab
     desk.write_plan(tools={"etcdutl": "/root/slow"})
     desk.take_snapshot()
     with typed_run(desk) as terminal:
-        terminal.until(waiting.CLEAR)
+        terminal.until(re.escape(waiting.CLEAR))
         first, terminal.silence = terminal.silence, 0
         terminal.until(QUESTION)
         print(f"longest silence before the question: {terminal.silence:.2f} s; first output after {first:.2f} s")
@@ -85,5 +87,5 @@ def test_a_write_during_the_question_is_asked_about(fresh_lab: Callable[..., Lab
         desk.put(LATE, "written during the question")
         os.write(terminal.fd, b"test\n")
         terminal.answer()
-        terminal.until("(50 %)")
+        terminal.until(re.escape("(50 %)"))
     assert (desk.get("m1", "era"), desk.get("m1", LATE)) == ("kept", "")
