@@ -31,6 +31,7 @@ PROGRAMS = "runbook|kubectl|kubeadm|etcdctl|etcdutl|crictl|systemctl|journalctl|
 CODE = re.compile(
     rf"^\s*(?:{PROGRAMS}) (?!is |was |has |does |did |cannot )|^\s*(?:mv|echo|else|fi|find /) "
     r'|"\$|\$\(| && |\||; then$|; do$|/dev/null'
+    r"|^\{\} (?:rollout restart|get deployments)"  # after kubectl and its options
 )
 """A line that is a command to type, a part of a script, or a pattern with alternatives."""
 FOREIGN = (
@@ -85,7 +86,7 @@ class Scrambler(ast.NodeTransformer):
         return word.capitalize() if found[1].istitle() else word
 
 
-def environment() -> dict[str, str]:
+def environment(cache: Path = CACHE) -> dict[str, str]:
     """Compile the program with other words, and return the environment of a process that uses the result."""
     for source in ROOT.glob("runbook/**/*.py"):
         if source.is_relative_to(ROOT / "runbook/lab"):  # the stand-ins speak for other programs
@@ -93,11 +94,11 @@ def environment() -> dict[str, str]:
         tree = Scrambler(str(source.relative_to(ROOT))).visit(ast.parse(source.read_bytes()))
         code, stat = compile(tree, source, "exec", dont_inherit=True), source.stat()
         header = importlib.util.MAGIC_NUMBER + struct.pack("<3I", 0, int(stat.st_mtime), stat.st_size)  # PEP 552
-        target = CACHE / source.parent.relative_to("/") / f"{source.stem}.{sys.implementation.cache_tag}.pyc"
+        target = cache / source.parent.relative_to("/") / f"{source.stem}.{sys.implementation.cache_tag}.pyc"
         target.parent.mkdir(parents=True, exist_ok=True)
         target.write_bytes(header + marshal.dumps(code))
     inherited = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
-    return inherited | {"PYTHONPYCACHEPREFIX": str(CACHE), FLAG: "1"}
+    return inherited | {"PYTHONPYCACHEPREFIX": str(cache), FLAG: "1"}
 
 
 if __name__ == "__main__":

@@ -11,6 +11,8 @@ from collections.abc import Mapping, Sequence
 
 NOTE = "   # "
 """Separates a command from its note; a shell reads the note as a comment."""
+LABELS = ("What is true:", "What it means:", "Type next:")
+"""Of the three closing sentences."""
 
 
 class NextStep(str):
@@ -53,7 +55,7 @@ def _on_one_line(text: str) -> str:
 
 def closing(true: str, means: str, next: Sequence[NextStep]) -> list[str]:
     """Format the three closing sentences on one or more lines each. Empty ones are left out."""
-    sentences = (("What is true:", true), ("What it means:", means), ("Type next:", "\n".join(lined(next))))
+    sentences = zip(LABELS, (true, means, "\n".join(lined(next))), strict=True)
     return [f"{label:15}" + text.replace("\n", "\n" + " " * 15) for label, text in sentences if text]
 
 

@@ -8,12 +8,13 @@ from typing import Any, TextIO
 
 import click
 
+from runbook.base.errors import LABELS
 from runbook.base.terminal import is_terminal
 
 MARKS = (
     (re.compile(r"^Error:|^ *✗", re.MULTILINE), {"fg": "red", "bold": True}),
     (re.compile(r"^ *!", re.MULTILINE), {"fg": "yellow", "bold": True}),
-    (re.compile(r"^(?:What is true|What it means|Type next|Reference):", re.MULTILINE), {"bold": True}),
+    (re.compile(f"^(?:{'|'.join(map(re.escape, LABELS))}|Reference:)", re.MULTILINE), {"bold": True}),
 )
 
 

@@ -8,13 +8,14 @@ from runbook.model.states import FINISHED
 from runbook.runs.run_state import Replay
 
 ELSEWHERE = (
-    "the run was finished, or rolled back and closed, on another machine; only that machine knows the result, and the "
-    "state shown here is out of date"
+    "the run was finished, or rolled back and closed, on another machine",
+    "only that machine knows the result, and the state shown here is out of date",
 )
 PUT_BACK = "data, manifests and services were returned to their state before this run"
 """Describes the rollback, not the cluster: it may have been dead before, and a later run may have restored it."""
-REMOVING = "; `runbook finish` has started to remove the run's files, but has not finished"
-SUPERSEDED = "another machine has taken the run over; the state shown here is out of date"
+REMOVING = "`runbook finish` has started to remove the run's files, but has not finished"
+TAKEN_OVER = ("another machine has taken the run over", "the state shown here is out of date")
+SUPERSEDED = "; ".join(TAKEN_OVER)
 CLOSED = "closed: the run's files were removed from all hosts"
 UNCHANGED = "the old cluster was not changed"
 NOT_STOPPED = f"{UNCHANGED} or stopped"
@@ -34,18 +35,33 @@ def closed(past: Replay) -> str:
     return CLOSED
 
 
-def owed(past: Replay) -> list[str]:
-    """Return notes on the absent nodes, one sentence each."""
+def _only_checks_pending(past: Replay) -> bool:
+    return all(states.get(past.roles.last_change) in FINISHED for states in past.absent.values())
+
+
+def _pending(past: Replay) -> list[str]:
+    """Return statements on what is pending on the absent nodes."""
     if not past.absent or past.closed:
         return []
     names = ", ".join(past.absent)
-    if all(states.get(past.roles.last_change) in FINISHED for states in past.absent.values()):
+    if _only_checks_pending(past):
         return [f"{names}: only the last checks are pending, and `runbook resume` runs them"]
+    they, are = ("it", "is") if len(past.absent) == 1 else ("they", "are")
+    later = owing(past, past.run)
+    return [f"{names} {are} absent: once {they} {are} back, type `{later}` to run the pending steps there", OLD_ALONE]
+
+
+def owed(past: Replay) -> list[str]:
+    """Return notes on the absent nodes, one sentence each."""
+    pending = _pending(past)
+    if not pending or _only_checks_pending(past):
+        return pending
+    names = ", ".join(past.absent)
     they, them, are = ("it", "it", "is") if len(past.absent) == 1 else ("they", "them", "are")
     later = owing(past, past.run)
     spare = len(past.header.get("nodes", ())) - len(past.absent) - 1 > len(past.header.get("nodes", ())) // 2
     return [
-        f"{names} {are} absent: once {they} {are} back, type `{later}` to run the pending steps there; {OLD_ALONE}",
+        "; ".join(pending),
         *([] if spare else [f"until {they} {are} back, no other control plane may fail: etcd would lose its quorum"]),
         f"to keep {them} stopped until then, type `{KEEP_STOPPED}` on {names} (if powered off, boot without network "
         f"first); before you type `{later}`, type `{LET_START}` there",
@@ -56,19 +72,24 @@ def owed(past: Replay) -> list[str]:
 
 
 def meaning(past: Replay) -> str:
-    """Describe what the run's state means for the cluster."""
+    """Describe what the run's state means for the cluster, in one line."""
+    return "; ".join(statements(past))
+
+
+def statements(past: Replay) -> list[str]:
+    """Return what the run's state means for the cluster, for a view that shows one statement on each line."""
     if past.elsewhere:
-        return ELSEWHERE
+        return [*ELSEWHERE]
     if past.superseded:
-        return SUPERSEDED
+        return [*TAKEN_OVER]
     if past.never_began:
-        return "this run never started: no host was changed, and there is nothing to resume"
+        return ["this run never started: no host was changed, and there is nothing to resume"]
     ended = _ended(past)
     if ended:
         left = [f"the run's files are still on {', '.join(past.left)}"] if past.left else []
-        return "; ".join([ended, *left, *owed(past)[:1]])
+        return [*ended, *left, *_pending(past)]
     if past.back.number and not past.begun(past.roles.stop_api):
-        said = [meaning(past.before), "a rollback is being prepared, and has not stopped anything"]
+        said = [*statements(past.before), "a rollback is being prepared, and has not stopped anything"]
     elif not stopped(past, past.roles.stop_api):
         said = [PUT_BACK if past.begun(past.roles.stop_api) else NOT_STOPPED]
     else:
@@ -76,47 +97,48 @@ def meaning(past: Replay) -> str:
     waits = awaited(past)
     if waits:
         said.append(f"to continue or roll back, the run needs an answer from {', '.join(waits)}")
-    return "; ".join([*said, *owed(past)[:1]])
+    return [*said, *_pending(past)]
 
 
-def _ended(past: Replay) -> str:
-    """The meaning for a run that is over, or that is being removed; "" for others."""
+def _ended(past: Replay) -> list[str]:
+    """The meaning for a run that is over, or that is being removed; empty for others."""
     served = past.begun(past.roles.stop_api)
     if past.state == "rolled-back" and past.back.number:
         return _returned(past)
     if past.state == "rolled-back" and past.unproven:
-        return "a copy of the journal says that the run was rolled back; runbook has not checked that on the hosts yet"
+        return [
+            "a copy of the journal says that the run was rolled back",
+            "runbook has not checked that on the hosts yet",
+        ]
     if past.state == "rolled-back" and served:
         if past.finishing:
-            seen = f"; {last_seen(past)}" if past.served_at or past.not_serving else ""
-            return PUT_BACK + seen + ("" if past.closed else REMOVING)
+            seen = [last_seen(past)] if past.served_at or past.not_serving else []
+            return [PUT_BACK, *seen, *([] if past.closed else [REMOVING])]
         kept = f", and as discarded.db in the run's directory on {past.discarded_on}, if etcd still answered"
         where = f".{past.run}.discarded in etcd's data directory{kept}"
         discarded = f"the discarded data is kept until `runbook finish`, as {where}"
-        return f"{PUT_BACK}; {discarded}" if past.discarded_on else PUT_BACK
+        return [PUT_BACK, discarded] if past.discarded_on else [PUT_BACK]
     if past.state == "rolled-back":
         prepared = past.begun(past.roles.lock)
-        removed = "; the prepared files were removed" if prepared else ""
-        return f"{UNCHANGED}{removed}"
+        return [UNCHANGED, "the prepared files were removed"] if prepared else [UNCHANGED]
     if past.closed and served:
         others = "the other hosts" if past.left else "the hosts"
-        return f"{last_seen(past)}; the old data was removed from {others}, so {NO_ROLLBACK}"
+        return [last_seen(past), f"the old data was removed from {others}, so {NO_ROLLBACK}"]
     if past.finishing and served:
-        return f"{last_seen(past)}; `runbook finish` has started to remove the old data, so {NO_ROLLBACK}"
+        return [last_seen(past), f"`runbook finish` has started to remove the old data, so {NO_ROLLBACK}"]
     if past.state == "complete":
-        return f"{last_seen(past)}; the old data is kept until `runbook finish`"
-    return ""
+        return [last_seen(past), "the old data is kept until `runbook finish`"]
+    return []
 
 
-def _returned(past: Replay) -> str:
+def _returned(past: Replay) -> list[str]:
     """The meaning for a run with old data that a rollback has restored."""
-    said = "the old data was restored, with a higher revision than any that clients had seen"
-    said = f"{said}; {last_seen(past)}"
+    said = ["the old data was restored, with a higher revision than any that clients had seen", last_seen(past)]
     if past.closed or past.finishing:
-        return said + ("" if past.closed else REMOVING)
+        return said if past.closed else [*said, REMOVING]
     kept = f", and as discarded.db in the run's directory on {past.discarded_on}" if past.discarded_on else ""
     where = f".{past.run}.back-{past.back.number}.old in etcd's data directory{kept}"
-    return f"{said}; the data of the restored cluster is kept until `runbook finish`, as {where}"
+    return [*said, f"the data of the restored cluster is kept until `runbook finish`, as {where}"]
 
 
 def _data(past: Replay) -> str:

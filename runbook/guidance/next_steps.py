@@ -12,6 +12,8 @@ from runbook.guidance.run_commands import answering, without
 from runbook.model.states import Verdict, View
 from runbook.runs.run_state import Replay
 
+SILENT = "does not answer now"
+
 
 class Sentences(TypedDict):
     """The sentences as keyword arguments of an error."""
@@ -106,7 +108,7 @@ def objections(views: Mapping[str, View]) -> str:
     return "; ".join(host_facts.together(saw)) or "not done"
 
 
-def _true(past: Replay, views: Mapping[str, View], silence: str = "does not answer now") -> str:
+def _true(past: Replay, views: Mapping[str, View], silence: str = SILENT) -> str:
     known = host_facts.gather(past.lines, past)
     known |= {host: host_facts.Fact() for host in views if host and host not in known}
     silent = {h for h, fact in known.items() if fact.silent} | {

@@ -120,7 +120,7 @@ def text(document: Mapping[str, Any], past: Replay) -> str:
         *((f"on {', '.join(hosts)}", said) for said, hosts in _by_state(document, past).items()),
         *_labelled("absent", explanation.owed(past)),
         *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),
-        *_labelled("means", document["means"].split("; ")),
+        *_labelled("means", explanation.statements(past)),
         *_labelled("other runs", [f"{o['run']} ({o['state']}): runbook status {o['run']}" for o in document["others"]]),
         *_labelled("note", _none_open(document["all_closed"])),
     ]

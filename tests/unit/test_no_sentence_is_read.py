@@ -3,38 +3,44 @@
 from __future__ import annotations
 
 import ast
+import os
 import re
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
-from tests.support import scrambled
+from tests.scrambled import ROOT, environment
 from tests.support.source import modules
 
-ROOT = Path(__file__).parents[2]
+PLAIN = {name: value for name, value in os.environ.items() if name != "PYTHONPYCACHEPREFIX"}
+"""The environment with the program's own words, even if this test runs scrambled."""
 
 
-def played(*words: str) -> list[str]:
-    argv = [sys.executable, "-m", scrambled.__name__, *words]
-    return subprocess.run(argv, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
+@pytest.fixture(scope="module")
+def scrambled(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
+    """An environment with a cache of its own: other tests may be reading the shared one."""
+    return environment(tmp_path_factory.mktemp("scrambled"))
+
+
+def printed(env: dict[str, str], *arguments: str) -> str:
+    argv = [sys.executable, *arguments]
+    return subprocess.run(argv, cwd=ROOT, env=env, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
 @pytest.mark.slow
-def test_with_other_words_the_program_does_the_same() -> None:
-    plain = played()
+def test_with_other_words_the_program_does_the_same(scrambled: dict[str, str]) -> None:
+    plain, other = (printed(env, "-m", "tests.support.stories").splitlines() for env in (PLAIN, scrambled))
     assert any("bump-too-small" in line for line in plain)
-    assert played("other words") == plain
+    assert other == plain
 
 
 @pytest.mark.slow
-def test_the_words_are_really_replaced() -> None:
-    change = "from tests.support import scrambled; scrambled.scramble('x');"
+def test_the_words_are_really_replaced(scrambled: dict[str, str]) -> None:
     title = "from runbook.procedures.kubeadm.steps.outage import StopEtcd; print(StopEtcd.title())"
-    argv = [sys.executable, "-c", change + title]
-    said = subprocess.run(argv, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout
-    assert not {"stop", "etcd", "every", "until", "container"} & set(said.lower().split())
+    plain, other = (printed(env, "-c", title).split() for env in (PLAIN, scrambled))
+    assert len(plain) == len(other) > 3
+    assert not set(plain) & set(other)
 
 
 SEARCHES = {"startswith", "endswith", "partition", "rpartition", "split", "removeprefix", "removesuffix", "replace"}
@@ -45,7 +51,6 @@ READERS = {
     "checks/preflight/distribution.py": (3, "a script's lines of kind and name"),
     "checks/preflight/members.py": (1, "etcdctl"),
     "checks/preflight/snapshot_integrity.py": (1, "a placeholder in a script"),
-    "cli/colour.py": (1, "the labels of an error, only to make them bold"),
     "cluster/container_logs.py": (3, "etcd and kube-apiserver"),
     "cluster/member_view.py": (1, "etcd"),
     "diagnose/collect.py": (2, "the mark that a script leaves where it cuts a log"),

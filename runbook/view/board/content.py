@@ -55,6 +55,7 @@ WORDS: Mapping[Mark, str] = {
     Mark.ABSENT: "absent",
 }
 """The state of a step on one host."""
+OVER = "The run has ended. This page is not updated any more."
 MESSAGES = 12
 """How many of the latest messages the page has."""
 
@@ -101,9 +102,7 @@ def content(past: Replay, engine: AtWork | None, plan: Plan | None = None, bound
         "plan": plan_name,
         "state": state,
         "why": "" if past.refused else past.why,
-        "note": "The run has ended. This page is not updated any more."
-        if over
-        else f"As of {datetime.now(UTC):%H:%M:%S} UTC",
+        "note": OVER if over else f"As of {datetime.now(UTC):%H:%M:%S} UTC",
         "outage": outage,
         "outage-times": outage_times,
         "now": now,
@@ -111,7 +110,7 @@ def content(past: Replay, engine: AtWork | None, plan: Plan | None = None, bound
         "lost": lost,
         "lost-since": lost_since,
         "steps": [_step(row) for row in tracker.rows.values()],
-        "means": [("", said) for said in report["outcome"]["means"].split("; ")],
+        "means": [("", said) for said in report["outcome"]["statements"]],
         "next": list(_next(past, engine, report)),
         "findings": _findings(past.lines),
         "loss": [("", saw) for saw in report["lost"]["saw"]] if _counts(report["lost"], past) else [],

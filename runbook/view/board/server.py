@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from runbook.view.board.access import Access
     from runbook.view.board.content import Content
 
+UNREADABLE = "Out of date: the journal of the run cannot be read."
 PACE = 1.0
 """Seconds between two looks at the journal."""
 STREAMS = 32
@@ -56,7 +57,7 @@ class Latest:
                 try:
                     self._content = self._read()
                 except RunbookError:
-                    old = {**self._content.parts, "note": "Out of date: the journal of the run cannot be read."}
+                    old = {**self._content.parts, "note": UNREADABLE}
                     self._content = replace(self._content, parts=old)
                 self._read_at = time.monotonic()
             return self._content

@@ -28,6 +28,7 @@ PHASES = {
     Phase.VERIFY: "VERIFY: the restored cluster serves",
 }
 BARRIER = "--- barrier: every host must be done first ---"
+NO_UNDO = "nothing to undo"
 PAGE = 60
 
 
@@ -101,4 +102,4 @@ def _on(whole: RunOutline, s: StepPart) -> str:
 
 
 def _undo(s: StepPart) -> str:
-    return s.step.undo_short or "nothing to undo"
+    return s.step.undo_short or NO_UNDO

@@ -112,6 +112,6 @@ def if_interrupted(past: Replay, run: str) -> list[str]:
     steps = [f"{step.command}{f'   # {step.note}' if step.note else ''}" for step in run_commands.advice(past, run)]
     return [
         "Ctrl-C stops this command now; commands already started on the hosts keep running",
-        *explanation.meaning(past).split("; "),
+        *explanation.statements(past),
         *steps[:2],
     ]

@@ -50,6 +50,7 @@ def document(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> d
             "accepted": past.accepted,
             "superseded": past.outdated,
             "means": explanation.meaning(past),
+            "statements": explanation.statements(past),
         },
         "began": lines[0]["at"] if lines else "",
         "ended": lines[-1]["at"] if lines else "",

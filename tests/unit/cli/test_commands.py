@@ -14,7 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.guidance import explanation, foreign_lock, host_facts, preconditions, run_commands
+from runbook.base.errors import LABELS
+from runbook.guidance import explanation, foreign_lock, host_facts, next_steps, preconditions, run_commands
 from runbook.hosts import connecting
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import Binding
@@ -22,19 +23,31 @@ from runbook.model.transport import LOCK
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
 from runbook.runs.signing import MECHANICS, Key
-from tests.fake.desk import Desk
+from tests.fake.desk import Desk, Typed
 from tests.fake.hosts import Fuse
+from tests.support.golden import golden
 from tests.support.journal_chain import chained
 from tests.support.patching import everywhere
+from tests.support.steady import lines_with, steady_golden
 
 pytestmark = pytest.mark.slow
+WHO = r"other-1, .*eve@laptop.*14:00:00 UTC.*14:00:00 UTC \(1 min "
 OTHER = '{"run": "other-1", "holder": "eve@laptop", "since": "2026-04-09T14:00:00Z"}\n'
-WHO = "other-1, by eve@laptop, since 2026-04-09 14:00:00 UTC, last sign of life 2026-04-09 14:00:00 UTC (1 min ago)"
 
 
 @pytest.fixture
 def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
     return Desk(tmp_path, monkeypatch)
+
+
+def error_of(typed: Typed) -> str:
+    """The error, without the progress before it and the commands after it."""
+    return re.sub(r"crash-\S+", "crash-<ID>", typed.err[typed.err.index("Error: ") :].partition(LABELS[-1])[0])
+
+
+def commands_of(typed: Typed) -> list[str]:
+    """The next commands without their notes."""
+    return [line.partition("   # ")[0] for line in typed.next]
 
 
 def lock(desk: Desk, *hosts: str, text: str = OTHER) -> None:
@@ -60,14 +73,14 @@ def test_a_run_that_meets_another_says_that_alone(desk: Desk) -> None:
         Finding("DataDirectory", "m1", Severity.WARNS, "data of an earlier run", "runbook finish other-1"),
     ]
     typed = desk.type("run", str(desk.plan_path), "--yes", code=6)
-    assert f"m1, m2, m3: {WHO}\n" in typed.err
+    assert re.search(f"m1, m2, m3: {WHO}", typed.err)
     assert foreign_lock.MEANS in typed.err
-    assert "no host is changed" in typed.err
-    for wrong in ("etcd.yaml is missing", "runbook finish", "as it was", explanation.UNCHANGED):
+    steady_golden(error_of(typed), *typed.next)
+    for wrong in ("etcd.yaml is missing", "runbook finish", explanation.UNCHANGED):
         assert wrong not in typed.err
-    assert typed.next[0] == "ask eve@laptop; on that machine, type: runbook status other-1"
+    assert re.search("eve@laptop.* other-1$", typed.next[0])
     assert typed.next[1].startswith("runbook adopt --host root@10.0.1.10 --run other-1 --identity-file ")
-    assert typed.next[-1] == f"runbook preview --check {desk.quoted}   # once the other run has ended"
+    assert commands_of(typed)[-1] == f"runbook preview --check {desk.quoted}"
 
 
 def test_a_check_before_says_the_same(desk: Desk) -> None:
@@ -77,14 +90,14 @@ def test_a_check_before_says_the_same(desk: Desk) -> None:
         Finding("Manifests", "m1", Severity.BLOCKS, "etcd.yaml is missing", "put it back"),
     ]
     typed = desk.type("preview", str(desk.plan_path), "--check", code=6)
-    assert f"m2: {WHO}" in typed.err
+    assert re.search(f"m2: {WHO}", typed.err)
     assert "etcd.yaml is missing" not in typed.out + typed.err
 
 
 def test_a_lock_that_is_taken_just_before_ours(desk: Desk) -> None:
     lock(desk, "m3")
     typed = desk.type("run", str(desk.plan_path), "--yes", code=6)
-    assert f"m3: {WHO}" in typed.err
+    assert re.search(f"m3: {WHO}", typed.err)
     assert '{"run"' not in typed.err
 
 
@@ -95,7 +108,7 @@ def test_a_holder_that_this_machine_knows_is_named_with_its_commands(desk: Desk)
     typed = desk.type("run", str(desk.plan_path), "--yes", code=6)
     assert typed.next[0] == f"runbook status {first.id}"
     assert any(command.startswith(f"runbook rollback {first.id}") for command in typed.next)
-    assert "ask eve" not in typed.err
+    assert not any("eve@laptop" in command for command in typed.next)
 
 
 def test_a_holder_that_is_at_work_here_is_left_alone(desk: Desk) -> None:
@@ -114,8 +127,8 @@ def test_an_old_run_under_the_lock_of_a_new_one(desk: Desk, words: tuple[str, ..
     old, new = desk.restore(), desk.restore(code=4)  # the second is halted in its outage: its bump is too small
     before = {name: host.tree() for name, host in desk.world.hosts.items()}
     typed = desk.type(words[0], old.id, *words[1:], code=6)
-    assert f"m1, m2, m3: {new.id}, by {runs.holder()}, since 2026-04-09 14:00:00 UTC" in typed.err
-    assert "last sign of life" in typed.err
+    assert re.search(f"m1, m2, m3: {new.id}, .*{re.escape(runs.holder())}, .*2026-04-09 14:00:00 UTC", typed.err)
+    steady_golden(error_of(typed))
     assert typed.next[0] == f"runbook status {new.id}"
     assert any(command.startswith(f"runbook rollback {new.id}") for command in typed.next)
     assert "{" not in typed.err
@@ -136,7 +149,7 @@ def test_a_lock_that_nobody_can_read(desk: Desk) -> None:
     lock(desk, "m1", text="what is this")
     desk.findings["preflight"].append(Finding("Locks", "m1", Severity.HELD, f"{LOCK} is there: what is this", "look"))
     typed = desk.type("run", str(desk.plan_path), "--yes", code=6)
-    assert f"m1 is locked: {LOCK} is there: what is this" in typed.err
+    assert re.search(f"Error: m1 .*: {LOCK} is there: what is this", typed.err)
     assert typed.next[0].startswith("ssh ")
     assert f" root@10.0.1.10 rm {LOCK}   # " in typed.next[0]
 
@@ -154,8 +167,8 @@ def test_a_refused_run_tells_each_thing_once(desk: Desk) -> None:
     assert typed.err.count("an old kernel") == 1
     assert "! m1, m2, m3: an old kernel → upgrade it" in typed.err
     assert typed.err.count("swap is on") == 1, "in the error, which has the advice too"
-    assert "✗ m1, m2, m3: swap is on\n      do: ssh m1 swapoff -a (likewise on m2, m3)" in typed.err
-    assert "refused" in typed.err
+    assert re.search(r"✗ m1, m2, m3: swap is on\n      do: ssh m1 swapoff -a \(.* m2, m3\)", typed.err)
+    steady_golden(error_of(typed))
     assert "rolled-back" not in typed.err
     assert typed.next == [f"runbook preview --check {desk.quoted}", f"runbook run {desk.quoted}"]
 
@@ -166,17 +179,19 @@ def test_a_refused_run_is_called_so(desk: Desk) -> None:
     assert run.id not in desk.type("runs").out
     assert desk.type("runs", "--all").out.splitlines()[1].split()[:2] == [run.id, "refused"]
     text = desk.type("status", run.id).out
-    assert "refused, nothing was changed" in text
+    golden(lines_with(text, "state  "))
     assert explanation.UNCHANGED in text
     document = json.loads(desk.type("status", run.id, "--output", "json").out)
     assert (document["state"], document["refused"]) == ("rolled-back", True)
-    assert "was refused: there is nothing to resume" in desk.type("resume", run.id, code=2).err
+    typed = desk.type("resume", run.id, code=2)
+    assert "nothing-to-resume" in typed.err
+    golden(typed.err.splitlines()[0])
 
 
 def test_a_run_that_failed_while_preparing_says_that_it_tidied_up(desk: Desk) -> None:
     desk.world.etcdutl_fails = "m3"
     typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
-    assert "no host is changed; the preparation was undone" in typed.err
+    golden(lines_with(typed.err, LABELS[0]))
     assert "m3: " in typed.err
     assert "no space left" in typed.err
 
@@ -193,10 +208,9 @@ def test_the_verdict_comes_first(desk: Desk) -> None:
     typed = desk.type("preview", str(desk.plan_path), "--check", code=3)
     lines = typed.out.splitlines()
     assert lines[-1].startswith("digest: ")
-    assert "No host was contacted" not in typed.out
+    golden(lines_with(typed.out, "PREVIEW: "), typed.err.splitlines()[0])
     verdict = typed.out.partition("PREVIEW: ")[0]
-    assert "\n1 blocking finding (m1, m2), 1 warning (plan)\n" in verdict
-    assert typed.err.startswith("Error: 1 blocking finding (m1, m2); ")
+    assert re.search(r"\n1 [a-z ]+ \(m1, m2\), 1 \w+ \(plan\)\n", verdict)
     assert [line.partition("   # ")[0] for line in typed.next] == [f"runbook preview --check {desk.quoted}"]
 
 
@@ -211,17 +225,17 @@ def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(desk: Desk) -> 
     known = (Binding(sha256="$SHA256"), "NOT READ YET")
     everywhere(desk.patch, "runbook.restore.binding.binding_for_checks", lambda _: known)
     unknown = desk.type("preview", str(desk.plan_path), "--check").out
-    assert "not known before the run" in unknown
+    golden(lines_with(unknown, "sha256"))
     assert "NOT READ YET" in unknown
     saw = f"/opt/etcd.db: 24 KiB, revision 51, sha256 {'7e' * 32}"
     desk.findings["preflight"] += [Finding("SnapshotWhole", "m2", Severity.OK, saw, value="7e" * 32)]
     found = desk.type("preview", str(desk.plan_path), "--check").out
-    assert f"{'7e' * 32}, as found on m2 just now; the digest below does not cover" in found.partition("HOSTS")[0]
-    assert "not known before the run" not in found
+    assert "7e" * 32 in found.partition("HOSTS")[0]
+    golden(lines_with(found, "sha256"))
     assert "NOT READ YET" not in found
     assert found.splitlines()[-1] == unknown.splitlines()[-1]
     desk.findings["preflight"] = [Finding("SnapshotWhole", "m2", Severity.BLOCKS, saw)]
-    assert "not known before the run" in desk.type("preview", str(desk.plan_path), "--check", code=3).out
+    golden(lines_with(desk.type("preview", str(desk.plan_path), "--check", code=3).out, "sha256"))
 
 
 def test_a_sum_that_the_plan_says_is_what_its_digest_speaks_of(desk: Desk) -> None:
@@ -236,7 +250,7 @@ def test_a_sum_that_the_plan_says_is_what_its_digest_speaks_of(desk: Desk) -> No
 
 
 def test_a_preview_without_a_check_has_connected_to_nothing(desk: Desk) -> None:
-    assert "No host was contacted" in desk.type("preview", str(desk.plan_path)).out
+    golden(lines_with(desk.type("preview", str(desk.plan_path)).out, "PREVIEW: "))
 
 
 def test_a_check_for_programs_is_one_document(desk: Desk) -> None:
@@ -261,8 +275,9 @@ def test_a_missing_local_file_is_named_by_the_plans_key(desk: Desk, name: str, k
     ):
         typed = desk.type(*words, code=code)
         said = typed.out + typed.err
-        assert f"{key}: cannot read {desk.home / name}: No such file or directory" in said
-        assert ("ssh -i KEYFILE root@10.0.1.10 true" if name == "key" else "ssh-keyscan 10.0.1.10 10.0.1.11") in said
+        assert re.search(f"{key}: .* {re.escape(str(desk.home / name))}: No such file or directory", said)
+        assert (" -i KEYFILE root@10.0.1.10 " if name == "key" else "ssh-keyscan 10.0.1.10 10.0.1.11") in said
+    golden(lines_with(said, "root@10.0.1.10", "ssh-keyscan"))
     assert replay_run(run).state == "complete"
     assert len(runs.all_runs()) == 1
 
@@ -270,10 +285,7 @@ def test_a_missing_local_file_is_named_by_the_plans_key(desk: Desk, name: str, k
 def test_a_check_that_could_ask_no_host_does_not_say_that_it_did(desk: Desk) -> None:
     (desk.home / "key").unlink()
     told = desk.type("preview", str(desk.plan_path), "--check", code=3).out
-    assert "No host was contacted, and nothing was changed: 1 blocking finding (plan)." in told
-    assert "NOT CHECKED: no host could be asked" in told
-    assert "were asked" not in told
-    assert "CHECKED JUST NOW" not in told
+    golden(lines_with(told, "PREVIEW: ", "CHECKED"))
     assert f"\n{connecting.LOCAL_FILES_TITLE} " in told
     assert "LocalFiles" not in told
 
@@ -286,9 +298,9 @@ def test_a_runs_own_plan_is_never_to_be_edited(desk: Desk) -> None:
     (desk.home / "known").rename(desk.home / "found")
     typed = desk.type("resume", run.id, code=4)
     copy = desk.home / "fake-resumed.yaml"
-    words = f"cp {run.plan_path} {copy}, correct spec.ssh.knownHostsFile in {copy}, then: "
-    assert f"{words}runbook resume {run.id} --plan {copy}" in typed.err
-    assert f"correct spec.ssh.knownHostsFile in {run.plan_path}" not in typed.err
+    assert f" {run.plan_path} {copy}, " in typed.err
+    assert f" {run.id} --plan {copy}" in typed.err
+    steady_golden(typed.err[typed.err.index("Error: ") :])
     copy.write_text(run.plan_path.read_text().replace("knownHostsFile: known", "knownHostsFile: found"))
     desk.type("resume", run.id, "--plan", str(copy), code=None)
     assert "settings" in [line["event"] for line in run.lines()]
@@ -315,7 +327,7 @@ def test_a_runs_plan_that_is_not_there_is_brought_back_by_adopt(desk: Desk) -> N
         assert f"{run.plan_path}: No such file or directory" in typed.err
         assert "run-plan-missing" in typed.err
         again = " ".join(["runbook", *(w for w in words if w != "--yes")])
-        assert typed.next[1:] == [f"cp {desk.quoted} {run.plan_path}   # restores the approved plan", again]
+        assert commands_of(typed)[1:] == [f"cp {desk.quoted} {run.plan_path}", again]
     assert run.id in desk.type("report", run.id).out
     assert json.loads(desk.type("report", run.id, "--output", "json").out)["run"] == run.id
     page = desk.type("report", run.id, "--output", "html").out
@@ -325,8 +337,7 @@ def test_a_runs_plan_that_is_not_there_is_brought_back_by_adopt(desk: Desk) -> N
 
 def adopted(desk: Desk, run: runs.Run, host: str = "10.0.1.10") -> str:
     login = f"--identity-file {desk.home / 'key'} --known-hosts-file {desk.home / 'known'}"
-    why = "fetches the approved plan from the hosts"
-    return f"runbook adopt --host root@{host} --run {run.id} {login}   # {why}"
+    return f"runbook adopt --host root@{host} --run {run.id} {login}"
 
 
 def test_a_file_that_is_not_the_approved_plan_is_not_called_so(desk: Desk) -> None:
@@ -334,10 +345,12 @@ def test_a_file_that_is_not_the_approved_plan_is_not_called_so(desk: Desk) -> No
     run = desk.restore()
     run.plan_path.unlink()
     desk.plan_path.write_text(desk.plan_path.read_text() + "# another one\n")
-    assert desk.type("rollback", run.id, "--discard-writes", code=4).next[1] == adopted(desk, run)
+    known = desk.type("rollback", run.id, "--discard-writes", code=4)
+    assert commands_of(known)[1] == adopted(desk, run)
     desk.plan_path.write_text(desk.plan_path.read_text().replace("name: fake", "name: other"))
-    hosts = f"runbook adopt --run {run.id} --host HOST   # HOST: any host of the run; fetches the approved plan"
-    assert desk.type("rollback", run.id, "--discard-writes", code=4).next[1] == hosts
+    unknown = desk.type("rollback", run.id, "--discard-writes", code=4)
+    assert commands_of(unknown)[1] == f"runbook adopt --run {run.id} --host HOST"
+    golden(known.next[1], unknown.next[1])
 
 
 def test_an_edited_plan_is_brought_back_and_the_same_command_typed_again(desk: Desk) -> None:
@@ -346,9 +359,10 @@ def test_an_edited_plan_is_brought_back_and_the_same_command_typed_again(desk: D
     for words in (("rollback", run.id, "--discard-writes"), ("finish", run.id, "--yes"), ("report", run.id)):
         again = " ".join(["runbook", *(w for w in words if w != "--yes")])
         typed = desk.type(*words, code=2)
-        assert typed.next == [f"cp {desk.quoted} {run.plan_path}   # restores the approved plan", again]
+        assert commands_of(typed) == [f"cp {desk.quoted} {run.plan_path}", again]
+    golden(typed.next[0])
     desk.plan_path.unlink()
-    assert desk.type("finish", run.id, "--yes", code=2).next == [adopted(desk, run), f"runbook finish {run.id}"]
+    assert commands_of(desk.type("finish", run.id, "--yes", code=2)) == [adopted(desk, run), f"runbook finish {run.id}"]
 
 
 def test_other_settings_in_an_edited_plan_go_on_by_a_copy(desk: Desk) -> None:
@@ -378,7 +392,8 @@ def test_a_journal_that_cannot_be_bound_to_its_plan_is_damaged(desk: Desk) -> No
     assert key is not None
     run.journal_path.write_bytes(chained(key, {k: v for k, v in lines[0].items() if k not in MECHANICS}))
     typed = desk.type("rollback", run.id, code=4)
-    assert "journal.jsonl:1: the journal is damaged: " in typed.err
+    assert "journal.jsonl:1: " in typed.err
+    assert "journal-damaged" in typed.err
 
 
 @pytest.mark.parametrize("words", [("status",), ("runs",), ("resume",), ("report",)])
@@ -392,7 +407,8 @@ def test_a_line_that_says_nothing_takes_no_command_down(desk: Desk, words: tuple
     last = {name: value for name, value in last.items() if name not in MECHANICS}
     run.journal_path.write_bytes(chained(key, last, after=run.journal_path.read_bytes()))
     typed = desk.type(*words, code=0 if words == ("runs",) else 4)
-    assert f"journal.jsonl:{len(raw) + 1}: the journal is damaged" in typed.out + typed.err
+    assert f"journal.jsonl:{len(raw) + 1}: " in typed.out + typed.err
+    assert words == ("runs",) or "journal-damaged" in typed.err
 
 
 def test_a_run_that_was_killed_before_its_first_line_has_a_name_and_never_began(desk: Desk) -> None:
@@ -401,9 +417,9 @@ def test_a_run_that_was_killed_before_its_first_line_has_a_name_and_never_began(
     document = json.loads(desk.type("status", run.id, "--output", "json").out)
     assert (document["run"], document["never_began"], document["next"]) == (run.id, True, ["runbook run PLAN"])
     text = desk.type("status", run.id).out
-    assert "never began" in text
+    assert replay_run(run).shown_state in text
     assert "runbook resume" not in text
-    assert desk.type("runs").out.splitlines()[1].startswith(f"{run.id}  never began")
+    steady_golden(desk.type("runs").out.splitlines()[1])
     assert "run-never-began" in desk.type("resume", run.id, code=2).err
 
 
@@ -419,19 +435,18 @@ def test_a_forgotten_machine_hears_why_and_is_not_sent_to_resume(desk: Desk) -> 
         host.put(f"/var/lib/etcd-runbook/{run.id}/epoch", "7")
         host.put(f"/var/lib/etcd-runbook/{run.id}/journal.jsonl", run.journal_path.read_text())
     typed = desk.type("resume", run.id, code=6)
-    assert "another machine has taken this run over: m1, m2, m3: " in typed.err
+    assert ": m1, m2, m3: " in error_of(typed)
+    golden(error_of(typed).splitlines()[0])
     adopt = f"runbook adopt --host root@10.0.1.10 --run {run.id} --identity-file {desk.home / 'key'}"
     for said in (typed, desk.type("status", run.id)):
         text = said.out + said.err
-        assert f"ask who took {run.id} over; on that machine, type: runbook status {run.id}" in text
+        steady_golden(*text.splitlines()[-2:])
         assert adopt in text
-        assert "that machine is lost" in text
         assert "runbook resume fake" not in text
-        assert all(part in text for part in explanation.SUPERSEDED.split("; "))
+        assert all(part in text for part in explanation.TAKEN_OVER)
     typed = desk.type("finish", run.id, "--yes", code=2)
-    assert f"{run.id} was in the outage when another machine took it over: " in typed.err
     assert "run-not-finished" in typed.err
-    assert " UTC, when a host last answered this machine:\n" in typed.err.partition("What is true:  as of 20")[2]
+    steady_golden(error_of(typed))
 
 
 def test_a_rollback_whose_consent_nobody_knows_asks_for_it(desk: Desk) -> None:
@@ -475,8 +490,9 @@ def test_not_confirmed_and_interrupted_at_the_question_say_that_nothing_was_chan
     with pytest.raises(RunbookError) as caught:
         confirm(False, "runbook finish x")("Remove it?")
     error = caught.value
-    assert (error.code, error.true, error.next) == (code, "nothing was changed", ("runbook finish x",))
-    assert error.message.startswith(("not confirmed", "interrupted, not confirmed"))
+    assert (error.code, error.next) == (code, ("runbook finish x",))
+    assert error.reference == {2: "not-confirmed", 130: "interrupted"}[code]
+    golden(error.message, error.true)
 
 
 def test_ctrl_c_before_a_run_says_that_nothing_was_changed(desk: Desk) -> None:
@@ -485,7 +501,7 @@ def test_ctrl_c_before_a_run_says_that_nothing_was_changed(desk: Desk) -> None:
 
     everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", interrupt)
     typed = desk.type("run", str(desk.plan_path), "--yes", code=130)
-    assert "nothing was changed" in typed.err
+    golden(error_of(typed))
 
 
 # Part-way.
@@ -497,10 +513,9 @@ def test_a_silent_host_is_waited_for(desk: Desk) -> None:
     desk.silent = {"m2"}
     typed = desk.type("rollback", run.id, "--discard-writes", code=4)
     assert "m2" in typed.err
-    assert "this command changed nothing" in typed.err
-    assert "m1, m3: the restored cluster was verified" in typed.err
-    assert "does not answer now" in typed.err
-    assert typed.next[0] == f"runbook rollback {run.id} --discard-writes   # once m2 answers"
+    assert next_steps.SILENT in typed.err
+    steady_golden(error_of(typed), typed.next[0])
+    assert commands_of(typed)[0] == f"runbook rollback {run.id} --discard-writes"
     assert typed.next[1].startswith(f"runbook rollback {run.id} --discard-writes --without m2   # ")
 
 
@@ -515,16 +530,16 @@ def test_a_halt_with_a_silent_host(desk: Desk) -> None:
         desk.type("rollback", run.id, "--discard-writes", code=None)
     lost = next(name for name, host in desk.world.hosts.items() if not host.reachable)
     assert f" {lost}" in typed.err
-    assert "does not answer now" in typed.err
-    assert typed.next[0].endswith(f", once {lost} answers")
+    assert next_steps.SILENT in typed.err
+    assert lost in typed.next[0].partition("   # ")[2]
     assert typed.next[1].startswith(f"runbook resume {run.id} --plan {desk.quoted}")
     lines = typed.err.splitlines()
     told = [line for line in lines if "no answer: the connection was lost" in line]
     assert all(line.count("the connection was lost") == 1 for line in told)
     text = desk.type("status").out
-    assert "last seen " in text
+    assert re.search(r"^on m.* \d[\d.]* (s|min) \w+: ", text, re.MULTILINE), "how long ago a host was seen"
     assert f" {lost}" in text
-    assert "no runbook process" in text
+    steady_golden(lines_with(text, "process  "))
 
 
 def test_a_secret_that_is_mistyped(desk: Desk) -> None:
@@ -542,7 +557,7 @@ def test_a_secret_that_is_mistyped(desk: Desk) -> None:
     typed = desk.type("run", str(desk.plan_path), "--yes", code=4)
     run = runs.all_runs()[0]
     assert 'm1, m2, m3: Error from server (NotFound): secrets "knwon" not found' in typed.err
-    assert "the scheduler and the controller-manager are stopped" in typed.err
+    golden(lines_with(typed.err, LABELS[1]))
     assert any(
         command.startswith(f"runbook resume {run.id} --plan {desk.quoted}   # ") and "spec.verify.secrets" in command
         for command in typed.next
@@ -561,8 +576,8 @@ def test_what_to_type_after_success_says_what_it_does(desk: Desk) -> None:
     typed = desk.type("run", str(desk.plan_path), "--yes")
     run = runs.all_runs()[0].id
     assert typed.out.splitlines()[0].startswith(f"{run}: complete")
-    assert re.search(rf"runbook finish {run} +# when the cluster is healthy: removes the old data", typed.out)
-    assert re.search(rf"runbook rollback {run} --discard-writes +# back to the old data: discards writes", typed.out)
+    assert {f"runbook finish {run}", f"runbook rollback {run} --discard-writes"} <= set(re.split(r"\s{2,}", typed.out))
+    steady_golden(typed.out.partition(LABELS[-1])[2])
 
 
 def test_a_rollback_without_consent_is_not_sent_to_resume(desk: Desk) -> None:
@@ -570,12 +585,12 @@ def test_a_rollback_without_consent_is_not_sent_to_resume(desk: Desk) -> None:
     typed = desk.type("rollback", code=2)
     assert typed.next[0].startswith(f"runbook rollback {run.id} --discard-writes")
     assert "resume" not in typed.err
-    assert "this command changed nothing" in typed.err
+    steady_golden(error_of(typed))
 
 
 def test_where_there_is_nothing_to_do_no_host_was_asked_and_it_says_so(desk: Desk) -> None:
     desk.restore()
-    assert "\nWhat is true:  as of 20" in desk.type("resume").out
+    golden(lines_with(desk.type("resume").out, LABELS[0]))
 
 
 def test_one_command_has_one_result_line(desk: Desk) -> None:
@@ -598,7 +613,7 @@ def test_a_plan_with_errors_ends_with_what_to_type(desk: Desk) -> None:
     desk.plan_path.write_text(desk.plan_path.read_text().replace("peerURLs", "peerURLS", 1))
     typed = desk.type("run", str(desk.plan_path), "--yes", code=2)
     assert typed.err.startswith(f"{desk.plan_path}:7:")
-    assert "nothing was changed" in typed.err
+    golden(lines_with(typed.err, LABELS[0]))
     assert [one.partition("   # ")[0] for one in typed.next] == [f"runbook validate {desk.quoted}"]
 
 
@@ -614,7 +629,8 @@ def test_a_plan_that_is_not_there_is_looked_for(desk: Desk) -> None:
 
 def test_a_labs_snapshot_into_no_directory_is_a_users_mistake(desk: Desk) -> None:
     typed = desk.type("lab", "snapshot", str(desk.home / "no/x.db"), code=2)
-    assert f"the directory {desk.home / 'no'} does not exist" in typed.err
+    assert f" {desk.home / 'no'} " in typed.err
+    golden(error_of(typed))
 
 
 def test_a_crash_in_a_run_says_where_it_stands(desk: Desk) -> None:
@@ -624,7 +640,8 @@ def test_a_crash_in_a_run_says_where_it_stands(desk: Desk) -> None:
     everywhere(desk.patch, "runbook.engine.engine.Engine._enter", crash)
     typed = desk.type("run", str(desk.plan_path), "--yes", code=1)
     run = runs.all_runs()[0]
-    assert f"ZeroDivisionError: oh; details are in {desk.home / 'state/crash-'}" in typed.err
+    assert "ZeroDivisionError: oh; " in typed.err
+    assert str(desk.home / "state/crash-") in typed.err
     assert explanation.NOT_STOPPED in typed.err
     assert typed.next[0].startswith(f"runbook resume {run.id}")
 
@@ -635,7 +652,7 @@ def test_a_crash_outside_a_run(desk: Desk) -> None:
 
     everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", crash)
     typed = desk.type("run", str(desk.plan_path), "--yes", code=1)
-    assert "this command started no step of a run" in typed.err
+    golden(error_of(typed))
     assert typed.next[0].startswith("runbook runs")
 
 
@@ -647,7 +664,7 @@ def test_a_crash_after_a_run_does_not_look_like_a_failed_run(desk: Desk) -> None
     typed = desk.type("run", str(desk.plan_path), "--yes", code=0)
     run = runs.all_runs()[0]
     assert f"{run.id}: complete" in typed.out
-    assert f"details are in {desk.home / 'state/crash-'}" in typed.out
+    assert str(desk.home / "state/crash-") in typed.out
 
 
 def test_the_handlers_of_signals_are_given_back(desk: Desk) -> None:
@@ -675,10 +692,11 @@ def test_status_after_the_only_run_was_finished(desk: Desk) -> None:
     text = desk.type("status").out
     assert text.split()[:2] == ["run", run.id]
     assert "complete, closed" in text
-    assert "no run is open: the only one known on this machine is closed" in text
+    (note,) = re.findall(r"^note +(.*)", text, re.MULTILINE)
+    golden(note)
     document = json.loads(desk.type("status", "--output", "json").out)
     assert (document["run"], document["closed"], document["all_closed"]) == (run.id, True, 1)
-    assert "no run is open" not in desk.type("status", run.id).out
+    assert note not in desk.type("status", run.id).out
     assert "run-ambiguous" in desk.type("resume", code=2).err
 
 
@@ -694,7 +712,7 @@ def test_while_the_first_engine_lives_every_other_command_ends_with_6(desk: Desk
     run = desk.restore()
     with run.locked():
         typed = desk.type(words[0], run.id, *words[1:], code=6)
-    assert f"process {os.getpid()} of " in typed.err
+    assert f" {os.getpid()} " in typed.err
     assert "--discard-writes" not in typed.err
 
 
@@ -724,7 +742,7 @@ def test_finish_removes_nothing_where_the_run_has_moved_since_its_question(desk:
         commands.finish(run, False, confirmed(meanwhile), view)
     assert caught.value.reference == "run-moved-on"
     assert caught.value.next[0] == f"runbook status {run.id}"
-    assert "nothing was removed" in caught.value.true
+    golden(caught.value.true)
     assert {name: host.tree() for name, host in desk.world.hosts.items()} == before
     assert not replay_run(run).finishing
 
@@ -755,7 +773,7 @@ def test_a_closed_run_is_not_resumed(desk: Desk) -> None:
     assert replay_run(run).accepted
     before = {name: host.tree() for name, host in desk.world.hosts.items()}
     for words in (("resume", run.id), ("resume", run.id, "--without", "m3")):
-        assert "closed" in desk.type(*words).out
+        golden(desk.type(*words).out.splitlines()[0])
     assert {name: host.tree() for name, host in desk.world.hosts.items()} == before
 
 
@@ -791,33 +809,34 @@ def test_a_host_that_is_gone_for_good_keeps_no_run_open(desk: Desk) -> None:
     assert "m3: " in typed.err
     assert set(desk.world.hosts["m1"].tree()) == before, "nothing was removed"
     assert not replay_run(run).finishing
-    assert typed.next[-1] == f"runbook finish {run.id} --accept   # closes the run without m3, if it is gone for good"
+    assert commands_of(typed)[-1] == f"runbook finish {run.id} --accept"
+    golden(typed.next[-1])
     assert "resume" not in typed.err
     typed = desk.type("finish", run.id, "--accept", "--yes")
     assert explanation.NO_ROLLBACK in typed.out
-    assert "still on m3" in typed.out
+    steady_golden(typed.out)
     past = replay_run(run)
     assert past.closed
     assert list(past.left) == ["m3"]
     document = json.loads(desk.type("status", run.id, "--output", "json").out)
     assert document["hosts"]["m1"] == host_facts.REMOVED
-    assert "closed without this host" in document["hosts"]["m3"]
+    golden(document["hosts"]["m3"])
     m3 = desk.world.hosts["m3"]
     assert m3.exists(f"/var/lib/etcd-runbook/{run.id}")
-    later = f"runbook finish {run.id}   # once m3 answers: removes the run's files there"
-    assert later in run_commands.advice(past, run.id)
+    (later,) = [step for step in run_commands.advice(past, run.id) if step.command == f"runbook finish {run.id}"]
+    golden(later.note)
     desk.type("finish", run.id, "--yes", code=4)
     desk.silent = set()
     others = {name: host.tree() for name, host in desk.world.hosts.items() if name != "m3"}
     assert explanation.CLOSED in desk.type("finish", run.id, "--yes").out
     assert not [path for path in m3.nodes if run.id in path]
     assert {name: host.tree() for name, host in desk.world.hosts.items() if name != "m3"} == others
-    assert "already been closed" in desk.type("finish", run.id).out
+    golden(desk.type("finish", run.id).out.splitlines()[0])
 
 
 def test_a_node_that_was_absent_from_the_beginning_has_nothing_to_be_cleaned_of(desk: Desk) -> None:
     run = absent_and_accepted(desk)
-    assert "already been closed" in desk.type("finish", run.id).out
+    golden(desk.type("finish", run.id).out.splitlines()[0])
 
 
 def test_a_host_that_answers_and_cannot_be_swept_is_not_accepted(desk: Desk) -> None:
@@ -837,7 +856,8 @@ def test_the_lock_that_a_closed_run_left_is_told_with_its_removal(desk: Desk) ->
     lock(desk, "m3", text=held(run))
     desk.findings["preflight"].append(Finding("Locks", "m3", Severity.HELD, "held", "ask"))
     typed = desk.type("run", str(desk.plan_path), "--yes", code=6)
-    assert f" root@10.0.1.12 rm {LOCK}   # removes the old lock of that run" in typed.next[0]
+    assert commands_of(typed)[0].endswith(f" root@10.0.1.12 rm {LOCK}")
+    golden(typed.next[0].partition("   # ")[2])
 
 
 @pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-"])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ from runbook.base.errors import UsageError
 from runbook.guidance import run_selection
 from runbook.runs import directory as runs
 from runbook.runs.directory import Run
+from tests.support.golden import golden
 
 
 @pytest.fixture(autouse=True)
@@ -66,7 +68,7 @@ def test_two_that_are_part_way_are_listed_with_their_states_and_commands(verb: s
         run_selection.find(None, verb)
     error = caught.value
     assert [line.split()[:2] for line in error.message.splitlines()[1:]] == [["b-1", "stuck"], ["a-1", "halted"]]
-    assert error.true == "nothing was changed"
+    golden(error.true)
     wanted = {"resume": ("runbook resume b-1", "runbook resume a-1")}
     wanted["rollback"] = ("runbook rollback b-1 --discard-writes", "runbook rollback a-1")
     assert error.next == wanted[verb]
@@ -110,7 +112,7 @@ def test_what_cannot_be_taken_back_is_never_guessed() -> None:
     with pytest.raises(UsageError) as caught:
         run_selection.find(None, "finish")
     assert caught.value.next == ("runbook finish a-1",), "a halted run cannot be finished"
-    assert "for `runbook finish`:\n  a-1" in caught.value.message
+    assert "`runbook finish`:\n  a-1" in caught.value.message
 
 
 def test_a_report_is_asked_for_by_name() -> None:
@@ -178,7 +180,7 @@ def test_of_many_runs_the_newest_are_listed_and_the_others_counted() -> None:
     with pytest.raises(UsageError) as caught:
         run_selection.find(None, "report")
     assert caught.value.next == tuple(f"runbook report a-{number}" for number in range(5))
-    assert "and 3 older runs" in caught.value.message
+    golden(caught.value.message.splitlines()[-1])
 
 
 def test_by_name() -> None:
@@ -186,10 +188,7 @@ def test_by_name() -> None:
     made("prod-13", "halted")
     assert run_selection.find("prod-1", "resume") == first, "an exact id, though it begins another"
     assert run_selection.find("prod-12", "resume") == second
-    with pytest.raises(UsageError, match="more than one run begins with 'prod'"):
-        run_selection.find("prod", "resume")
-    with pytest.raises(UsageError, match="no run begins with 'x'"):
-        run_selection.find("x", "resume")
+    golden(*(_said(name, "resume").splitlines()[0] for name in ("prod", "x")))
     with pytest.raises(UsageError) as caught:
         run_selection.find("prod-20260409t140000z-3f2a", "finish")
     assert not any("finish" in command for command in caught.value.next), "another run is not what was meant"
@@ -205,7 +204,7 @@ def test_a_prefix_that_fits_several_offers_those_for_which_the_command_can_work(
             run_selection.find("prod", verb)
         wanted = {"finish": ("runbook finish prod-2", "runbook finish prod-1")}
         assert caught.value.next == wanted.get(verb, tuple(f"runbook status prod-{n}" for n in (3, 2, 1)))
-    assert "`runbook resume` is not possible for any run that begins with 'prod'" in _said("prod", "resume")
+    golden(_said("prod", "resume").splitlines()[0])
     made("prod-4", "stuck", age=6)
     made("prod-5", "halted", age=5)
     for name in ("prod", "x"):
@@ -231,7 +230,7 @@ def test_an_engine_is_at_work_while_it_holds_the_run() -> None:
         found = run.engine()
         assert found is not None
         assert (found.pid, found.holder) == (os.getpid(), runs.holder())
-        assert str(found).startswith(f"process {os.getpid()} of {runs.holder()} on this machine, since 20")
+        assert re.search(rf" {os.getpid()} .* {re.escape(runs.holder())} .* 20\d\d-", str(found))
         assert set(found.document()) == {"pid", "holder", "since", "silent"}
     assert run.engine() is None
     assert runs.create("b-1", b"", {}).engine() is None, "no engine was ever begun"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -19,7 +20,9 @@ import yaml
 from runbook.snapshots.sidecar import SUFFIX, Sidecar
 from runbook.snapshots.stores.files import Files
 from runbook.snapshots.upload import Facts, ship
+from tests.support.golden import golden
 from tests.support.snapshot_file import keyspace, snapshot
+from tests.support.steady import lines_with
 from tests.support.store import SAMPLE
 
 pytestmark = pytest.mark.slow
@@ -103,7 +106,7 @@ def test_a_wrong_key_says_nothing_of_the_snapshot(desk: Desk) -> None:
     other.write_text(f"{pyrage.x25519.Identity.generate()}\n")
     done = desk.type("verify", f"{desk.store.url}/{told.name}", "--identity-file", other, code=3)
     other.unlink()
-    assert "cannot be decrypted" in done.stderr
+    golden(lines_with(done.stderr, "Error: ").replace(told.name, "<NAME>").rpartition(": ")[0])
     assert "export RUNBOOK_AGE_IDENTITY=FILE" in done.stderr
     assert desk.json("list", desk.plan)["newest"] == told.name
 
@@ -121,12 +124,12 @@ def test_in_one_place_each_plan_has_its_own_newest(desk: Desk) -> None:
     mine, other = desk.put(days=30), desk.put(cluster="prod-eu1")
     listed = desk.json("list", desk.plan)
     assert listed["newest"] == mine.name
-    assert any("older than twice" in w for w in listed["warnings"])
+    golden(*listed["warnings"])
     assert other.name in [s["name"] for s in listed["snapshots"]]
     proof = desk.json("verify", f"{desk.store.url}?latest=verified", "--plan", desk.plan)
     assert proof["name"] == mine.name
     refused = desk.type("verify", f"{desk.store.url}?latest=verified", code=3)
-    assert "has snapshots of 2 clusters: prod, prod-eu1" in refused.stderr
+    assert re.search(r" 2 \w+: prod, prod-eu1", refused.stderr)
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM, signal.SIGHUP, signal.SIGINT])
@@ -180,8 +183,8 @@ def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(desk: Desk) 
         done = desk.type("verify", f"{desk.store.url}/{told.name}")
     finally:
         subprocess.run(["chattr", "-i", str(path)], check=True)
-    assert "warning: the sidecar file still has" in done.stderr
-    assert "matches its sidecar" in done.stdout
+    warning = done.stderr.splitlines()[-1].partition(told.name)[0]
+    golden(warning.rstrip(), done.stdout.replace(told.name, "<NAME>"))
 
 
 @pytest.mark.parametrize(
@@ -192,6 +195,7 @@ def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(desk: Desk) 
         "\x00\xff",
         '"' + "x" * 100,
     ],
+    ids=["deep", "year-1", "binary", "unclosed"],
 )
 def test_one_odd_sidecar_ends_nothing(desk: Desk, text: str) -> None:
     good = desk.put()
@@ -203,7 +207,7 @@ def test_one_odd_sidecar_ends_nothing(desk: Desk, text: str) -> None:
         path.write_text(text)
     listed = desk.json("list", desk.plan)
     assert listed["newest"] == good.name
-    assert "invalid sidecar" in next(s["why"] for s in listed["snapshots"] if s["name"] == odd.name)
+    golden(next(s["why"] for s in listed["snapshots"] if s["name"] == odd.name).partition(":")[0])
     desk.type("prune", desk.plan, "--dry-run")
     assert desk.json("verify", f"{desk.store.url}?latest=verified")["name"] == good.name
 
@@ -265,7 +269,9 @@ def test_an_orphaned_sidecar_alone_is_asked_about_by_its_name(desk: Desk) -> Non
     told = desk.put()
     kept = desk.put()
     (desk.store.path / told.name).unlink()
-    assert f"{told.name} is gone" in desk.type("list", desk.plan).stderr
+    warned = desk.type("list", desk.plan).stderr
+    assert told.name in warned
+    golden(warned.replace(told.name, "<NAME>"))
     desk.type("prune", desk.plan, code=2)
     desk.type("prune", desk.plan, "--yes")
     assert sorted(os.listdir(desk.store.path)) == [kept.name, kept.name + SUFFIX]
@@ -281,6 +287,6 @@ def test_what_a_pushed_file_does_not_tell_is_left_open(desk: Desk) -> None:
 def test_a_push_tries_the_store_before_it_proves_a_file_that_may_be_large(desk: Desk) -> None:
     desk.store.path.rmdir()
     done = desk.type("push", SAMPLE, desk.plan, code=3)
-    assert f"ls -ld {desk.store.path}" in done.stderr
-    assert "whole" not in done.stderr.partition("\n")[0]
+    assert f" -ld {desk.store.path}" in done.stderr
+    golden(done.stderr.splitlines()[0])
     assert not desk.store.path.exists()

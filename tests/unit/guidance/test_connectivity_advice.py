@@ -16,6 +16,7 @@ from runbook.model.plan import Plan, Ssh
 from runbook.model.step import Binding, Result
 from runbook.model.trouble import Cause, Trouble
 from tests.fake.sessions import plan
+from tests.support.golden import golden
 
 
 def whole(**ssh: object) -> Plan:
@@ -73,7 +74,7 @@ def test_a_jump_host_that_cannot_be_reached_is_named() -> None:
 
 def test_the_login_is_the_plans_own() -> None:
     finding = found(None, whole(user="ops", port=2222, identity_file=None))
-    assert finding.do == "to test the login: ssh -p 2222 -o UserKnownHostsFile=/keys/known ops@10.0.1.10 sudo true"
+    assert finding.do.endswith(": ssh -p 2222 -o UserKnownHostsFile=/keys/known ops@10.0.1.10 sudo true")
 
 
 def test_a_minority_that_is_dead_can_be_left_out() -> None:
@@ -84,8 +85,7 @@ def test_a_minority_that_is_dead_can_be_left_out() -> None:
     assert "--without m2" in told["m2"]
     told = {f.host: f.do for f in Reachable().judge(three, Binding(), {**answers, "m3": dead})}
     assert not any("--without m" in do for do in told.values()), "two of three are no minority"
-    assert "boot at least 1 of them" in told[""]
-    assert "restore m1 alone" in told[""]
+    golden(told[""])
     refused = (Result(None, err="refused", trouble=Trouble("refused", Cause.LOGIN_REFUSED)),)
     told = {f.host: f.do for f in Reachable().judge(three, Binding(), {**answers, "m2": refused})}
     assert not any("--without" in do for do in told.values()), "it is alive, and its etcd may be"
@@ -100,4 +100,4 @@ def test_a_node_that_is_left_out_counts_as_dead() -> None:
     answers = {"m1": (Result(0, "0\n"),), "m2": dead}
     told = {f.host: f.do for f in Reachable().judge(plan(3), Binding(absent=("m3",)), answers)}
     assert "--without" not in told["m2"], "without m2 and m3 there is no quorum"
-    assert "restore m1 alone" in told[""]
+    golden(told[""])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import re
 
 import pytest
 
@@ -13,6 +14,7 @@ from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, plan
 from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
+from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
 MOMENTS = [150, 300, 450, 600]
@@ -63,11 +65,12 @@ def test_an_old_machine_changes_nothing_any_more(at: int, how: str, what: str) -
     assert life.tree() == before
     past = replay(life.lines)
     assert (past.closed, past.elsewhere, past.state) == (True, True, state)
-    assert "on another machine" in explanation.meaning(past)
+    assert explanation.statements(past) == [*explanation.ELSEWHERE]
     assert preconditions.resume(past, RUN)
     assert preconditions.rollback(past, RUN, discard=True)
     assert preconditions.finish(past, RUN, accept=True)
-    assert past.shown_state == f"{state} (then ended by another machine)"
+    assert past.shown_state.startswith(f"{state} (")
+    golden(past.shown_state.removeprefix(state))
 
 
 def test_where_only_the_directory_is_gone_nothing_is_guessed() -> None:
@@ -80,7 +83,7 @@ def test_where_only_the_directory_is_gone_nothing_is_guessed() -> None:
     before = life.tree()
     life.session("forward")
     assert isinstance(life.error, Halted), life.error
-    assert "the directory of" in life.error.message
+    assert life.error.reference == "run-directory-gone"
     assert ".restored" in life.error.message or ".old" in life.error.message
     assert life.tree() == before
     assert not replay(life.lines).closed
@@ -92,7 +95,8 @@ def test_where_one_host_lost_its_directory_the_others_can_go_on_without_it() -> 
     removed(life.world.hosts["m2"])
     life.session("forward")
     assert isinstance(life.error, Halted), life.error
-    assert "is missing on m2" in life.error.message
+    assert life.error.reference == "run-directory-gone"
+    assert set(re.findall(r"\bm\d\b", life.error.message)) == {"m2"}
     past = replay([{**life.lines[0], "event": "run", "run": RUN, "nodes": ["m1", "m2", "m3"]}, *life.lines])
     told = next_steps.half_gone(past, RUN, ["m2"])
     assert any(f"runbook resume {RUN} --without m2" in line for line in told["next"])

@@ -12,6 +12,7 @@ from runbook.guidance import findings
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import Binding, Result, Target
 from tests.fake.sessions import BOUND, plan
+from tests.support.golden import golden
 
 HOSTILE = "\x1b[2J\x1b]0;owned\x07 [red]x[/red]\r\n| `rm` | \u202etxt"
 FINDINGS = [
@@ -37,7 +38,7 @@ def test_the_table_has_a_mark_in_every_cell_and_tells_what_to_do() -> None:
     assert told[1:3] == ["✗ w1: ops@laptop has it", "    do: runbook runs"]
     assert any(one.startswith("✗ m2: full") for one in told)
     assert "    do: make room" in told
-    assert told[-1] == "2 blocking findings (m2, w1), 1 warning (m1)"
+    golden(told[-1])
     assert all(one.isprintable() for one in lines)
     assert "the WAL disk has room" not in "\n".join(lines)
 
@@ -46,7 +47,7 @@ def test_known_checks_are_shown_by_their_titles() -> None:
     check = all_checks("preflight")[0]
     lines = findings.table([check.ok("m1", "fine")], ["m1"])
     assert lines[1].startswith(check.title())
-    assert lines[-1] == "no blocking findings"
+    golden(lines[-1])
 
 
 def test_what_is_restored_and_how_old_it_is_is_told_where_all_is_well_too() -> None:
@@ -58,7 +59,7 @@ def test_what_is_restored_and_how_old_it_is_is_told_where_all_is_well_too() -> N
 
 
 def test_no_findings_at_all() -> None:
-    assert findings.table([], ["m1"])[-1] == "no blocking findings"
+    golden(findings.table([], ["m1"])[-1])
 
 
 def test_the_document() -> None:
@@ -71,12 +72,7 @@ def test_the_document() -> None:
 def test_the_same_on_several_hosts_is_told_once() -> None:
     same = [Finding("Swap", h, Severity.WARNS, "swap is on", f"ssh {h} swapoff -a") for h in ("m1", "m2", "m3")]
     other = Finding("Swap", "m4", Severity.WARNS, "swap is on, 4 GB", "ssh m4 swapoff -a")
-    assert findings.told(findings.grouped([*same, other])) == [
-        "! m1, m2, m3: swap is on",
-        "    do: ssh m1 swapoff -a (likewise on m2, m3)",
-        "! m4: swap is on, 4 GB",
-        "    do: ssh m4 swapoff -a",
-    ]
+    golden(*findings.told(findings.grouped([*same, other])))
 
 
 def test_a_run_is_taken_over_by_one_host_of_it_not_by_each() -> None:
@@ -87,7 +83,8 @@ def test_a_run_is_taken_over_by_one_host_of_it_not_by_each() -> None:
     told = findings.told(findings.grouped(Locks().judge(plan(3), BOUND, answers)))
     assert any(line.endswith("rm /var/lib/etcd-runbook.lock") for line in told)
     assert [line for line in told if "runbook adopt --host root@10.0.1.11 --run r-1" in line]
-    assert not any("likewise" in line or "10.0.1.12" in line for line in told)
+    assert not any("10.0.1.12" in line for line in told)
+    assert sum("m3" in line for line in told) == 1, "in the finding, not in the advice"
 
 
 def test_a_transports_label_is_not_told_beside_the_host() -> None:

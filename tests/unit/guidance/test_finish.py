@@ -15,6 +15,7 @@ from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, plan
 from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
+from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -118,7 +119,7 @@ def test_a_cluster_that_does_not_serve_keeps_its_old_data(broken: Callable[[Fake
     error = refused(life)
     assert where in error.message
     assert error.code == 4
-    assert "serves" not in explanation.meaning(replay(life.lines))
+    golden(explanation.statements(replay(life.lines))[0])
     assert life.session("finish", accept=True) == "complete"
     past = replay(life.lines)
     assert past.closed
@@ -175,7 +176,7 @@ def test_a_cluster_that_was_dead_before_and_after_keeps_what_it_discarded() -> N
     """The discarded data is the only data there is that ever served."""
     life = rolled_back(broken=True)
     error = refused(life)
-    assert "discarded" in error.means
+    golden(error.means)
     life.session("finish", accept=True)
     assert replay(life.lines).closed
 

@@ -17,22 +17,16 @@ from runbook.model.transport import LOCK
 from tests.fake.hosts import FakeHosts, Fuse
 from tests.fake.sessions import plan
 from tests.fake.world import World
+from tests.support.golden import golden
 
 RAW = '{"run": "prod-1", "holder": "eve@laptop", "since": "2026-04-09T14:02:00Z"}'
-WORDS = "another run has locked this host: prod-1, by eve@laptop, since 2026-04-09 14:02:00 UTC"
 
 
-@pytest.mark.parametrize(
-    ("text", "told"),
-    [
-        (RAW, WORDS),
-        ("{not json}", f"{LOCK} contains {{not json}}"),
-        ("", f"{LOCK} contains "),
-    ],
-)
-def test_a_lock_in_words(text: str, told: str) -> None:
+@pytest.mark.parametrize("text", [RAW, "{not json}", ""], ids=["valid", "invalid", "empty"])
+def test_a_lock_in_words(text: str) -> None:
     reason = host_lock.foreign(text)
-    assert (reason.code, reason.text, reason.data) == (HOST_LOCKED, told, {"lock": text})
+    assert (reason.code, reason.data) == (HOST_LOCKED, {"lock": text})
+    golden(repr(reason.text))
 
 
 @pytest.fixture
@@ -54,17 +48,11 @@ def test_two_runs_hold_two_hosts(world: World) -> None:
     world.hosts["m1"].put(LOCK, RAW)
     world.hosts["m3"].put(LOCK, RAW.replace("prod-1", "test-2").replace("eve", "bob"))
     made = error(world, "m1", "m3")
-    assert made.message.startswith("another run has locked m1: prod-1, by eve@laptop, since")
-    assert "; another run has locked m3: test-2, by bob@laptop, since" in made.message
-    over = (
-        "--known-hosts-file '~/.ssh/known_hosts'   # only if that machine is lost: takes that run over on this machine"
-    )
-    assert made.next == (
-        "ask eve@laptop; on that machine, type: runbook status prod-1",
-        f"runbook adopt --host root@10.0.1.10 --run prod-1 {over}",
-        "ask bob@laptop; on that machine, type: runbook status test-2",
-        f"runbook adopt --host root@10.0.1.12 --run test-2 {over}",
-    )
+    golden(made.message, *made.next)
+    assert [step.command for step in made.next[1::2]] == [
+        "runbook adopt --host root@10.0.1.10 --run prod-1 --known-hosts-file '~/.ssh/known_hosts'",
+        "runbook adopt --host root@10.0.1.12 --run test-2 --known-hosts-file '~/.ssh/known_hosts'",
+    ]
     assert made.code == 6
     assert made.true == "nothing was changed"
 
@@ -72,22 +60,23 @@ def test_two_runs_hold_two_hosts(world: World) -> None:
 def test_a_host_that_falls_silent_keeps_what_was_seen(world: World) -> None:
     world.hosts["m1"].reachable = False
     made = error(world, "m1", again="runbook status mine")
-    assert made.message == "another run has locked m1: prod-1, by eve@laptop, since 2026-04-09 14:02:00 UTC"
-    assert made.next[-1] == "runbook status mine   # once the other run has ended"
+    assert made.message.endswith(" 2026-04-09 14:02:00 UTC")
+    assert made.next[-1].command == "runbook status mine"
+    golden(made.message, made.next[-1])
     assert not any(" rm " in command for command in made.next)
 
 
 def test_a_lock_that_has_gone_since(world: World) -> None:
     """It was there a moment ago: that is told, without a sign of life."""
-    assert (
-        error(world, "m2").message == "another run has locked m2: prod-1, by eve@laptop, since 2026-04-09 14:02:00 UTC"
-    )
+    message = error(world, "m2").message
+    assert message.endswith(" 2026-04-09 14:02:00 UTC")
+    golden(message)
 
 
 def test_a_lock_that_names_nobody_is_for_a_person_to_judge(world: World) -> None:
     world.hosts["m2"].put(LOCK, "what is this")
     made = error(world, "m2")
-    assert made.message == f"m2 is locked: {LOCK} contains what is this"
+    golden(made.message)
     assert [step.command for step in made.next] == [f"ssh root@10.0.1.11 rm {LOCK}"]
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from runbook.base.errors import NOTE, RunbookError
+from runbook.base.errors import RunbookError
 from runbook.guidance import explanation, host_facts, next_steps, run_commands
 from runbook.model.reason import BUMP_TOO_SMALL, NOT_DONE, Reason
 from runbook.model.states import RUN_STATES, Verdict, View
@@ -18,7 +18,9 @@ from runbook.runs.journal import Line
 from runbook.runs.run_state import Replay
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, after, plan
+from tests.support.golden import golden
 from tests.support.patching import everywhere
+from tests.support.steady import steady_golden
 
 ORDER = [s.id() for s in STEPS]
 HEADER: dict[str, Any] = {"run": RUN, "plan": "fake", "nodes": ["m1", "m2", "m3"], "plan_file": "/srv/my plan.yaml"}
@@ -92,69 +94,64 @@ def finishing(past: Replay) -> Replay:
 
 
 REFUSED = [state(52, "preparing", "rolling-back", "preparing failed: x"), state(53, "rolling-back", "rolled-back", "")]
-READY, VERIFIED = (
-    "the restored cluster were ready at 2026-04-09 14:00",
-    "the restored cluster was verified at 2026-04-09 14:00",
-)
-AS_IT_WAS, DOWN = explanation.NOT_STOPPED, "the Kubernetes API is down"
+AS_IT_WAS = explanation.NOT_STOPPED
 IN_PLACE, KEPT, EITHER = (
     said.format(kept="old") for said in (explanation.IN_PLACE, explanation.ASIDE, explanation.EITHER)
 )
-OFF = "the scheduler and the controller-manager are stopped: nothing is scheduled or repaired"
 NO_WAY_BACK = explanation.NO_ROLLBACK
 
 TABLE: list[tuple[str, Replay, tuple[str, ...], tuple[str, ...]]] = [
-    # what, where it stands, what it means, the commands
+    # what, where it stands, what it claims about the data, the commands
     ("planned", at_step("CheckEverything", "ACTING", "planned", {}), (AS_IT_WAS,), ("resume", "rollback")),
     ("preparing", at_step("StageSnapshot", "ACTING", "preparing"), (AS_IT_WAS,), ("resume", "rollback")),
     ("halted, preparing", at_step("StageSnapshot", "UNKNOWN", "halted"), (AS_IT_WAS,), ("resume", "rollback")),
-    ("outage", at_step("StopApiServers", "ACTING", "outage"), (DOWN, IN_PLACE), ("resume", "rollback")),
-    ("etcd stopped", at_step("StopEtcd", "FAILED", "halted"), (DOWN, IN_PLACE), ("resume", "rollback")),
-    ("swapping", at_step("SwapData", "FAILED", "halted"), (DOWN, EITHER), ("resume", "rollback")),
-    ("swapped", at_step("StartEtcd", "UNKNOWN", "halted"), (DOWN, KEPT), ("resume", "rollback")),
+    ("outage", at_step("StopApiServers", "ACTING", "outage"), (IN_PLACE,), ("resume", "rollback")),
+    ("etcd stopped", at_step("StopEtcd", "FAILED", "halted"), (IN_PLACE,), ("resume", "rollback")),
+    ("swapping", at_step("SwapData", "FAILED", "halted"), (EITHER,), ("resume", "rollback")),
+    ("swapped", at_step("StartEtcd", "UNKNOWN", "halted"), (KEPT,), ("resume", "rollback")),
     (
         "API servers starting",
         at_step("StartApiServers", "FAILED", "halted"),
-        (DOWN, KEPT),
+        (KEPT,),
         ("resume", "rollback --discard-writes"),
     ),
     (
         "waiting for Secrets",
         at_step("StartControllers", "BLOCKED", "halted"),
-        (READY, OFF, KEPT),
+        (KEPT,),
         ("resume", f"resume --plan {PLAN}", "rollback --discard-writes"),
     ),
     (
         "verifying",
         at_step("RestartKubelets", "ACTING", "verifying"),
-        (READY, KEPT),
+        (KEPT,),
         ("resume", "rollback --discard-writes"),
     ),
     (
         "unverified",
         at_step("VerifyCluster", "FAILED", "unverified"),
-        (READY, "a check failed", KEPT),
+        (KEPT,),
         ("resume", f"resume --plan {PLAN}", "finish --accept", "rollback --discard-writes"),
     ),
     (
         "complete",
         at_step("VerifyCluster", "DONE", "complete"),
-        (VERIFIED, "the old data is kept until `runbook finish`"),
+        (),
         ("report", "finish", "rollback --discard-writes"),
     ),
     (
         "rolling back, still serving",
         undone_down_to("StartControllers", "UNDOING", "rolling-back"),
-        (READY, OFF, KEPT),
+        (KEPT,),
         ("resume",),
     ),
-    ("rolling back", undone_down_to("StartApiServers", "UNDOING", "rolling-back"), (DOWN, KEPT), ("resume",)),
-    ("swapping back", undone_down_to("SwapData", "UNDOING", "rolling-back"), (DOWN, EITHER), ("resume",)),
-    ("stuck", undone_down_to("SwapData", "STUCK", "stuck"), (DOWN, EITHER), ("rollback --discard-writes",)),
+    ("rolling back", undone_down_to("StartApiServers", "UNDOING", "rolling-back"), (KEPT,), ("resume",)),
+    ("swapping back", undone_down_to("SwapData", "UNDOING", "rolling-back"), (EITHER,), ("resume",)),
+    ("stuck", undone_down_to("SwapData", "STUCK", "stuck"), (EITHER,), ("rollback --discard-writes",)),
     (
         "stuck late",
         undone_down_to("StopApiServers", "STUCK", "stuck"),
-        (DOWN, IN_PLACE),
+        (IN_PLACE,),
         ("rollback --discard-writes",),
     ),
     (
@@ -178,16 +175,16 @@ TABLE: list[tuple[str, Replay, tuple[str, ...], tuple[str, ...]]] = [
     (
         "preparing failed",
         closed(at_step("RestoreAside", "UNDONE", "preparing", None, *REFUSED)),
-        (explanation.UNCHANGED, "the prepared files were removed"),
+        (explanation.UNCHANGED,),
         (f"preview --check {PLAN}", f"run {PLAN}"),
     ),
     (
         "finishing",
         finishing(at_step("VerifyCluster", "DONE", "complete")),
-        (VERIFIED, "has started to remove", NO_WAY_BACK),
+        (NO_WAY_BACK,),
         ("finish",),
     ),
-    ("closed", closed(at_step("VerifyCluster", "DONE", "complete")), (VERIFIED, NO_WAY_BACK), ("report",)),
+    ("closed", closed(at_step("VerifyCluster", "DONE", "complete")), (NO_WAY_BACK,), ("report",)),
 ]
 
 
@@ -200,7 +197,8 @@ def test_every_state_has_its_three_sentences(
     assert all(word not in said["true"] for word in ("DONE", "FAILED", "BLOCKED", "UNDOING")), "words, not states"
     for words in means:
         assert words in said["means"]
-    claims = {READY, VERIFIED, AS_IT_WAS, DOWN, IN_PLACE, KEPT, EITHER, OFF, NO_WAY_BACK}
+    steady_golden(said["means"])
+    claims = {AS_IT_WAS, IN_PLACE, KEPT, EITHER, NO_WAY_BACK}
     assert {claim for claim in claims if claim in said["means"]} == claims & set(means), said["means"]
     assert run_commands.commands(past, RUN) == tuple(_typed(command) for command in commands)
     assert all(c.startswith("runbook ") for c in said["next"])
@@ -228,7 +226,7 @@ def test_no_place_in_the_run_is_without_them(run_state: str, name: str, to: str)
         past, RUN, {"m1": View(Verdict.NO, (Reason(NOT_DONE, "etcd still runs"),)), "m2": View(Verdict.UNKNOWN)}
     )
     assert "m1" in said["true"]
-    assert "does not answer now" in said["true"]
+    assert next_steps.SILENT in said["true"]
     assert said["means"]
     assert said["next"]
     assert all(command.startswith("runbook ") for command in said["next"])
@@ -243,27 +241,28 @@ def test_a_success_without_a_node_names_all_that_a_success_names() -> None:
     assert [c.split()[1] for c in run_commands.commands(whole, RUN)] == verbs
     assert [c.split()[1] for c in run_commands.commands(less_m3, RUN)] == ["resume", *verbs]
     assert run_commands.advice(less_m3, RUN)[-1] == run_commands.advice(whole, RUN)[-1]
-    closes = f"runbook finish {RUN} --accept{NOTE}closes the run without m3: removes the old data"
-    assert any(command.startswith(closes) for command in run_commands.advice(less_m3, RUN))
+    closes = run_commands.advice(less_m3, RUN)[2]
+    assert closes.command == f"runbook finish {RUN} --accept"
+    golden(closes.note)
 
 
 def test_by_the_journal_alone_it_is_told_as_of_when_a_host_last_answered() -> None:
     """What the engine of a lost laptop wrote down later, that it was refused, is no news of the hosts."""
     refused = [line("engine", 3600), line("superseded", 3601, adopt="runbook adopt --host root@m1")]
     past = at_step("SwapData", "UNKNOWN", "halted", {"m1": "yes", "m2": "unknown: lost", "m3": "yes"}, *refused)
-    assert next_steps.remembered(past, RUN)["true"].splitlines() == [
-        "as of 2026-04-09 14:00:50 UTC, when a host last answered this machine:",
-        f"m1, m3: {after('SwapData')}",
-        f"m2: {after('StopEtcd')}; did not answer when last asked",
-    ]
+    heading, heard, silent = next_steps.remembered(past, RUN)["true"].splitlines()
+    assert "2026-04-09 14:00:50 UTC" in heading
+    assert heard == f"m1, m3: {after('SwapData')}"
+    assert silent.startswith(f"m2: {after('StopEtcd')}; ")
+    golden(heading, silent)
 
 
 def test_a_run_of_which_no_host_was_heard_is_told_as_of_the_journals_last_line() -> None:
     past = replay([line("run", 0, **HEADER), state(7, "planned", "halted")])
     heading, facts = next_steps.remembered(past, RUN)["true"].splitlines()
-    assert heading.startswith("as of 2026-04-09 14:00:07 UTC, ")
+    assert "2026-04-09 14:00:07 UTC" in heading
     assert facts == f"m1, m2, m3: {host_facts.UNTOUCHED}"
-    assert next_steps.remembered(replay([]), RUN)["true"] == "nothing was done on any host"
+    golden(heading, next_steps.remembered(replay([]), RUN)["true"])
 
 
 def test_what_is_true_is_told_host_by_host() -> None:
@@ -271,11 +270,11 @@ def test_what_is_true_is_told_host_by_host() -> None:
     said = next_steps.describe(past, RUN)
     assert said["true"].splitlines() == [
         f"m1, m3: {after('SwapData')}",
-        f"m2: {after('StopEtcd')}; does not answer now",
+        f"m2: {after('StopEtcd')}; {next_steps.SILENT}",
     ]
-    assert "needs an answer from m2" in said["means"]
-    assert said["next"][0] == f"runbook resume {RUN}{NOTE}continues the run, once m2 answers"
-    assert said["next"][1].startswith(f"runbook resume {RUN} --plan {PLAN}{NOTE}if a host's address changed")
+    assert "m2" in said["means"]
+    assert [one.command for one in said["next"][:2]] == [f"runbook resume {RUN}", f"runbook resume {RUN} --plan {PLAN}"]
+    steady_golden(said["means"], *said["next"][:2])
 
 
 def test_nothing_is_said_to_serve_that_the_run_has_not_seen_serve() -> None:
@@ -327,8 +326,7 @@ def wrong(life: Life) -> list[str]:
             IN_PLACE: in_place,
             KEPT: kept,
             EITHER: kept or in_place,
-            "were ready at": restored and {"etcd", "kube-apiserver"} <= host.containers,
-            "was verified at": restored and {"etcd", "kube-apiserver"} <= host.containers,
+            " UTC": restored and {"etcd", "kube-apiserver"} <= host.containers,  # when it was ready or verified
             explanation.PUT_BACK: in_place and len(host.containers) == 4,
             explanation.UNCHANGED: in_place and len(host.containers) == 4,
         }
@@ -357,8 +355,8 @@ def test_a_rollback_says_where_what_it_discarded_is_kept() -> None:
     life.session("backward", silent=["m1"], without=["m1"])
     past = replay(life.lines)
     assert past.state == "rolled-back"
-    assert f".{RUN}.back-1.old in etcd's data directory" in explanation.meaning(past)
-    assert "discarded.db in the run's directory on m2" in explanation.meaning(past)
+    assert f".{RUN}.back-1.old " in explanation.meaning(past)
+    assert re.search(r"discarded\.db [^;]* m2", explanation.meaning(past))
     assert life.world.hosts["m2"].read(f"/var/lib/etcd-runbook/{RUN}/discarded.db") is not None
     assert "discarded" not in explanation.meaning(closed(past))
     assert "discarded" not in explanation.meaning(finishing(past))

@@ -15,7 +15,9 @@ from tests.fake.hosts import Fuse
 from tests.fake.sessions import Life, after, plan
 from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
+from tests.support.golden import golden
 from tests.support.patching import everywhere
+from tests.support.steady import steady_golden
 from tests.unit.runs.test_replay import OUTAGE, START, begin, book, state, step
 
 
@@ -59,7 +61,7 @@ def test_no_outage_is_left_when_a_rollback_is_undone(life: Life, step: str, to: 
     past = replay(life.lines)
     assert not past.in_outage
     assert len(past.outages) == 2  # starting the controllers again is no third one
-    assert "is down" not in outage(past)
+    steady_golden(outage(past))
 
 
 def test_an_outage_from_before_a_rollback_goes_on_when_the_rollback_is_undone() -> None:
@@ -92,8 +94,8 @@ def test_how_long_the_api_is_down_is_counted_from_the_newest_outage(monkeypatch:
     past = replay(book(*SECOND_OUTAGE))
     monkeypatch.setattr(type(past), "known_until", START.replace(minute=1, second=44))
     assert past.outage_seconds() == 10 + 3
-    assert "outage so far 3 s, 13 s in all outages of this run)" in meaning(past)
-    assert outage(past) == "the control plane is down; outage so far 3 s, 13 s in all outages of this run"
+    assert all(" 3 s, 13 s " in said for said in (meaning(past), outage(past)))
+    golden(meaning(past), outage(past))
 
 
 def test_the_api_is_not_called_down_where_some_hosts_serve() -> None:
@@ -101,10 +103,8 @@ def test_the_api_is_not_called_down_where_some_hosts_serve() -> None:
     past = replay(
         book(*OUTAGE, (14, step("StopApiServers", "DONE")), (20.0, silent), (21.0, state("outage", "halted")))
     )
-    said = meaning(past)
-    assert "the Kubernetes API was last seen ready on m1, m2 only (outage so far" in said
-    assert "the Kubernetes API is down" not in said
-    assert "the control plane was last seen ready on m1, m2 only" in outage(past)
+    assert all(" m1, m2 " in said for said in (meaning(past), outage(past)))
+    steady_golden(meaning(past), outage(past))
 
 
 def test_a_host_was_last_seen_when_it_answered_although_the_rollback_is_undone() -> None:

@@ -19,6 +19,7 @@ from runbook.guidance import preconditions, run_commands
 from runbook.procedures.kubeadm.procedure import ROLES
 from runbook.runs import program_source
 from runbook.runs.run_state import Replay
+from tests.support.golden import golden
 
 RUN = "r-1"
 JUDGES: tuple[Callable[[Replay], str], ...] = (
@@ -58,8 +59,9 @@ def test_nothing_goes_on_once_finish_has_begun(state: str) -> None:
 @pytest.mark.parametrize("state", ["complete", "unverified", "halted"])
 def test_a_closed_run_is_over(state: str) -> None:
     closed = past(state, finishing=True, closed=True, absent={"m3": {"LockHosts": "DONE"}})
-    assert "closed" in preconditions.resume(closed, RUN)
-    assert "closed" in preconditions.finish(closed, RUN, accept=True)
+    said = preconditions.resume(closed, RUN), preconditions.finish(closed, RUN, accept=True)
+    assert all(said)
+    golden(*said)
 
 
 def test_a_complete_run_that_owes_is_resumed_and_one_that_owes_nothing_is_not() -> None:
@@ -70,8 +72,9 @@ def test_a_complete_run_that_owes_is_resumed_and_one_that_owes_nothing_is_not() 
 def test_another_version_does_not_go_on() -> None:
     other = Replay(ROLES, run=RUN, state="halted", header={"version": "0.0"})
     for judge in JUDGES:
-        with pytest.raises(UsageError, match=r"by runbook 0\.0"):
+        with pytest.raises(UsageError, match=r" 0\.0") as caught:
             judge(other)
+        assert caught.value.reference == "other-version"
     with pytest.raises(UsageError) as caught:
         preconditions.resume(Replay(ROLES), RUN)
     assert caught.value.reference == "run-never-began"
@@ -175,7 +178,9 @@ def test_the_distribution_is_not_called_as_a_strangers() -> None:
         assert not re.search(r"pip3? install (?!\.)", file.read_text().replace("pip install .", "")), file
 
 
-@pytest.mark.parametrize(("state", "words"), [("outage", "is in the outage"), ("rolling-back", "is rolling back")])
-def test_a_state_is_told_in_words(state: str, words: str) -> None:
-    with pytest.raises(UsageError, match=f"{RUN} {words}: "):
+@pytest.mark.parametrize("state", ["outage", "rolling-back"])
+def test_a_state_is_told_in_words(state: str) -> None:
+    with pytest.raises(UsageError) as caught:
         preconditions.finish(past(state), RUN, accept=False)
+    assert caught.value.reference == "run-not-finished"
+    golden(caught.value.message)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from runbook.guidance import findings
 from runbook.model.finding import Finding, Severity
+from tests.support.golden import golden
 
 FOUND = [
     Finding("DiskSpace", "m1", Severity.OK, "12 GiB free"),
@@ -18,7 +19,7 @@ def test_checks_that_passed_are_only_counted() -> None:
     short = "\n".join(findings.table(FOUND, ["m1", "m2"], whole=False))
     assert "disk-space" in whole
     assert "disk-space" not in short
-    assert "1 check passed" in short
+    golden(short)
     assert "m2: not active" in short
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.view.report import aftercare, data_loss
 from tests.fake.desk import Desk
+from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
 
@@ -32,7 +34,7 @@ def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
 
 def test_the_result_has_the_loss_and_the_work_by_hand(desk: Desk) -> None:
     said = desk.type("run", str(desk.plan_path), "--yes").out
-    assert "310 objects created and 110 objects changed" in " ".join(said.split())
+    assert re.search(r" 310 \D+ 110 ", " ".join(said.split()))
     assert "rollout restart daemonset kube-proxy" in said
     assert f"{UPGRADE} (on m1, m2)" in said
     assert "chronyd" not in said, "that advice was for before the restore"
@@ -48,22 +50,19 @@ def test_a_closed_run_repeats_nothing(desk: Desk) -> None:
     assert "kube-proxy" not in said, "the run is closed"
 
 
-@pytest.mark.parametrize(
-    ("found", "said"),
-    [
-        ({"what": "nothing"}, "nothing"),
-        ({"what": "since-restore"}, "all changes to the restored cluster"),
-        (
-            {"what": "since-snapshot", **SNAPSHOT, "created": None, "changed": None, "deleted": None},
-            "all changes since",
-        ),
-        ({"what": "since-snapshot", **SNAPSHOT, "created": 0, "changed": 0}, "no object was changed"),
-        ({"what": "since-snapshot", **SNAPSHOT, "deleted": 63}, "63 objects that were deleted since then are back"),
-        ({"what": "since-snapshot", **SNAPSHOT}, "310 objects created"),
-    ],
-)
-def test_the_loss_in_one_sentence(found: dict[str, object], said: str) -> None:
-    assert said in aftercare.loss(found)
+LOSSES: dict[str, dict[str, object]] = {
+    "nothing": {"what": "nothing"},
+    "since-restore": {"what": "since-restore"},
+    "not-counted": {"what": "since-snapshot", **SNAPSHOT, "created": None, "changed": None, "deleted": None},
+    "unchanged": {"what": "since-snapshot", **SNAPSHOT, "created": 0, "changed": 0},
+    "deleted": {"what": "since-snapshot", **SNAPSHOT, "deleted": 63},
+    "counted": {"what": "since-snapshot", **SNAPSHOT},
+}
+
+
+@pytest.mark.parametrize("case", LOSSES)
+def test_the_loss_in_one_sentence(case: str) -> None:
+    golden(aftercare.loss(LOSSES[case]))
 
 
 @pytest.mark.parametrize(("created", "deleted"), [(0, 0), (4, 0), (0, 2)])
@@ -71,8 +70,8 @@ def test_a_count_that_may_be_too_low_says_so(created: int, deleted: int) -> None
     """The snapshot is from before an earlier restore, so revisions do not tell what changed since."""
     counts = {"created": created, "changed": 0, "deleted": deleted, "at_least": True}
     said = aftercare.loss({"what": data_loss.SINCE_SNAPSHOT, **SNAPSHOT, **counts})
-    assert said.endswith("; there may be more")
-    assert "nothing" not in said
+    assert said != aftercare.loss({"what": data_loss.SINCE_SNAPSHOT, **SNAPSHOT, **counts, "at_least": False})
+    golden(said)
 
 
 def test_an_unverified_run_and_its_resume_tell_everything(desk: Desk) -> None:

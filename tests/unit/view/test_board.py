@@ -10,6 +10,7 @@ from selectolax.lexbor import LexborHTMLParser
 
 from runbook.base.text import printable
 from runbook.model.states import STEP_STATES
+from runbook.procedures.kubeadm.steps.outage import StartEtcd
 from runbook.procedures.replay import replay
 from runbook.view.board import content as board
 from runbook.view.board.content import Content, content, follow
@@ -18,6 +19,7 @@ from runbook.view.progress.rows import Mark
 from tests.examples import examples
 from tests.fake.desk import Desk
 from tests.support import lifelike
+from tests.support.golden import golden
 from tests.support.page_site import ENGINE
 from tests.unit.view.test_report_page import SOME, skeleton, told
 
@@ -67,7 +69,7 @@ def test_the_page_ends_with_the_run_but_waits_for_a_halted_one(
 
 def test_while_a_run_works_there_is_a_current_step_and_nothing_to_type(runs: dict[str, lifelike.Told]) -> None:
     found = at(runs["plain"], "StartEtcd", "ACTING")
-    assert found.parts["now"] == "Start etcd"
+    assert found.parts["now"] == StartEtcd.name()
     assert found.parts["mood"] == "open down"
     assert [kind for kind, *_ in items(found, "steps")].count("now") == 1
     assert all(not command for _, command, _ in items(found, "next"))
@@ -92,19 +94,18 @@ def test_the_hosts_of_a_step_are_named_only_if_they_differ(runs: dict[str, lifel
     steps = items(ended(runs["halted"]), "steps")
     assert {hosts for kind, *_, hosts in steps if kind == "good"} == {""}
     (unknown,) = [hosts for kind, *_, hosts in steps if kind == "bad"]
-    assert "no answer" in unknown
+    assert board.WORDS[Mark.UNKNOWN] in unknown
     assert "m1" in unknown
 
 
 def test_what_is_lost(runs: dict[str, lifelike.Told]) -> None:
     during, after = at(runs["plain"], "StartEtcd", "ACTING"), ended(runs["plain"])
-    assert during.parts["lost"] == after.parts["lost"] == "310 new, 110 changed objects"
+    assert during.parts["lost"] == after.parts["lost"]
     assert "2026-04-09 07:51:20 UTC" in str(after.parts["lost-since"])
     assert len(items(after, "loss")) == 2
     back = ended(runs["rolled-back"])
-    assert back.parts["lost"] == "All changes"
     assert items(back, "loss") == []
-    assert ended(runs["refused"]).parts["lost"] == "Nothing"
+    golden(after.parts["lost"], back.parts["lost"], ended(runs["refused"]).parts["lost"])
 
 
 def test_the_findings_are_those_of_the_last_checks(runs: dict[str, lifelike.Told]) -> None:

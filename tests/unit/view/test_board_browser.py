@@ -1,6 +1,7 @@
 """The page in a real browser: it moves, it fits on a phone, and no text from a host becomes more than text."""
 
 import os
+import re
 import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -13,6 +14,8 @@ from selenium.webdriver.support.wait import WebDriverWait
 
 from runbook.runs.journal import scan
 from runbook.view.board import server
+from runbook.view.board.content import OVER
+from runbook.view.report.html import TITLES
 from tests.support import lifelike
 from tests.support.journal_chain import a_key, chained
 from tests.support.page_site import Site
@@ -23,6 +26,8 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(not (CHROMIUM and DRIVER), reason="needs Debian's packages chromium and chromium-driver"),
 ]
+STILL_DOWN = re.compile(r"\D+ 14:03[\d:.]* UTC")
+"""An outage with a beginning and no end."""
 SCRIPTS = "profile.managed_default_content_settings.javascript"
 
 
@@ -87,29 +92,29 @@ def structure(browser: webdriver.Chrome) -> str:
 def test_the_page_moves_with_the_run_and_stops_asking_at_its_end(site: Site, open_page: Open) -> None:
     browser = open_page(site)
     assert browser.current_url == f"http://localhost:{site.server.port}/"
-    assert "since 14:03" in text(browser, "outage-times")
+    assert STILL_DOWN.fullmatch(text(browser, "outage-times"))
     clock = text(browser, "note")
     WebDriverWait(browser, 30).until(lambda _: text(browser, "note") != clock)
     browser.execute_script("document.body.dataset.same = 'page'")
     site.grow()
-    until(browser, "state", "Restored and verified")
+    until(browser, "state", TITLES["complete"])
     assert text(browser, "outage") == "14.2 s"
-    assert browser.title == "prod-eu1: Restored and verified"
+    assert browser.title == f"prod-eu1: {TITLES['complete']}"
     assert browser.execute_script("return document.body.dataset.same") == "page", "it was not reloaded"
-    until(browser, "note", "has ended")
+    until(browser, "note", OVER)
     moved = structure(browser)
     site.server.closing.set()
     site.server.shutdown()
-    assert "has ended" in text(browser, "note"), "the page does not look for the server"
+    assert OVER in text(browser, "note"), "the page does not look for the server"
     log = browser.execute("getLog", {"type": "browser"})["value"]
     assert log == [], "such as violations of the policy"
-    assert "Restored and verified" in moved
+    assert TITLES["complete"] in moved
 
 
 def test_the_script_makes_the_same_page_as_the_server(site: Site, open_page: Open) -> None:
     browser = open_page(site)
     site.grow()
-    until(browser, "note", "has ended")
+    until(browser, "note", OVER)
     moved = structure(browser)
     browser.refresh()
     assert structure(browser) == moved
@@ -117,17 +122,17 @@ def test_the_script_makes_the_same_page_as_the_server(site: Site, open_page: Ope
 
 def test_a_lost_connection_is_visible(site: Site, open_page: Open) -> None:
     browser = open_page(site)
-    until(browser, "note", "As of")
+    until(browser, "note", " UTC")
     site.server.server_close()
     until(browser, "note", "Not connected")
-    assert "since 14:03" in text(browser, "outage-times"), "the last state stays"
+    assert STILL_DOWN.fullmatch(text(browser, "outage-times")), "the last state stays"
 
 
 def test_without_a_script_the_page_shows_the_last_state_and_is_reloaded(site: Site, open_page: Open) -> None:
     browser = open_page(site, scripts=False)
-    assert "since 14:03" in text(browser, "outage-times")
+    assert STILL_DOWN.fullmatch(text(browser, "outage-times"))
     site.grow()
-    until(browser, "state", "Restored and verified")
+    until(browser, "state", TITLES["complete"])
 
 
 @pytest.mark.parametrize("width", [320, 390, 1280])

@@ -17,6 +17,7 @@ from selectolax.lexbor import LexborHTMLParser
 from runbook.lab.pki import SERVER, Authority
 from runbook.view.board import server
 from runbook.view.board.access import Access
+from runbook.view.report.html import TITLES
 from tests.support import lifelike
 from tests.support.page_site import Site
 
@@ -243,7 +244,7 @@ def test_the_stream_ends_with_the_run(site: Site) -> None:
         site.grow()
         *_, last, over = events
         assert over == {"over": True}
-        assert last["state"] == "Restored and verified"
+        assert last["state"] == TITLES["complete"]
     page = LexborHTMLParser(site.ask().body)
     assert not page.css("noscript"), "a page without a script is not reloaded any more"
 
@@ -252,7 +253,7 @@ def test_a_journal_that_cannot_be_read_any_more(site: Site) -> None:
     with site.stream() as events:
         state = next(events)["state"]
         site.run.journal_path.write_text("damaged\ndamaged\n")
-        assert next(event for event in events if "journal" in event.get("note", ""))
+        assert next(event for event in events if event.get("note") == server.UNREADABLE)
         assert state in site.ask().body
         site.grow()
         assert {"over": True} in events

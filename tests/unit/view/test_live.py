@@ -24,6 +24,7 @@ from runbook.view.progress.live import Live
 from runbook.view.progress.rows import Mark, Row
 from runbook.view.progress.tracker import Tracker
 from tests.fake.sessions import PROCEDURE, RUN, Life, plan
+from tests.support.golden import golden
 from tests.support.patching import everywhere
 
 
@@ -97,7 +98,11 @@ def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
     assert max(map(len, rows)) <= width
     heading = next(i for i, row in enumerate(rows) if row.endswith("time"))
     said = " ".join(row.strip() for row in rows[:heading])
-    assert "waiting for m1, m2, m3: etcd to stop (this takes half a minute if the kubelet does not help" in said
+    assert live.board
+    reason = live.board.waiting_for()
+    assert reason.startswith("m1, m2, m3: etcd ")
+    assert reason in said
+    golden(reason)
 
 
 @pytest.mark.slow
@@ -109,7 +114,7 @@ def test_the_last_drawing_stays_and_says_how_it_ended() -> None:
         live(one)
     live.stop(Halted("x", reference="internal-error"), replay(life.lines))
     text = out.getvalue()
-    assert "ended: complete with exit code 4" in text
+    assert re.search(r"ended: complete \D+ 4 ", text)
     assert text.rstrip().endswith("\x1b[?25h")  # the cursor is given back
     assert "✓" in text
 
@@ -162,7 +167,8 @@ def test_a_view_that_fails_stops_nothing(monkeypatch: pytest.MonkeyPatch) -> Non
     everywhere(monkeypatch, "runbook.view.progress.layout.table", lambda *_: 1 / 0)
     live({"event": "step"})
     live.stop(None, replay([]))
-    assert "(ZeroDivisionError); the run continues" in out.getvalue()
+    assert "(ZeroDivisionError)" in out.getvalue()
+    golden(*set(re.findall(r"\(ZeroDivisionError\)[^\x1b\n]*", out.getvalue())))
 
 
 def test_an_absent_host_has_done_nothing_until_it_is_back() -> None:
@@ -234,14 +240,15 @@ def test_an_unreachable_host_is_named_and_nothing_else_is_waited_for(monkeypatch
     now = replay(board.lines).known_until
     silent = {"m1": 0.3, "m3": 22.0}
     everywhere(monkeypatch, "runbook.hosts.traffic.silence", lambda: dict(silent))
-    said = "m3 does not answer (22 s); waiting up to 60 s, then this run stops. Ctrl-C is safe"
-    assert activity(board, now) == said
+    said = activity(board, now)
+    assert re.match(r"m3 .*\(22 s\).* 60 s", said)
+    golden(said)
     silent["m3"] = 1.0
     assert activity(board, now).startswith("waiting for m3: etcd")
     board.take({**base, "event": "lost", "said": "gone"})
     assert activity(board, now).startswith("waiting for m3: etcd"), "the connection knows better than the journal"
     silent.clear()
-    assert activity(board, now).startswith("m3 does not answer")
+    assert activity(board, now).startswith(said.partition("(")[0])
 
 
 def test_an_upload_tells_how_far_the_slowest_is() -> None:
@@ -259,22 +266,24 @@ def test_an_upload_tells_how_far_the_slowest_is() -> None:
 @pytest.mark.parametrize("step", ["StageSnapshot", "StopEtcd"])
 def test_a_question_mark_shows_what_ctrl_c_would_do(step: str) -> None:
     life, until = lines_until(step, "ACTING")
+    effect = if_interrupted(replay(life.lines[:until]), RUN)[0]
+    golden(effect)
     live, _, _ = view(plan(3))
     live.start(plan(3), PROCEDURE, RUN)
     try:
         for one in life.lines[:until]:
             live(one)
-        assert not any("Ctrl-C stops" in row for row in plainly(live))
+        assert not any(effect in row for row in plainly(live))
         live.pressed("?")
         rows = plainly(live)
         live.pressed("?")
-        assert not any("Ctrl-C stops" in row for row in plainly(live))
+        assert not any(effect in row for row in plainly(live))
     finally:
         live.stop(None, replay([]))
     halted = {**life.lines[0], "event": "state", "to": "halted", "why": "interrupted"}
     halted["from"] = "preparing" if step == "StageSnapshot" else "outage"
     after = replay([*life.lines[:until], halted])
-    assert any("Ctrl-C stops" in row for row in rows)
+    assert any(effect in row for row in rows)
     assert any(run_commands.advice(after, RUN)[0].command in row for row in rows)
     assert len(if_interrupted(replay(life.lines[:until]), RUN)) >= 3
 

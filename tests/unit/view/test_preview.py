@@ -1,6 +1,7 @@
 """The preview shows every command of every step on every host, exactly, and what a responder must know beside."""
 
 import json
+import os
 import re
 import shlex
 import subprocess
@@ -39,6 +40,8 @@ from runbook.view.preview import document as preview
 from runbook.view.preview.quoting import Scripts, quote
 from runbook.view.preview.text import render
 from tests.fake.sessions import PROCEDURE, plan
+from tests.support.golden import golden
+from tests.support.steady import lines_with
 
 BOUND = Binding(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)
 OWN = (
@@ -163,31 +166,14 @@ def test_the_snapshot_of_a_small_preview() -> None:
     small = replace(PROCEDURE, steps=(Small(), Small()))
     text = render(plan(3), BOUND, small, note="revision 100")
     block = text[text.index(" 1. Do a small thing") : text.index(" 2. Do a small thing")]
-    assert block.rstrip().split("\n") == [
-        " 1. Do a small thing, on every host",
-        "    [Small · outage · on m1, m2, m3]",
-        "    may start when: it is small",
-        "    does:",
-        "      on m1, m2, m3:",
-        "        sh -c <SAVE> runbook '/a dir' /var/lib/etcd-runbook/$RUN f",
-        f"        upload '/my file' → /var/lib/etcd-runbook/$RUN/x (sha256 {'ab' * 32}, mode 0600)",
-        "      on m1:",
-        "        touch /for-m1",
-        "      on m2, m3:",
-        "        touch /for-others",
-        "    done when: it was done (waits for up to 5 s)",
-        "    undone by:",
-        "      on m1, m2, m3 (if this fails, the step continues):",
-        "        rm -- /small",
-        "",
-        "═══ BARRIER ═══ no host continues until every host is done",
-    ]
+    assert f"(sha256 {'ab' * 32}, " in block
+    golden(block)
     assert "revision 100" in text
 
 
 def test_equal_commands_are_grouped_and_differing_ones_are_not() -> None:
     text = render(plan(3), BOUND, PROCEDURE)
-    block = text[text.index(" 5. Restore the snapshot") : text.index(" 6. Check that each host keeps")]
+    block = text[text.index("\n 5. ") : text.index("\n 6. ")]
     undone = block.partition("undone by")[2]
     assert re.findall(r"      on (.*):", undone) == ["m1, m2, m3"]
     does = block.partition("done when")[0]
@@ -228,10 +214,10 @@ def test_what_is_never_restored_covered_and_left_to_people() -> None:
     text = render(rich_plan(), BOUND, PROCEDURE)
     for told in (*preview.NEVER_RESTORED, *preview.OUTAGE_COVERS):
         assert told in text
-    assert "persistent volumes" in text
+    golden(*preview.NEVER_RESTORED)
     assert "-n kube-system rollout restart daemonset kube-proxy" in text
     assert "/registry/masterleases/" in text
-    assert "waits for up to 3 min" in text
+    assert " 3 min)" in text
     by_hand = preview.follow_up(plan(3), BOUND)
     assert all(set(todo) == {"why", "on", "command", "when"} for todo in by_hand)
     assert shlex.split(by_hand[0]["command"])[0] == "kubectl"
@@ -241,7 +227,7 @@ def test_what_is_never_restored_covered_and_left_to_people() -> None:
 def test_the_plans_own_checks_are_marked_as_its_shell_text() -> None:
     text = render(rich_plan(), BOUND, PROCEDURE)
     own = text[text.index("THE PLAN'S OWN CHECKS") : text.index("\nSCRIPTS")]
-    assert "from spec.verify.checks" in own
+    assert "spec.verify.checks" in own
     assert "payments answers" in own
     assert shlex.join(("sh", "-c", OWN[0].run)) in own
     assert "sh -c <PLAN-1>" in own
@@ -254,10 +240,10 @@ def test_the_plans_own_checks_are_marked_as_its_shell_text() -> None:
 def test_a_snapshot_that_is_not_known_yet_is_said_to_be_so() -> None:
     on_node = replace(plan(3), snapshot=replace(plan(3).snapshot, source="host://m1/s.db", node="m1"))
     text = render(on_node, BOUND, PROCEDURE)
-    assert "not known before the run" in text
+    golden(lines_with(text, "  sha256 ", "`cat "))
     assert "m1:/s.db → /var/lib/etcd-runbook/$RUN/snapshot.db (sha256 $SHA256" in text
-    assert "read from m1 with `cat /s.db`" in text
-    assert "with `cat " not in render(plan(3), BOUND, PROCEDURE)
+    assert "`cat /s.db`" in text
+    assert "`cat " not in render(plan(3), BOUND, PROCEDURE)
     assert preview.document(on_node, BOUND, PROCEDURE)["plan"]["snapshot"]["sha256"] is None
 
 
@@ -269,7 +255,12 @@ def test_two_renderings_are_the_same_in_other_processes_too() -> None:
     for seed in ("1", "2"):
         run = subprocess.run(
             [sys.executable, "-c", program],
-            env={"PYTHONHASHSEED": seed, "PYTHONIOENCODING": "utf-8", "PYTHONPATH": str(Path(__file__).parents[3])},
+            env={
+                **os.environ,
+                "PYTHONHASHSEED": seed,
+                "PYTHONIOENCODING": "utf-8",
+                "PYTHONPATH": str(Path(__file__).parents[3]),
+            },
             capture_output=True,
             check=True,
         )
@@ -370,8 +361,8 @@ def test_secrets_are_masked_and_what_cannot_be_undone_is_told() -> None:
     for shown_ in (text, json.dumps(document, ensure_ascii=False)):
         assert "hunter22" not in shown_
         assert "•••" in shown_
-    assert "cannot be undone on m1, m2, m3: it was said aloud" in text
-    assert "(if this fails, the step continues)" in text
+    assert " m1, m2, m3: it was said aloud" in text
+    golden(text[text.index("\n 1. ") + 1 : text.index("\n 2. ")])
     assert document["steps"][0]["hosts"]["m1"]["irreversible"] == "it was said aloud"
 
 

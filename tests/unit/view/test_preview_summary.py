@@ -10,6 +10,8 @@ from runbook.model.plan import Worker
 from runbook.procedures.kubeadm.procedure import PROCEDURE
 from runbook.view.preview import summary, text
 from tests.fake.sessions import BOUND, plan
+from tests.support.golden import golden
+from tests.support.steady import lines_with
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
@@ -24,10 +26,10 @@ def test_every_step_in_order_with_its_hosts_and_undo() -> None:
     places = [next(i for i, line in enumerate(lines) if f" {step.name()} " in line) for step in PROCEDURE.steps]
     assert places == sorted(places)
     assert all(
-        ("nothing to undo" in lines[at]) is not bool(step.undo_short)
+        (summary.NO_UNDO in lines[at]) is not bool(step.undo_short)
         for at, step in zip(places, PROCEDURE.steps, strict=True)
     )
-    assert sum("barrier: " in line for line in lines) == 2
+    assert sum(summary.BARRIER in line for line in lines) == 2
 
 
 def test_a_step_that_undoes_something_says_what() -> None:
@@ -51,11 +53,11 @@ def test_each_form_has_the_same_digest() -> None:
 
 def test_workers_and_absent_nodes_are_named() -> None:
     told = summary.render(replace(plan(3), workers=(Worker("w1"),)), replace(BOUND, absent=("m3",)), PROCEDURE)
-    assert "without m3" in told
+    golden(lines_with(told, "m3"))
     assert "w1" in told
     assert "all nodes" in told
 
 
 def test_every_step_says_what_it_changes() -> None:
-    told = summary.render(plan(3), BOUND, PROCEDURE)
+    told = summary.render(replace(plan(3), workers=(Worker("w1"),)), BOUND, PROCEDURE)
     assert all(step.checks or (step.changes_short and step.changes_short in told) for step in PROCEDURE.steps)

@@ -10,7 +10,9 @@ import pytest
 
 from runbook.model.finding import Finding, Severity
 from tests.fake.desk import Desk
+from tests.support.golden import golden
 from tests.support.patching import everywhere
+from tests.support.steady import lines_with
 
 pytestmark = pytest.mark.slow
 
@@ -54,8 +56,7 @@ def test_it_shows_what_a_run_without_the_node_does_and_nothing_else(desk: Desk, 
 
 def test_people_are_told_who_gets_nothing(desk: Desk) -> None:
     text = desk.type("preview", str(desk.plan_path), "--without", "m3", "--scripts").out
-    assert text.startswith("PREVIEW: restore etcd from a snapshot on 2 of 3 hosts, without m3. ")
-    assert "without m3: no step runs there" in text
+    golden(text.splitlines()[0], lines_with(text, " m3: "))
     assert "· on m1, m2]" in text
     assert "m1, m2, m3]" not in text
     assert document(desk)["absent"] == []
@@ -84,9 +85,9 @@ def test_the_order_and_a_repetition_are_no_matter(desk: Desk) -> None:
 
 
 def test_what_no_run_may_leave_out_is_refused_here_too(desk: Desk) -> None:
-    for words, why in ((("m9",), "the plan has no node of that name"), (("m1", "m2"), "at most 1 of ")):
+    for words in (("m9",), ("m1", "m2")):
         options = [word for name in words for word in ("--without", name)]
-        assert why in desk.type("preview", str(desk.plan_path), *options, code=2).err
+        golden(desk.type("preview", str(desk.plan_path), *options, code=2).err.splitlines()[0])
 
 
 def test_the_checks_ask_only_those_that_take_part(desk: Desk) -> None:

@@ -22,6 +22,7 @@ from runbook.model.step import Binding, Command, Irreversible, Result, Target
 from runbook.procedures.kubeadm import scripts
 from runbook.procedures.kubeadm.steps.outage import StartControllers, StartEtcd, StopApiServers
 from runbook.procedures.kubeadm.steps.prepare import SnapshotKeptData
+from runbook.procedures.kubeadm.steps.verify import RestartWorkerKubelets
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.view.progress import factory, json_lines
@@ -31,7 +32,9 @@ from runbook.view.progress.rows import Mark
 from runbook.view.progress.tracker import Tracker
 from tests.fake.hosts import FakeHosts, Fuse
 from tests.fake.sessions import PROCEDURE, RUN, Life, plan
+from tests.support.golden import golden
 from tests.support.patching import everywhere
+from tests.support.steady import lines_with, steady_golden, unclocked
 
 pytestmark = pytest.mark.slow
 
@@ -85,7 +88,7 @@ def test_an_undisturbed_run_reads_from_top_to_bottom() -> None:
         assert one.name() in text
     assert re.search(r"\[API down [\d:]+\] ▼▼▼ OUTAGE BEGINS", text)
     assert text.index("OUTAGE BEGINS") < text.index("OUTAGE ENDS") < text.index("[12/15]")
-    assert "ended: complete after" in text
+    assert "ended: complete " in text
     assert all(entry.startswith("+") for entry in text.splitlines())
     assert "FAILED" not in text
     assert len(text.splitlines()) < 50
@@ -95,10 +98,10 @@ def test_a_halted_run_names_the_host_and_says_so() -> None:
     life = halted_life()
     past = replay(life.lines)
     text = plain(life.lines, error=Halted("halted: m2 is silent", reference="internal-error"))
-    assert "UNKNOWN, because a host does not answer" in text
+    steady_golden(lines_with(text, "UNKNOWN").partition("UNKNOWN")[2], text.splitlines()[-1])
+    assert "UNKNOWN" in text
     assert "the connection was lost" in text
-    assert f"ended: {past.state} with exit code 4" in text
-    assert "the control plane is down; outage so far" in text
+    assert re.search(rf"ended: {past.state} \D+ 4 ", text)
     assert "m2 is silent" not in text  # the caller prints the error
 
 
@@ -119,8 +122,12 @@ def test_a_rollback_is_told_backwards() -> None:
     before = len(life.lines)
     assert life.session("backward") == "rolled-back"
     text = plain(life.lines[before:], past=life.lines[:before])
-    assert text.index("[10/15] undo: stop etcd") < text.index("[ 9/15] undo: ") < text.index("[ 7/15] undo: ")
-    assert "(Check" not in text  # there is nothing to undo
+    assert (
+        text.index(f"[10/15] undo: {StartEtcd.undo_short}")
+        < text.index("[ 9/15] undo: ")
+        < text.index("[ 7/15] undo: ")
+    )
+    assert not [one for one in PROCEDURE.steps if not one.undo_short and f"({one.name()})" in text]
 
 
 def test_a_rollback_that_restores_is_told_with_steps_of_its_own() -> None:
@@ -137,7 +144,7 @@ def test_a_rollback_that_restores_is_told_with_steps_of_its_own() -> None:
     text = view.getvalue()
     assert f"[ 3/15] {SnapshotKeptData.name()}" in text
     assert "OUTAGE BEGINS AGAIN" in text
-    assert "every API server is ready, with the old data" in text
+    steady_golden(lines_with(text, "OUTAGE"))
 
 
 def test_failures_findings_and_late_hosts_are_told() -> None:
@@ -161,21 +168,8 @@ def test_failures_findings_and_late_hosts_are_told() -> None:
         line("closed"),
     ]
     text = plain(lines)
-    for told in (
-        "`runbook run`, started by ops@laptop",
-        "! m2: 8% free → make room",
-        "(already done on m1)",
-        "m3: 29 s to swap the data",
-        "done on every host in 31 s; m3 was last, 28 s after m2",
-        "✗ m2: it is full",
-        "? m3: no answer",
-        "✗ m2: exit code 1: No space left (mv a b)",
-        "? m3: result unknown (mv a b)",
-        "consent: --discard-writes",
-        "something-new: colour: green",
-        explanation.CLOSED,
-    ):
-        assert told in text, told
+    assert explanation.CLOSED in text
+    golden(*unclocked(text).splitlines()[1:-1])
 
 
 def test_a_long_silence_is_broken_by_what_is_waited_for() -> None:
@@ -190,10 +184,10 @@ def test_a_long_silence_is_broken_by_what_is_waited_for() -> None:
         view.tick(began + timedelta(seconds=10))
         assert len(out.getvalue()) == said
         view.tick(began + timedelta(seconds=42))
-        assert "[ 9/15] … 42 s so far, waiting for m2: swap the data" in out.getvalue()
+        assert re.search(r"\[ 9/15\] … 42 s .* m2: ", out.getvalue())
         view(line("end", step="SwapData", host="m2", key="k.0", code=0))
         view.tick(began + timedelta(seconds=60))
-        assert "waiting for m1, m2, m3 until: etcd's data directory has the restored data" in out.getvalue()
+        golden(unclocked(out.getvalue()[said:]))
     finally:
         view.stop(None, replay([]))
 
@@ -221,10 +215,10 @@ def test_a_wait_says_what_is_lacking() -> None:
         view.answered("m3", ss.ask, Result(None, err="m3 (10.0.1.12:22): no answer within 10s; check it"))
         view.answered("m9", ss.ask, Result(0, ""))
         said = ended(view, out, began, 42)
-        assert "42 s so far, waiting for m2: nothing listens on port 2379; m3: no answer within 10s; check it" in said
+        assert re.search(r"42 s .* m2: .* 2379; m3: no answer within 10s; check it", said)
         view.answered("m2", ss.ask, Result(0, "LISTEN 0 4096 *:2379 *:*"))
         view.answered("m3", ss.ask, Result(0, ""))
-        assert "waiting for m3: nothing listens on port 2379\n" in ended(view, out, began, 84)
+        golden(unclocked(said + ended(view, out, began, 84)))
         view(step("DONE", step="StartEtcd"))
         assert ended(view, out, began, 126) == ""
     finally:
@@ -242,10 +236,11 @@ def test_a_stop_says_why_it_waits() -> None:
         for node in plan(3).nodes:
             action = words(StopApiServers().do(Target(plan(3), Binding(RUN), node))[-1])
             view(line("begin", step="StopApiServers", host=node.name, key="StopApiServers.do.1.9.1", action=action))
-        gone = "kube-apiserver, kube-controller-manager, kube-scheduler to stop"
-        assert f"42 s so far, waiting for m1, m2, m3: {gone} (" in ended(view, out, began, 42)
+        gone = "kube-apiserver, kube-controller-manager, kube-scheduler "
+        said = ended(view, out, began, 42)
+        assert f" m1, m2, m3: {gone}" in said
         view(line("end", step="StopApiServers", host="m1", key="k.0", code=0))
-        assert f"waiting for m2, m3: {gone}" in ended(view, out, began, 84)
+        golden(unclocked(said + ended(view, out, began, 84)))
     finally:
         view.stop(None, replay([]))
 
@@ -260,16 +255,16 @@ def test_a_host_that_stops_answering_is_named_at_once(monkeypatch: pytest.Monkey
     view(line("begin", step="SwapData", host="m3", key="k.0", action="x"))
     for _ in range(3):
         view.look(datetime.now(UTC))
-    said = "? m3 does not answer (3 s); waiting up to 60 s, then this run stops. Ctrl-C is safe\n"
-    assert out.getvalue().count(said) == 1
+    said = out.getvalue()
+    assert said.count("? m3 ") == 1
     silence.pop("m3")  # nobody waits for it any more
     view.look(datetime.now(UTC))
-    assert "works again" not in out.getvalue()
+    assert out.getvalue() == said
     silence["m3"] = 3.0
     view.look(datetime.now(UTC))
     silence["m3"] = 0.1
     view.look(datetime.now(UTC))
-    assert "m3: the connection works again\n" in out.getvalue()
+    golden(lines_with(unclocked(out.getvalue()), "  ? m3 ", "  m3: "))
     view.stop(None, replay([]))
 
 
@@ -298,7 +293,8 @@ def test_a_wait_to_begin_says_what_is_lacking() -> None:
         ready = StartControllers().ready(Target(whole, bound, whole.nodes[0]))
         view.answered("m1", ready.questions[-1].ask, Result(1, err="NotFound"))
         said = ended(view, out, datetime.now(UTC), 42)
-        assert "[12/15] … not started, waiting for m1: NotFound" in said
+        assert "m1: NotFound" in said
+        golden(unclocked(said))
     finally:
         view.stop(None, replay([]))
 
@@ -339,7 +335,7 @@ def test_equal_findings_are_one_line_and_a_refusal_is_called_so() -> None:
     assert text.count("swap is on") == 1
     assert "✓ plan: 9 keys" in text
     assert "! m1, m2, m3: swap is on → swapoff -a" in text
-    assert re.search(r"ended: refused after .*; nothing was changed\n$", text)
+    steady_golden(text.splitlines()[-1])
     assert "rolling-back" not in text, "only checks ran"
     assert len(text.splitlines()) == 5
 
@@ -352,8 +348,8 @@ def test_a_rollback_does_not_claim_that_the_old_api_servers_are_ready() -> None:
     text = plain(life.lines[before:], past=life.lines[:before])
     assert "OUTAGE ENDS" in text
     assert "THIS RUN'S OUTAGE ENDS" in text
-    assert "every API server is ready" not in text
-    assert "workers' kubelets" not in text, "there are none, so there is nothing to take back"
+    steady_golden(lines_with(text, "OUTAGE"))
+    assert RestartWorkerKubelets.name() not in text, "there are no workers, so there is nothing to take back"
 
 
 def test_the_watch_speaks_by_itself() -> None:
@@ -363,11 +359,11 @@ def test_the_watch_speaks_by_itself() -> None:
     view(step("ACTING", at=datetime.now(UTC).isoformat()))
     told = threading.Event()
     for _ in range(100):
-        if "so far, waiting for" in out.getvalue():
+        if "[ 9/15] … " in out.getvalue():
             break
         told.wait(0.05)
     view.stop(None, replay([]))
-    assert "so far, waiting for" in out.getvalue()
+    assert "[ 9/15] … " in out.getvalue()
 
 
 def test_what_a_host_says_cannot_steer_the_terminal() -> None:
@@ -418,16 +414,9 @@ def test_what_a_host_that_came_back_is_given_is_told_of_it_alone() -> None:
         step("UNDOING", joining="m3"),
         step("UNDONE", joining="m3"),
     ]
-    told = plain(lines)
-    for sentence in (
-        "[ 9/15] on m3 alone: Swap the data\n",
-        "[ 9/15] on m3 alone: done\n",
-        "[ 3/15] on m3 alone: already done: Save the manifests\n",
-        "[ 9/15] on m3 alone: undo: swap the data back (Swap the data)\n",
-        "[ 9/15] on m3 alone: undone\n",
-    ):
-        assert sentence in told, told
-    assert "every host" not in told
+    told = lines_with(plain(lines), "/15]").splitlines()
+    assert ["m3" in said for said in told] == [True] * 5
+    steady_golden(*told)
 
 
 def test_marks_follow_the_journal() -> None:
@@ -468,7 +457,7 @@ def test_the_first_checks_wait_for_a_snapshot_that_comes_over(monkeypatch: pytes
         began = datetime.now(UTC)
         view(step("ACTING", step=PROCEDURE.steps[0].id(), at=began.isoformat()))
         view.tick(began + timedelta(seconds=20))
-        assert "[ 1/15] … 20 s so far, waiting for the snapshot on m1: 120 of 500 MiB\n" in out.getvalue()
+        assert re.search(r"\[ 1/15\] … 20 s .* the snapshot on m1: 120 of 500 MiB\n", out.getvalue())
         view(step("DONE", step=PROCEDURE.steps[0].id(), at=began.isoformat()))
         view(step("ACTING", at=began.isoformat()))
         view.tick(began + timedelta(seconds=60))
@@ -579,22 +568,22 @@ def test_what_this_machine_no_longer_knows_it_does_not_tell() -> None:
         view.stop(Halted("refused", reference="internal-error"), replay([*life.lines, refused]))
         assert "[API down" not in out.getvalue(), "before it is refused nobody knows better either"
         ended = out.getvalue().splitlines()[-1]
-        state = "ended" if refused["event"] == "closed" else "taken over"
-        assert f"ended: outage (then {state} by another machine) with exit code 4 after" in ended
-        assert ended.endswith("; this run stopped the control plane for 9 s, as far as this machine knows")
+        assert " 9 s, " in ended
+        steady_golden(ended)
 
 
 def test_the_head_does_not_date_a_run_by_a_later_command() -> None:
     life = halted_life()
-    assert "; started 2" in plain([]).splitlines()[0]
-    assert "; this command started 2" in plain([], past=life.lines).splitlines()[0]
+    steady_golden(plain([]).splitlines()[0], plain([], past=life.lines).splitlines()[0])
 
 
 def test_without_a_plan_only_real_undos_are_reported() -> None:
     """A report may have no plan, so the steps have no hosts there."""
     board = Tracker(None, PROCEDURE)
     assert board.take(step("UNDOING", step="CheckEverything")) == []
-    assert board.take(step("UNDOING", step="StartEtcd")) == ["[10/15] undo: stop etcd (Start etcd)"]
+    assert board.take(step("UNDOING", step="StartEtcd")) == [
+        f"[10/15] undo: {StartEtcd.undo_short} ({StartEtcd.name()})"
+    ]
 
 
 @pytest.mark.parametrize("to", ["DONE", "UNKNOWN"])

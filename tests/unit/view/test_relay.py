@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import io
 import json
@@ -22,7 +23,7 @@ from hypothesis import strategies as st
 from runbook.base import debug_log
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Journal, Line, read
-from runbook.view.progress import factory, json_lines, relay
+from runbook.view.progress import factory, json_lines, listener, relay
 from runbook.view.progress.relay import DropQueue, Relay
 from tests.examples import examples
 from tests.fake.sessions import PROCEDURE, RUN, plan
@@ -176,14 +177,16 @@ class Stuck(json_lines.Json):
         self.wait.wait(30)
 
 
-def test_a_view_that_blocks_never_blocks_the_journal(tmp_path: Path) -> None:
+def test_a_view_that_blocks_never_blocks_the_journal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    count = 300
+    monkeypatch.setattr(DropQueue.__init__, "__defaults__", (count // 3,))  # the queue overflows
     book, view = Journal(tmp_path / "journal.jsonl"), Stuck()
     book.listener = view_relay = Relay(view)
     began = time.monotonic()
-    for number in range(6000):
+    for number in range(count):
         book.append("end", {"code": number}, host="m1")
     assert time.monotonic() - began < patient(20)
-    assert len(read(book.path)[0]) == 6000
+    assert len(read(book.path)[0]) == count
     began = time.monotonic()
     view_relay.stop(None, replay([]))
     assert time.monotonic() - began < patient(2)
@@ -280,7 +283,7 @@ def test_plain_says_it_too(full: tuple[int, io.TextIOWrapper], monkeypatch: pyte
     threading.Timer(0.2, view.stop, (None, replay([]))).start()
     time.sleep(0.3)
     text = read_all(reader, "ended: ")
-    assert "lines were dropped here" in text
+    assert any(listener.not_shown(count) in text for count in range(1, 500))
     assert "say 499" in text
 
 
@@ -290,7 +293,7 @@ def test_a_debug_log_is_a_file_or_none(tmp_path: Path) -> None:
     with pytest.raises(OSError, match=r"debug\.log"):
         debug_log.open_log(tmp_path / "debug.log")
     keep = os.open(tmp_path / "debug.log", os.O_RDONLY | os.O_NONBLOCK)
-    with pytest.raises(OSError, match="regular"):
+    with pytest.raises(OSError, match=f"Errno {errno.EINVAL}"):
         debug_log.open_log(tmp_path / "debug.log")
     os.close(keep)
     debug_log.close_log()

@@ -13,12 +13,15 @@ from hypothesis import strategies as st
 
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
+from runbook.view.preview.document import NEVER_RESTORED
 from runbook.view.report import document as report
 from runbook.view.report.attempts import Attempt, read
 from runbook.view.report.markdown import code, escaped, table
 from tests.fake.hosts import Fuse
-from tests.fake.sessions import RUN, Life, plan
+from tests.fake.sessions import RUN, Life, after, plan
+from tests.support.golden import golden
 from tests.support.patching import everywhere
+from tests.support.steady import lines_with, steady_golden
 
 HOSTILE = (
     "\x1b[2J | a | `b` <script>alert(1)</script> [x](https://evil.example) ![y](z) **b** # h\n## h2\n"
@@ -61,6 +64,16 @@ def step(at_second: float, to: str, name: str = "SwapData", **more: Any) -> Line
     return line("step", at_second, step=name, **{**plain, **more})
 
 
+def outage_in(text: str) -> str:
+    """The lines of the first section that have a time."""
+    return lines_with(text.partition("\n## ")[0], " UTC")
+
+
+def places(remains: list[str]) -> list[list[str]]:
+    """The paths and hosts of each thing that remains."""
+    return [re.findall(r"[./]\S+|\bm\d", what.partition(":")[0]) for what in remains]
+
+
 def rows_of(text: str, title: str) -> list[list[str]]:
     """The cells of the table under a heading, as GitHub's Markdown splits them."""
     block = re.split(r"^## ", text.partition(f"\n## {title}\n")[2], flags=re.M)[0]
@@ -85,15 +98,13 @@ def test_an_undisturbed_run() -> None:
     assert [row[0] for row in steps] == list(past.steps)
     assert all(len(row) == 7 for row in steps)
     assert {row[2] for row in steps} == {"DONE", "SKIPPED"}
-    assert re.search(r"This run stopped the control plane from .* UTC until .* UTC: \*\*\d", text)
-    assert "by each of m1, m2, m3" in text
-    assert f".{RUN}.old in /var/lib/etcd: the old data, complete" in text
+    steady_golden(lines_with(text, "UTC: **", " m1, m2, m3, ", f".{RUN}.old"))
     assert f"`runbook finish {RUN}`" in text
     assert "rollout restart daemonset kube-proxy" in text
-    assert "persistent volumes" in text
+    assert all(escaped(what) in text for what in NEVER_RESTORED)
     hosts = {row[0]: row[1:] for row in rows_of(text, "Hosts")}
     assert set(hosts) == {"m1", "m2", "m3"}
-    assert "verified" in hosts["m1"][0]
+    assert hosts["m1"][0] == escaped(after("VerifyCluster"))
     assert int(hosts["m1"][1]) > 10
     assert hosts["m1"][2] == "0"
     assert "## Failures" not in text
@@ -108,10 +119,10 @@ def test_a_halted_resumed_and_rolled_back_run() -> None:
             break
     halted = report.markdown(life.lines, replay(life.lines), life.plan)
     assert "**halted** (phase: outage)" in halted
-    assert "and it is still stopped" in halted
-    assert rows_of(halted, "Steps that hosts did not confirm")[0][3].startswith("unknown: ")
+    steady_golden(outage_in(halted), lines_with(halted, "## "))
+    assert re.search(r"^\| \w+ \| \w+ \| m\d \| unknown: ", halted, re.MULTILINE)
     assert f"`runbook resume {RUN}`" in halted
-    assert "by hand" not in halted
+    assert "kube-proxy" not in halted, "there is no work by hand yet"
     life.session("forward")
     assert life.session("backward") == "rolled-back"
     document = report.document(life.lines, replay(life.lines), life.plan)
@@ -120,7 +131,7 @@ def test_a_halted_resumed_and_rolled_back_run() -> None:
     assert document["outage_seconds"] == pytest.approx(sum(o["seconds"] for o in document["outages"]), abs=0.01)
     swaps = [(s["generation"], s["what"]) for s in document["steps"] if s["id"] == "SwapData" and s["what"] == "do"]
     assert {(0, "do"), (1, "do")} <= set(swaps)
-    assert any(f".{RUN}.back-1.old in /var/lib/etcd" in left for left in document["remains"])
+    assert [f".{RUN}.back-1.old", "/var/lib/etcd"] in places(document["remains"])
     assert json.loads(json.dumps(document)) == document
 
 
@@ -206,11 +217,11 @@ def test_a_take_over_is_told_in_words_and_is_an_engines_row() -> None:
         ["3", "resume", "eve@desk", "0.2.0"],
     ]
     told = [row[2] for row in rows_of(text, "Timeline")]
-    assert "taken over by eve@desk, with the journal from m1" in told
+    golden(*told)
     assert "m2: its copy of the journal is 3 lines shorter" in told
     assert "owner" not in text
     for strange in (line("adopted", 9), line("adopted", 9, differs="x", holder=3)):
-        assert "taken over by" in report.markdown([strange], replay([strange]))
+        golden(*(row[2] for row in rows_of(report.markdown([strange], replay([strange])), "Timeline")))
 
 
 def test_commands_that_overlap_count_once() -> None:
@@ -243,7 +254,7 @@ def test_failures_have_their_last_words() -> None:
 def test_the_proof_is_told_only_where_it_was_seen() -> None:
     failed = [step(1, "FAILED", "StartEtcd", saw={"m1": "no: other data"})]
     assert report.proof(failed, replay(failed)) is None
-    assert "were not compared" in report.markdown(failed, replay(failed))
+    golden(report.markdown(failed, replay(failed)).partition("\n## Details")[0].rpartition("\n## ")[2])
     seen = [*failed, step(9, "DONE", "StartEtcd", saw={"m1": "yes", "m2": "yes"})]
     proof = report.proof(seen, replay(seen))
     assert proof is not None
@@ -277,7 +288,7 @@ def test_nothing_remains_after_finish_or_before_the_lock() -> None:
     begun = [line("run", 0, **HEADER), step(1, "DONE", "LockHosts"), step(2, "DONE", "RestoreAside")]
     left = report.remains(replay(begun), plan(3, wal=True))
     assert left[0].startswith(f"/var/lib/etcd-runbook/{RUN}: ")
-    assert left[1].startswith(f".{RUN}.restored in /var/lib/etcd and /var/lib/etcd-wal: ")
+    assert places(left)[1] == [f".{RUN}.restored", "/var/lib/etcd", "/var/lib/etcd-wal"]
 
 
 # Hostile texts.
@@ -365,15 +376,15 @@ def test_what_remains_after_a_rollback_is_what_is_there() -> None:
     life = life_with_header()
     life.session("forward")
     kept = report.remains(replay(life.lines), life.plan)
-    assert "the snapshot" in kept[0]
+    golden(*kept)
     assert not any("discarded" in what for what in kept)
     assert life.session("backward") == "rolled-back"
     run_dir = f"/var/lib/etcd-runbook/{RUN}"
     _, *others = report.remains(replay(life.lines), life.plan)
-    assert [what.partition(":")[0] for what in others] == [
-        f".{RUN}.old in /var/lib/etcd",
-        f".{RUN}.back-1.old in /var/lib/etcd",
-        f"{run_dir}/discarded.db on m1",
+    assert places(others) == [
+        [f".{RUN}.old", "/var/lib/etcd"],
+        [f".{RUN}.back-1.old", "/var/lib/etcd"],
+        [f"{run_dir}/discarded.db", "m1"],
     ]
 
 
@@ -383,8 +394,8 @@ def test_what_remains_after_a_swap_back_is_what_is_there() -> None:
     assert life.session("backward") == "rolled-back"
     run_dir = f"/var/lib/etcd-runbook/{RUN}"
     first, *others = report.remains(replay(life.lines), life.plan)
-    assert first == f"{run_dir}: copies of the plan and the journal, and the results of commands"
-    assert [what.partition(":")[0] for what in others] == [f".{RUN}.discarded in /var/lib/etcd"]
+    golden(first)
+    assert places([first, *others]) == [[run_dir], [f".{RUN}.discarded", "/var/lib/etcd"]]
     on_m1 = life.world.hosts["m1"]
     assert on_m1.read(f"{run_dir}/snapshot.db") is None
     assert on_m1.read(f"{run_dir}/plan.yaml") is not None
@@ -406,11 +417,9 @@ def test_of_a_run_that_another_machine_took_over_the_outage_is_told_as_far_as_kn
     life = life_with_header()
     life.session("forward", Fuse(500))
     assert replay(life.lines).in_outage
-    assert "and it is still stopped" in report.markdown(life.lines, replay(life.lines))
+    steady_golden(outage_in(report.markdown(life.lines, replay(life.lines))))
     lines = [*life.lines, line("superseded", 9, adopt="runbook adopt --host root@m1")]
-    text = report.markdown(lines, replay(lines))
-    assert "and it is still stopped" not in text
-    assert "as far as this machine knows" in text
+    steady_golden(outage_in(report.markdown(lines, replay(lines))))
 
 
 @pytest.mark.parametrize("end", ["complete", "closed"])

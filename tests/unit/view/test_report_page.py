@@ -19,6 +19,7 @@ from runbook.runs.journal import Line
 from runbook.view.report import chart, document, html
 from tests.examples import examples
 from tests.support import lifelike
+from tests.support.golden import golden
 
 OUTSIDE = ("script", "link", "img", "iframe", "object", "embed", "form", "base", "a", "style[src]", "[href]", "[src]")
 
@@ -45,7 +46,7 @@ def test_the_first_screen_answers_what_happened_how_long_and_what_was_lost(runs:
     page = parsed(runs["plain"])
     assert said(page, "h1.good span") == ["prod-eu1"]
     assert said(page, ".outage strong") == ["14.2 s"]
-    assert said(page, ".lost strong") == ["310 new and 110 changed objects"]
+    golden(*said(page, ".lost strong"))
     assert any("2026-04-09 07:51:20 UTC" in text for text in said(page, ".lost p"))
 
 

@@ -14,6 +14,7 @@ import time
 import pytest
 from rich.text import Text
 
+from runbook.view.progress.activity import SAFE
 from runbook.view.progress.live import Live
 from tests import screens
 from tests.fake.sessions import RUN
@@ -25,6 +26,7 @@ EVERY = [(name, size) for name in screens.SCENES for size in screens.SIZES]
 IDS = [f"{name}-{width}x{height}" for name, (width, height) in EVERY]
 
 
+@pytest.mark.golden
 @pytest.mark.parametrize("name", screens.SCENES)
 def test_the_screens_are_as_recorded(name: str) -> None:
     file = screens.SCREENS / f"{name}.txt"
@@ -57,9 +59,9 @@ def test_clock_and_current_step_are_there_at_any_size(name: str, size: tuple[int
 
 @pytest.mark.parametrize("size", screens.SIZES)
 def test_the_outage_clock_comes_first_and_names_the_wait(size: tuple[int, int]) -> None:
-    assert re.match(r"OUTAGE [\w. ]+ · waiting for m2, m3: etcd to stop", clock(screens.seen("outage", *size)[0]))
+    assert re.match(r"OUTAGE [\w. ]+ · \D+ m2, m3: etcd ", clock(screens.seen("outage", *size)[0]))
     silent = clock(screens.seen("unreachable", *size)[0])
-    assert silent.endswith("· m3 does not answer (22 s); waiting up to 60 s, then this run stops. Ctrl-C is safe")
+    assert re.search(rf"· m3 .*\(22 s\).* 60 s.*{SAFE}$", silent)
 
 
 def test_every_message_is_in_the_scrollback_once() -> None:

@@ -20,7 +20,9 @@ from runbook.runs.journal import Line
 from runbook.view import status
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, after, plan
+from tests.support.golden import golden
 from tests.support.patching import everywhere
+from tests.support.steady import lines_with, steady_golden
 
 pytestmark = pytest.mark.slow
 
@@ -101,13 +103,12 @@ def test_a_halted_run_says_from_where_and_on_which_host() -> None:
     assert made["state"] == "halted"
     assert made["halted_from"] == "outage"
     assert made["outage_running"]
-    assert any("no answer" in said or "is unknown" in said for said in made["hosts"].values())
-    assert len(made["silent"]) == 1
+    (silent,) = made["silent"]
+    golden(made["hosts"][silent].replace(silent, "<HOST>"))
     text = shown(life.lines, made)
     assert "halted (phase: outage): " in text
-    assert re.search(r"^outage .*, not over yet", text, re.MULTILINE)
     assert f"runbook resume {RUN}" in text
-    assert "API is down" in made["means"]
+    steady_golden(lines_with(text, "outage  "), made["means"].replace(silent, "<HOST>"))
 
 
 def test_a_rolled_back_run() -> None:
@@ -126,14 +127,15 @@ def test_what_is_true_follows_step_by_step() -> None:
     assert said["m1"] == after("SwapData")
     assert said["m2"] == host_facts.UNTOUCHED
     lines.append(line("begin", step="SwapData", host="m2", key="k"))
-    assert "a command was started at 2026" in document(lines)["hosts"]["m2"]
+    golden(document(lines)["hosts"]["m2"])
     lines.append(line("end", step="SwapData", host="m2", key="k", code=1, said="No space left"))
-    assert document(lines)["hosts"]["m2"].endswith("SwapData: a command failed: No space left")
+    golden(document(lines)["hosts"]["m2"])
     lines.append(line("end", step="SwapData", host="m3", key="k", code=None))
-    assert document(lines)["hosts"]["m3"].endswith("SwapData: it is unknown whether the last command succeeded")
+    golden(document(lines)["hosts"]["m3"])
     lines.append(step("SwapData", "FAILED", {"m1": "yes", "m2": "no: full", "m3": "yes"}))
     said = document(lines)["hosts"]
-    assert said["m2"].startswith(f"{host_facts.UNTOUCHED}; after that, {worded('SwapData')}, ")
+    assert said["m2"].startswith(f"{host_facts.UNTOUCHED}; ")
+    assert worded("SwapData") in said["m2"]
     assert said["m2"].endswith("; SwapData: full")
     assert said["m3"] == after("SwapData")
     lines.append(step("SwapData", "UNDONE", {"m1": "yes", "m2": "yes", "m3": "yes"}))
@@ -207,8 +209,8 @@ def test_what_was_last_seen_has_its_time() -> None:
     }
     assert made["silent"] == ["m2"]
     text = shown(lines)
-    assert "last seen 2026-04-09 14:04:00 UTC: " + after("SwapData") in text
-    assert f"last seen 2026-04-09 14:01:00 UTC: {after('StopEtcd')}; SwapData: no answer" in text
+    assert " 2026-04-09 14:04:00 UTC: " + after("SwapData") in text
+    assert f" 2026-04-09 14:01:00 UTC: {after('StopEtcd')}; SwapData: no answer" in text
     assert re.search(f"^on w1 +{host_facts.UNTOUCHED}$", text, re.MULTILINE)
 
 
@@ -230,17 +232,15 @@ def test_who_is_at_work_on_it() -> None:
     past = replay(life.lines)
     idle = document(life.lines)
     assert idle["engine"] is None
-    assert re.search(r"^process +no runbook process", shown(life.lines, idle), re.MULTILINE)
     work = AtWork(4711, "eve@laptop", "2026-04-09T14:02:00.000000Z")
     busy = status.document(life.lines, past, engine=work)
     assert busy["engine"] == {"pid": 4711, "holder": "eve@laptop", "since": "2026-04-09T14:02:00.000000Z", "silent": {}}
     assert busy["next"] == [f"runbook status {RUN}"], "every other command would be refused"
     text = shown(life.lines, busy)
-    assert "process 4711 of eve@laptop on this machine is working on this run, since 2026-04-09 14:02:00 UTC" in text
+    assert re.search(r"^process .* 4711 .* eve@laptop .* 2026-04-09 14:02:00 UTC", text, re.MULTILINE)
     assert "running now" in status.runs_table([busy])
-    assert "a process on this machine is working on this run" in shown(
-        life.lines, status.document(life.lines, past, engine=AtWork())
-    )
+    nameless = status.document(life.lines, past, engine=AtWork())
+    steady_golden(*(lines_with(shown(life.lines, made), "process  ") for made in (idle, busy, nameless)))
 
 
 def test_a_host_that_does_not_answer_the_command_is_shown() -> None:
@@ -249,8 +249,9 @@ def test_a_host_that_does_not_answer_the_command_is_shown() -> None:
     since = (datetime.now(UTC) - timedelta(seconds=22)).isoformat()
     engine = AtWork(4711, "eve@laptop", since, {"m3": since})
     text = shown(life.lines, status.document(life.lines, replay(life.lines), engine=engine))
-    assert re.search(r"^waiting +m3 does not answer \(2\d s\); if it stays away, this run stops$", text, re.MULTILINE)
-    assert "does not answer (" not in shown(life.lines, document(life.lines))
+    assert re.search(r"^waiting +m3 .*\(2\d s\)", text, re.MULTILINE)
+    steady_golden(lines_with(text, "waiting  "))
+    assert "\nwaiting " not in shown(life.lines, document(life.lines))
 
 
 def test_other_runs_are_mentioned() -> None:
@@ -262,17 +263,17 @@ def test_other_runs_are_mentioned() -> None:
 
 def test_that_all_runs_are_closed_is_said() -> None:
     lines = [line("run", **HEADER), line("closed")]
-    for count, said in ((1, "no run is open: the only one known on this machine is closed"), (3, "all 3 known on")):
+    for count in (1, 3):
         made = status.document(lines, replay(lines), all_closed=count)
         assert made["all_closed"] == count
-        assert said in shown(lines, made)
-    assert "no run is open" not in shown(lines), "of a run that was named nothing is said of the others"
+        steady_golden(lines_with(shown(lines, made), "note  "))
+    assert "\nnote " not in shown(lines), "of a run that was named nothing is said of the others"
 
 
 def test_a_lock_is_shown_in_words() -> None:
     view = View(Verdict.NO, (foreign('{"run": "b-1", "holder": "e@l", "since": "s"}'),))
     lines = [line("run", **HEADER), step("LockHosts", "FAILED", {"m1": str(view)})]
-    assert document(lines)["hosts"]["m1"].endswith("LockHosts: another run has locked this host: b-1, by e@l, since s")
+    golden(document(lines)["hosts"]["m1"])
 
 
 def test_what_was_begun_and_not_proven_is_told_with_what_is_known() -> None:
@@ -288,10 +289,12 @@ def test_what_was_begun_and_not_proven_is_told_with_what_is_known() -> None:
     ]
     facts_ = document(lines)["hosts"]
     swapped = after("SwapData")
-    assert facts_["m1"].startswith(f"{swapped}; after that, {worded('StartEtcd')}, ")
+    assert facts_["m1"].startswith(f"{swapped}; ")
+    assert worded("StartEtcd") in facts_["m1"]
+    golden(facts_["m1"])
     assert facts_["m2"] == f"{swapped}; StartEtcd: no quorum"
     lines += [step("StartEtcd", "UNDOING", {}), line("begin", step="StartEtcd", host="m1", key="u")]
-    assert f"after that, {worded('StartEtcd', undoing=True)}, " in document(lines)["hosts"]["m1"]
+    assert worded("StartEtcd", undoing=True) in document(lines)["hosts"]["m1"]
     lines.append(step("StartEtcd", "UNDONE", everywhere))
     assert document(lines)["hosts"]["m1"] == swapped
 
@@ -318,6 +321,6 @@ def test_of_a_run_that_another_machine_took_over_the_clock_stands_still() -> Non
     life.lines.append({**life.lines[-1], "event": "superseded", "adopt": "runbook adopt", "at": "2026-04-09T14:00:09Z"})
     made = document(life.lines)
     assert (made["outage_seconds"], made["superseded"]) == (9.0, True)
-    assert "9 s, as far as this machine knows" in shown(life.lines, made)
+    golden(lines_with(shown(life.lines, made), "outage  "))
     life.lines.append({**life.lines[-1], "event": "adopted"})
     assert document(life.lines)["outage_seconds"] > 1_000_000
