@@ -39,8 +39,9 @@ FOREIGN = (
     "host key verification failed",  # OpenSSH
     "regular empty file",  # stat
     "No such file",  # strerror
-    "error sending request",  # this and the next three: obstore
+    "error sending request",  # this and the next four: obstore
     "error decoding response body",
+    "error reading a body",
     "specified container does not exist",
     "incorrectly configured region",
 )

@@ -261,7 +261,7 @@ def deliver(
     try:
         # the host is silent while it computes a checksum, so silence does not mean that it is lost
         result = errand.run(script, where, stream, gap=what.timeout)
-        if source and result.code == 1 and "sha256 mismatch" in result.err:
+        if source and result.code == 1 and what.sha256 in result.err:  # only a mismatch names the expected sum
             return replace(result, err=f"{result.err.rstrip()} ({source.verdict(what.sha256)})")
     except SourceTrouble as error:
         # the session is closed by now, so the host has seen the end of the data, and removes the partial file

@@ -129,7 +129,7 @@ def _backward(life: Life, case: Case, ended: str) -> list[str]:
         life.session("backward", Fuse(case.second, case.second_kind))
     again = life.session("backward") if life.state != "rolled-back" else "rolled-back"
     if again != "rolled-back":
-        return [f"rollback ended with {again}", *life.world.violations]
+        return [f"rollback ended with {again} ({life.error and life.error.reference})", *life.world.violations]
     return _ended(life, case, restored=False)
 
 

@@ -32,12 +32,13 @@ def everything(store: Store) -> dict[str, Callable[[], Any]]:
     }
 
 
-def told(work: Callable[[], Any]) -> str:
-    """What it raises, in one line."""
+def told(work: Callable[[], Any], *reasons: str) -> str:
+    """What it raises, in one line. It has one of the reasons, if any are given."""
     with pytest.raises(StoreTrouble) as caught:
         work()
     assert not isinstance(caught.value, NotThere)
     assert caught.value.do
+    assert not reasons or caught.value.reason in reasons, caught.value
     text = str(caught.value)
     assert "\n" not in text
     assert len(text) < 500

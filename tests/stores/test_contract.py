@@ -15,6 +15,7 @@ import pytest
 
 from runbook.snapshots.stores.base import AlreadyThere, NotThere, Store, StoreTrouble
 from tests.stores.conftest import Site
+from tests.support.golden_errors import raises_golden
 
 pytestmark = pytest.mark.stores
 NAME = "prod-eu1-20260409t140000z-3f2a.db.zst.age"
@@ -46,7 +47,7 @@ def test_what_is_written_is_read(site: Site, size: int) -> None:
 def test_a_name_that_is_taken(site: Site, size: int) -> None:
     store = site.open()
     store.write(NAME, [b"old"])
-    with pytest.raises(AlreadyThere, match="already has"):
+    with pytest.raises(AlreadyThere, match=NAME):
         store.write(NAME, pieces(os.urandom(size)))
     assert b"".join(store.read(NAME)) == b"old"
     new = os.urandom(size)
@@ -83,7 +84,7 @@ def test_a_source_that_breaks_leaves_what_was_there(site: Site) -> None:
 def test_what_is_not_there(site: Site) -> None:
     store = site.open()
     assert store.entries() == []
-    with pytest.raises(NotThere, match=f"has no {NAME}"):
+    with pytest.raises(NotThere, match=NAME):
         list(store.read(NAME))
     store.remove(NAME)
 
@@ -102,7 +103,7 @@ def test_others_files_are_listed_and_what_lies_deeper_is_not(site: Site) -> None
     store.write(NAME, [b"x"])
     assert names(store) == sorted([NAME, "notes.txt"])
     assert b"".join(store.read("notes.txt")) == b"by hand"
-    with pytest.raises(ValueError, match="file name"):
+    with raises_golden(ValueError):
         list(store.read("other/deeper.db"))
 
 
@@ -122,7 +123,7 @@ def test_names(site: Site, name: str) -> None:
 def test_names_that_lead_elsewhere(site: Site, name: str) -> None:
     store = site.open()
     for work in (lambda: list(store.read(name)), lambda: store.remove(name), lambda: store.write(name, [b"x"])):
-        with pytest.raises(ValueError, match="file name"):
+        with raises_golden(ValueError):
             work()
 
 
@@ -233,5 +234,5 @@ def test_more_than_a_sidecar_has(site: Site) -> None:
     store = site.open()
     store.write(NAME, [b"x" * 100])
     assert store.read_small(NAME, 100) == b"x" * 100
-    with pytest.raises(StoreTrouble, match="more than 99 bytes"):
+    with pytest.raises(StoreTrouble, match=" 99"):
         store.read_small(NAME, 99)

@@ -18,6 +18,7 @@ from tests.stores.kit import NAME, everything, pieces, told
 from tests.stores.servers import BUCKET, S3, Azure, free_port
 from tests.stores.signing import azure_token
 from tests.stores.wire import wire
+from tests.support.golden import golden
 
 pytestmark = pytest.mark.stores
 
@@ -27,10 +28,8 @@ def test_a_bucket_that_is_not_there(bucket: Site) -> None:
     store = Objects(bucket.server.place("p", "no-such-bucket"))
     works = everything(store)
     del works["remove"]  # what is not there need not be removed: a provider that does not tell is no trouble
-    for what, work in works.items():
-        text = told(work)
-        assert "no such bucket" in text, what
-        assert "correct the URL" in text
+    for work in works.values():
+        assert "URL" in told(work, "no-bucket")
 
 
 @pytest.mark.parametrize(
@@ -42,10 +41,8 @@ def test_a_wrong_key(aws: Site, monkeypatch: pytest.MonkeyPatch, name: str, valu
     if not aws.server.proves_keys:
         pytest.skip("moto, which is here instead of versitygw because there is no Go, does not look at keys")
     monkeypatch.setenv(name, value)
-    for what, work in everything(aws.open()).items():
-        text = told(work)
-        assert "rejects these credentials" in text, what
-        assert value not in text
+    for work in everything(aws.open()).values():
+        assert value not in told(work, "wrong-credentials")
 
 
 @pytest.mark.parametrize(
@@ -58,19 +55,17 @@ def test_a_wrong_key(aws: Site, monkeypatch: pytest.MonkeyPatch, name: str, valu
 def test_a_wrong_key_of_azure(azure: Site, monkeypatch: pytest.MonkeyPatch, name: str, value: str) -> None:
     monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_KEY")
     monkeypatch.setenv(name, value)
-    for what, work in everything(azure.open()).items():
-        text = told(work)
-        assert "rejects these credentials" in text or "access denied" in text, what
-        assert value[-12:] not in text
+    for work in everything(azure.open()).values():
+        assert value[-12:] not in told(work, "wrong-credentials", "denied")
 
 
 def test_a_key_that_is_none(azure: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AZURE_STORAGE_ACCOUNT_KEY", "this is no base64!")
     text = told(azure.open)
-    assert "base64" in text
+    golden(text.replace(azure.place().url, "<URL>"))
     assert "this is" not in text
     monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_NAME")
-    assert "no storage account given; set AZURE_STORAGE_ACCOUNT_NAME" in told(azure.open)
+    golden(told(azure.open).replace(azure.place().url, "<URL>"))
 
 
 def test_who_may_not(azure: Site, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -84,8 +79,7 @@ def test_who_may_not(azure: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     assert b"".join(store.read("old.db")) == b"old"
     works = everything(store)
     for work in (works["write"], works["write much"], lambda: store.remove("old.db")):
-        text = told(work)
-        assert "access denied" in text
+        text = told(work, "denied")
         assert token[-20:] not in text
     assert [entry.name for entry in store.entries()] == ["old.db"]
 
@@ -93,12 +87,11 @@ def test_who_may_not(azure: Site, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_no_credentials(aws: Site, monkeypatch: pytest.MonkeyPatch, soon: None) -> None:
     """Nor a machine that has a role."""
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
-    assert "Missing AccessKeyId; check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" in told(aws.open)
+    golden(told(aws.open).replace(aws.place().url, "<URL>"))
     monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
     for work in everything(aws.open()).values():
         begun = time.monotonic()
-        text = told(work)
-        assert "no working credentials" in text
+        text = told(work, "no-credentials")
         assert "aws configure export-credentials" in text
         assert time.monotonic() - begun < patient(15)
 
@@ -114,10 +107,10 @@ def test_keys_of_a_profile(aws: Site, monkeypatch: pytest.MonkeyPatch, tmp_path:
     monkeypatch.setenv("AWS_PROFILE", "backup")
     aws.open().write(NAME, [b"x"])
     monkeypatch.setenv("AWS_PROFILE", "sso")
-    assert "the profile sso has no keys" in told(aws.open)
+    golden(told(aws.open).replace(aws.place().url, "<URL>"))
     (tmp_path / "aws-credentials").write_text("aws_secret_access_key = SECRET-TEXT\n")
     text = told(aws.open)
-    assert "aws-credentials is not a valid" in text
+    golden(text.replace(aws.place().url, "<URL>"))
     assert "SECRET-TEXT" not in text
 
 
@@ -126,7 +119,7 @@ def test_the_bucket_is_elsewhere(aws: Site) -> None:
     if not aws.server.proves_keys:
         pytest.skip("moto takes any region")
     for work in everything(Objects(replace(aws.place(), region="eu-central-1"))).values():
-        assert "in another region (AuthorizationHeaderMalformed)" in told(work)
+        assert "(AuthorizationHeaderMalformed)" in told(work, "wrong-region")
 
 
 @pytest.mark.parametrize(
@@ -163,9 +156,7 @@ def test_nobody_listens(bucket: Site, soon: None, monkeypatch: pytest.MonkeyPatc
     works = everything(Objects(place))
     for what in ("list", "read", "write much"):
         begun, work = time.monotonic(), works[what]
-        text = told(work)
-        assert "the store does not answer" in text, what
-        assert "endpoint" in text
+        golden(told(work, "unreachable").replace(place.url, "<URL>"))
         assert time.monotonic() - begun < patient(10)
 
 
@@ -191,7 +182,7 @@ def test_a_certificate_of_ones_own(aws: Site, monkeypatch: pytest.MonkeyPatch, t
     process = subprocess.Popen(tls, env={**os.environ, **server.settings()}, stdout=subprocess.DEVNULL)
     try:
         place = Place(f"s3://{BUCKET}/p", endpoint=f"https://127.0.0.1:{server.port}")
-        assert "certificate" in told(Objects(place).entries)
+        golden(told(Objects(place).entries, "unreachable"))
         monkeypatch.setenv("AWS_CA_BUNDLE", str(tmp_path / "ca.pem"))
         store = Objects(place)
         store.write(NAME, pieces(20))

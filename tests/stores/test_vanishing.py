@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -17,7 +18,7 @@ from typing import Any
 import pytest
 
 from runbook.snapshots.stores import patience
-from runbook.snapshots.stores.base import AlreadyThere, StoreTrouble
+from runbook.snapshots.stores.base import AlreadyThere, NotThere, StoreTrouble
 from runbook.snapshots.stores.objects import Objects
 from tests.patience import patient
 from tests.stores.conftest import Site, access
@@ -25,6 +26,7 @@ from tests.stores.kit import NAME, pieces, told
 from tests.stores.servers import KINDS, Server
 from tests.stores.signing import Refused
 from tests.stores.wire import wire
+from tests.support.golden import golden
 
 pytestmark = pytest.mark.stores
 ENDS = pytest.mark.parametrize(
@@ -52,8 +54,7 @@ def test_the_server_vanishes_in_an_upload(own: Site, soon: None, how: str) -> No
         yield from pieces(30)
 
     begun = time.monotonic()
-    text = told(lambda: store.write(NAME, source()))
-    assert "the store does not answer" in text
+    told(lambda: store.write(NAME, source()), "unreachable")
     assert time.monotonic() - begun < patient(45)
     if how == "killed":
         server.start()
@@ -87,8 +88,7 @@ def test_who_waits_for_a_server_that_vanished_is_told_so(
         yield from pieces(30)
 
     told(lambda: store.write(NAME, source()))
-    assert lines[0].startswith(f"{store.url}: the store has not confirmed any data for 1")
-    assert lines[0].endswith(" s; giving up after 10 s")
+    golden(re.sub(r" 1[\d.]* s;", " 1 s;", lines[0].replace(store.url, "<URL>")))
     assert 2 <= len(lines) <= 5
 
 
@@ -108,8 +108,7 @@ def test_who_reads_from_a_server_that_vanished_is_told_so(
     assert lines == []
     hit(own.server, how)
     told(lambda: list(reading))
-    assert lines[0].startswith(f"{store.url}: the store has ")
-    assert " for 1" in lines[0]
+    assert re.match(rf"{re.escape(store.url)}: \D+ 1", lines[0])
     assert 1 <= len(lines) <= 4
 
 
@@ -125,7 +124,7 @@ def test_the_word_is_on_standard_error_and_the_document_stays_one(own: Site) -> 
         line = lists.stderr.readline()
         own.server.freeze(False)
         out, err = lists.communicate(timeout=30)
-    assert line == f"{place.url}: the store has not answered for 15 s; giving up after 30 s\n"
+    golden(line.replace(place.url, "<URL>"))
     assert err == ""
     assert json.loads(out)["snapshots"] == []
     assert lists.returncode == 0
@@ -143,7 +142,7 @@ def test_the_server_vanishes_while_it_is_read(own: Site, how: str, request: pyte
         had += len(next(reading))
     hit(server, how)
     rest: list[int] = []
-    assert "the store does not answer" in told(lambda: rest.extend(map(len, reading)))
+    told(lambda: rest.extend(map(len, reading)), "unreachable")
     assert had + sum(rest) < 60 << 20
     assert time.monotonic() - begun < patient(30)
 
@@ -193,7 +192,7 @@ def test_a_link_that_is_lost_in_an_upload(aws: Site, soon: None) -> None:
     with wire(aws.server.port) as one:
         one.cut_up = 20 << 20
         store = Objects(replace(aws.place(), endpoint=f"http://127.0.0.1:{one.port}"))
-        assert "the store does not answer" in told(lambda: store.write(NAME, pieces(60)))
+        told(lambda: store.write(NAME, pieces(60)), "unreachable")
     assert aws.open().entries() == []
 
 
@@ -208,7 +207,7 @@ def test_it_is_written_over_while_it_is_read(bucket: Site) -> None:
         for piece in reading:
             had += len(piece)
     except StoreTrouble as error:
-        assert "another" in str(error) or "ended after" in str(error) or "no " in str(error)  # noqa: PT017 - either is right
+        assert isinstance(error, NotThere) or error.reason in ("replaced", "cut-short")  # noqa: PT017 - either is right
     else:
         assert had == 60 << 20
 
@@ -220,7 +219,7 @@ def test_a_store_that_has_less_than_was_sent(bucket: Site, monkeypatch: pytest.M
     for count in (1, 20):
         monkeypatch.setattr(obstore, "head", lambda *a: {**head(*a), "size": head(*a)["size"] - 1})
         text = told(lambda n=count: store.write(NAME, pieces(n)))  # type: ignore[misc]
-        assert f"{count << 20} bytes were sent, but the store has {(count << 20) - 1}; " in text
+        assert re.search(rf" {count << 20} \D+ {(count << 20) - 1}\b", text)
         monkeypatch.undo()
         access(bucket.server, monkeypatch, bucket.room)  # type: ignore[arg-type]
         assert bucket.open().entries() == []

@@ -20,8 +20,9 @@ NAME = (
 )
 """Names of secrets. An etcd cluster token is a name, not a secret."""
 NAMED = re.compile(rf"(?i)(?:{NAME})")
-_HINTS = "pass pwd pw token secret key credential authorization cookie string json dsn"
-NAME_HINTS = tuple(_HINTS.split())
+NAME_HINTS = (
+    "pass", "pwd", "pw", "token", "secret", "key", "credential", "authorization", "cookie", "string", "json", "dsn",
+)  # fmt: skip
 """Every name contains one of these, in lower case: a quick test before the slow pattern."""
 
 BARE = r"""(?:[^\s,;&"'}\\]|\\(?!\\{0,15}["'])|[,;&](?!["']|[\w.-]+["']?[=:])(?=[^\s,;&}])|["'}](?=\w))+"""

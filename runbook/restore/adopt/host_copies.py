@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from runbook.base.errors import Halted, NextStep, UsageError, command
-from runbook.base.shell import Script
+from runbook.base.shell import load
 from runbook.hosts.small_files import TIME, Wanted, bad, decoded, files, number
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
@@ -21,37 +21,8 @@ from runbook.runs.journal import Line, scan, signer
 from runbook.runs.replicas import JOURNAL
 
 PLAN, SETTINGS = "plan.yaml", "plan.resumed.yaml"
-LOOK = Script(
-    "host_copies.LOOK",
-    r"""
-set -u
-if [ -e "$1" ]; then printf 'lock '; head -c 4096 -- "$1" | base64 | tr -d '\n'; echo; fi
-shift
-for dir in "$@"; do
-  for run in "$dir"/*/; do
-    [ -f "${run}journal.jsonl" ] && printf 'run %s\n' "$(printf %s "${run%/}" | base64 | tr -d '\n')"
-  done
-done
-exit 0
-""",
-)
-"""Arguments: lock, workspaces. Read-only. Lists a host's runs, in base64, so that no name breaks the format."""
-LIST = Script(
-    "host_copies.LIST",
-    r"""
-set -u
-cd -- "$1" 2>/dev/null || { echo gone; exit 0; }
-[ ! -f epoch ] || { printf 'epoch '; head -c 200 epoch | head -n 1; echo; }
-[ ! -f claims ] || { head -c 65536 claims | sed 's/^/claim /'; echo; }
-for name in plan.yaml plan.resumed.yaml journal.jsonl; do
-  [ ! -f "$name" ] || printf 'file %s %s\n' "$name" "$(stat -L -c %s -- "$name")"
-done
-grep -L -x -F '{"void": true}' commands/*.intent 2>/dev/null | sed 's|^commands/|command |'
-exit 0
-""",
-)
-"""Argument: run directory. Read-only. Prints the epoch, the engines that claimed the host, the copies with their sizes,
-and the intents of commands. Void intents are left out: their commands never started."""
+LOOK = load(__file__, "list_runs", "host_copies.LOOK")
+LIST = load(__file__, "list_copies", "host_copies.LIST")
 GONE = "the run has no directory on this host"
 FILES = (PLAN, SETTINGS, JOURNAL)
 CLAIM = re.compile(r"([0-9]{1,18}) ([0-9A-Za-z-]{1,64}) ([A-Za-z0-9+/]{43}=)")

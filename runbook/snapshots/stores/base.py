@@ -19,12 +19,12 @@ from runbook.model.snapshot_url import about
 class StoreTrouble(Exception):
     """A store operation failed. ``what`` went wrong, and what to ``do`` about it, in words for the responder.
 
-    No incomplete file is left behind, and no existing file is lost.
+    No incomplete file is left behind, and no existing file is lost. ``reason`` is a code for the cause, if known.
     """
 
-    def __init__(self, what: str, do: str) -> None:
+    def __init__(self, what: str, do: str, reason: str = "") -> None:
         super().__init__(f"{what}; {do}" if do else what)
-        self.what, self.do = what, do
+        self.what, self.do, self.reason = what, do, reason
 
 
 class NotThere(StoreTrouble):

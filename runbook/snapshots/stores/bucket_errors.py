@@ -57,22 +57,31 @@ def trouble(url: str, what: str, said: str) -> StoreTrouble:
     number = status[1] if status else ""
     shown = f" ({code or number})" if code or number else ""
     if _bucket_missing(said) or (number == "404" and not code):
+        reason = "no-bucket"
         why, do = f"no such bucket{shown}", "create the bucket, or correct the URL"
     elif any(word in said for word in _NO_CREDENTIALS):
+        reason = "no-credentials"
         why, do = "no working credentials found", f"set {credentials}"
     elif code in _REGION or "incorrectly configured region" in said:
+        reason = "wrong-region"
         why, do = f"the bucket is in another region{shown}", "set the bucket's region: --region, or region in the plan"
     elif code in _WRONG_KEY or number == "401":
+        reason = "wrong-credentials"
         why, do = f"{provider} rejects these credentials{shown}", f"check {credentials}"
     elif code in _DENIED or number == "403" or "necessary privileges" in said:
+        reason = "denied"
         why, do = f"access denied{shown}", f"allow this for the credentials in use, which come from {credentials}"
     elif code.startswith("KMS") or "kms" in code.lower():
+        reason = "kms-key"
         why, do = f"the KMS key cannot be used{shown}", "check kmsKey, and that the credentials may use that key"
     elif number.startswith("5") or code in ("SlowDown", "InternalError", "ServerBusy"):
+        reason = "server-error"
         why, do = f"the store reports an internal error{shown}", "try again later"
     elif any(word in said for word in _UNREACHABLE):
+        reason = "unreachable"
         why, do = "the store does not answer", "check the endpoint, the network, the proxy and the certificate"
     else:
         line = redact(" ".join(re.sub(r"https?://\S+", "…", said).split()))[:200]
+        reason = ""
         why, do = f"{code or line}", "check the bucket with the provider's own tools"
-    return StoreTrouble(f"cannot {what} {url}: {why}", do)
+    return StoreTrouble(f"cannot {what} {url}: {why}", do, reason)

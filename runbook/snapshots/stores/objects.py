@@ -83,7 +83,9 @@ class Objects(Store):
                 if at == size:
                     return
                 raise StoreTrouble(
-                    f"cannot read {name} in {self.url}: the data ended after {at} of {size} bytes", "try again"
+                    f"cannot read {name} in {self.url}: the data ended after {at} of {size} bytes",
+                    "try again",
+                    "cut-short",
                 )
             except StoreTrouble:
                 if at in (tried, size):
@@ -226,7 +228,9 @@ class Objects(Store):
         except AlreadyExistsError:
             raise self._taken(name) from None
         except PreconditionError:
-            raise StoreTrouble(f"{name} in {self.url} was replaced while it was being read", "try again") from None
+            raise StoreTrouble(
+                f"{name} in {self.url} was replaced while it was being read", "try again", "replaced"
+            ) from None
         except (BaseError, OSError, ValueError) as error:
             if "<Code>InvalidBlockList" in str(error):  # Azure: another writer of that name was faster
                 raise self._taken(name) from None

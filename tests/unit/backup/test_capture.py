@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -16,6 +17,8 @@ from runbook.backup.capture import TAKE, TIDY
 from runbook.backup.etcd_tools import Tool
 from runbook.hosts import remote_script
 from runbook.hosts.framing import Frames
+from tests.support.golden import golden
+from tests.support.golden_errors import raises_golden
 
 pytestmark = pytest.mark.slow
 
@@ -111,7 +114,7 @@ def test_what_etcdctl_says_is_told(tmp_path: Path) -> None:
     names, _, out, err = ended(host.begin())
     assert names[-1] == "failed"
     assert b"context deadline exceeded" in out[-1]
-    assert b"failed with exit code 1" in err[-1]
+    golden(err[-1].decode())
     assert host.left() == []
 
 
@@ -268,7 +271,7 @@ def test_of_a_program_that_is_being_replaced_no_more_is_sent_than_was_told(tmp_p
     path.write_bytes(b"x" * 14)
     assert b"".join(tool.chunks(4)) == b"x" * 10
     path.write_bytes(b"x" * 9)
-    with pytest.raises(OSError, match="shorter"):
+    with raises_golden(OSError):
         list(tool.chunks(4))
 
 
@@ -279,7 +282,7 @@ def test_a_program_that_was_damaged_on_the_way_is_not_run(tmp_path: Path) -> Non
     until(process, b"bring etcdctl\n")
     feed(process, tools["etcdctl"][:-1] + b"!")
     _, err = process.communicate(timeout=10)
-    assert b"the upload of etcdctl is damaged" in err
+    golden(re.sub(r"\b\d{2,5}\b", "<SIZE>", err.decode()))
     assert host.left() == []
 
 
@@ -291,7 +294,7 @@ def test_a_program_that_does_not_run_there_is_told_of(tmp_path: Path) -> None:
     until(process, b"bring etcdctl\n")
     feed(process, tools["etcdctl"])
     _, err = process.communicate(timeout=10)
-    assert b"the uploaded etcdctl does not run on this host: not of this kind" in err
+    golden(re.sub(r"\b\d{2,5}\b", "<SIZE>", err.decode()))
     assert host.left() == []
 
 

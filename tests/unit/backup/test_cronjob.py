@@ -8,13 +8,16 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from runbook import __version__
 from runbook.backup.schedule.cronjob import plan_inside
 from runbook.backup.schedule.render import render
 from runbook.base.errors import UsageError
 from runbook.cli.main import cli
+from runbook.cli.snapshot.schedule import SHARED
 from runbook.model.backup_plan import Backup
 from runbook.planfile.load import load_backup
 from tests.support.backup_plan import IMAGES, NODES, VERSIONS, Json, backup, containers, cronjob, faults
+from tests.support.golden import golden
 
 FILE = {"url": "file:///mnt/backups"}
 PKI = "/etc/kubernetes/pki/etcd"
@@ -51,7 +54,8 @@ def test_the_schemas_are_strict(tmp_path: Path) -> None:
 
 def test_it_says_where_it_is_from(any_backup: Backup) -> None:
     text = render(any_backup, "cronjob")
-    assert text.startswith(f"# etcd snapshots of {any_backup.name}: rendered by runbook")
+    assert any_backup.name in text.splitlines()[0]
+    golden(text.splitlines()[0].replace(__version__, "<VERSION>"))
     assert "${" not in text
     assert "None" not in text
 
@@ -190,20 +194,20 @@ def test_nothing_of_this_machine_goes_into_the_cluster(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("changes", "says"),
     [
-        ({"schedule": {"etcdImage": ""}}, "spec.schedule.etcdImage: this key is missing"),
+        ({"schedule": {"etcdImage": ""}}, "spec.schedule.etcdImage"),
         ({"schedule": {"etcdImage": ""}}, "kubectl -n kube-system get pod -l component=etcd -o jsonpath="),
-        ({"schedule": {"etcdImage": "registry.k8s.io/etcd"}}, "found 'registry.k8s.io/etcd'; allowed: an image with a"),
-        ({"schedule": {"etcdImage": "registry.k8s.io/etcd:latest"}}, "a tag that begins with etcd's version"),
-        ({"schedule": {"etcdImage": "registry.k8s.io:5000/etcd"}}, "a tag that begins with etcd's version"),
-        ({"schedule": {"image": ""}}, "spec.schedule.image: this key is missing"),
-        ({"store": {"url": "host://m1/backups"}}, "spec.store.url: found 'host://m1/backups'"),
+        ({"schedule": {"etcdImage": "registry.k8s.io/etcd"}}, "'registry.k8s.io/etcd'"),
+        ({"schedule": {"etcdImage": "registry.k8s.io/etcd:latest"}}, "etcd:latest"),
+        ({"schedule": {"etcdImage": "registry.k8s.io:5000/etcd"}}, ":5000/etcd"),
+        ({"schedule": {"image": ""}}, "spec.schedule.image"),
+        ({"store": {"url": "host://m1/backups"}}, "spec.store.url"),
         (
             {"nodes": [NODES[0], {**NODES[1], "paths": {"etcdCert": "/pki/x.crt"}}]},
             "spec.nodes: etcdCA, etcdCert",
         ),
         ({"nodes": [NODES[0], {**NODES[1], "clientURLs": ["https://10.0.1.11:4001"]}]}, "https://$(HOST_IP):4001)"),
         ({"nodes": [NODES[0], {**NODES[1], "clientURLs": ["https://[fd00::1]:2379"]}]}, "https://[$(HOST_IP)]:2379)"),
-        ({"schedule": {"cron": "*/20 * * * *"}}, "spec.schedule.deadline: found 30m, but '*/20 * * * *'"),
+        ({"schedule": {"cron": "*/20 * * * *"}}, "spec.schedule.deadline"),
     ],
 )
 def test_what_stands_in_the_way(tmp_path: Path, changes: dict[str, Any], says: str) -> None:
@@ -212,6 +216,7 @@ def test_what_stands_in_the_way(tmp_path: Path, changes: dict[str, Any], says: s
         render(plan, "kubernetes")
     assert f"{plan.file}: spec." in error.value.message
     assert says in str(error.value)
+    golden(error.value.message)
     assert error.value.next
 
 
@@ -230,5 +235,5 @@ def test_shared_credentials_are_warned_of(store: Json | None, more: list[str], t
     file = backup(tmp_path, **spec).file
     done = CliRunner().invoke(cli, ["snapshot", "schedule", str(file), *more])
     assert done.exit_code == 0, done.output
-    assert ("same credentials" in done.stderr) is (store is not FILE and "rules" not in more)
-    assert "same credentials" not in done.stdout
+    assert (SHARED in done.stderr) is (store is not FILE and "rules" not in more)
+    assert SHARED not in done.stdout

@@ -14,6 +14,7 @@ from runbook.checks.preflight import workspace
 from runbook.model.step import Result
 from runbook.model.transport import Hosts
 from tests.support.backup_plan import backup
+from tests.support.golden_errors import raises_golden
 
 
 class Answering:
@@ -30,13 +31,13 @@ class Answering:
 
 
 @pytest.mark.parametrize(
-    ("said", "why"),
+    "said",
     [
-        ("1000 1000 755 /var/lib/etcd-runbook\n0 0 755 /var/lib\n", "users other than root can change"),
-        ("", "the owner of /var/lib/etcd-runbook cannot be read"),
-        ("0 0 700 /var/lib/etcd-runbook\n0 0 755 /\n", "certificates"),
+        pytest.param("1000 1000 755 /var/lib/etcd-runbook\n0 0 755 /var/lib\n", id="of another user"),
+        pytest.param("", id="owner unknown"),
+        pytest.param("0 0 700 /var/lib/etcd-runbook\n0 0 755 /\n", id="of root"),
     ],
 )
-def test_no_program_runs_as_root_from_where_others_can_replace_it(tmp_path: Path, said: str, why: str) -> None:
-    with pytest.raises(Refused, match=why):
+def test_no_program_runs_as_root_from_where_others_can_replace_it(tmp_path: Path, said: str) -> None:
+    with raises_golden(Refused, mask=r"ssh .*@\S+"):
         choose(backup(tmp_path), cast("Hosts", Answering(said)), datetime.now(UTC))

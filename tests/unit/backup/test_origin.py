@@ -9,6 +9,7 @@ import pytest
 from runbook.backup.origin import Origin, origin
 from runbook.base.errors import UsageError
 from runbook.lab.pki import Authority
+from tests.support.golden import golden
 
 
 def test_what_was_said_and_the_cas_that_are_there(tmp_path: Path) -> None:
@@ -29,17 +30,20 @@ def test_nothing_said_is_nothing_known() -> None:
 
 @pytest.mark.parametrize(("member", "etcd"), [("a b", ""), ("-x", ""), ("", "three"), ("", "3.5"), ("", "3.5.21;")])
 def test_what_no_member_and_no_version_is_called(member: str, etcd: str) -> None:
-    with pytest.raises(UsageError, match="is not an etcd"):
+    with pytest.raises(UsageError) as caught:
         origin(member, etcd, None, lambda _: None)
+    assert caught.value.reference == "origin-invalid"
+    assert (member or etcd) in caught.value.message
 
 
 def test_a_ca_that_cannot_be_read_costs_no_backup(tmp_path: Path) -> None:
     told: list[str] = []
     assert origin("", "", tmp_path, told.append).fingerprints == {}
-    assert "has none of etcd/ca.crt" in told.pop()
+    golden(told.pop())
     (tmp_path / "ca.crt").write_text("no certificate")
     (tmp_path / "etcd").mkdir()
     (tmp_path / "etcd" / "ca.crt").mkdir()
     assert origin("", "", tmp_path, told.append).fingerprints == {}
     assert len(told) == 2
-    assert all(text.startswith("warning: --pki: ") for text in told)
+    assert all("--pki: " in text for text in told)
+    golden(told[0], told[1].partition(str(tmp_path))[0])  # the rest quotes a library

@@ -15,6 +15,8 @@ from runbook.procedures.replay import replay
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, plan
 from tests.fake.sweep import moments
+from tests.support.golden import golden
+from tests.support.golden_errors import raises_golden
 from tests.support.patching import everywhere
 
 pytestmark = pytest.mark.slow
@@ -90,7 +92,7 @@ def test_a_node_that_was_taken_back_alone_is_not_called_untouched() -> None:
     assert life.session("backward", silent=GONE, without=GONE) == "rolled-back"
     assert life.session("backward") == "rolled-back"
     told = host_facts.told_by(life.lines, replay(life.lines))
-    assert all("the old data" in said or "the old cluster was" in said for said in told.values()), told
+    golden(*(f"{host}: {said}" for host, said in sorted(told.items())))
 
 
 @pytest.mark.parametrize("step", range(7, 130, 17))
@@ -146,11 +148,11 @@ def test_preparing_is_tidied_up_where_the_absent_node_was_never_begun() -> None:
 
 def test_only_a_minority_and_only_nodes() -> None:
     life = Life(plan())
-    with pytest.raises(UsageError, match="at most 1 of 3 nodes may be left out, not 2"):
+    with raises_golden(UsageError):
         life.engine(without=["m2", "m3"])
-    with pytest.raises(UsageError, match="the plan has no node of that name, only m1, m2, m3"):
+    with raises_golden(UsageError):
         life.engine(without=["m9"])
-    with pytest.raises(UsageError, match="at most 0 of 1 nodes may be left out, not 1"):
+    with raises_golden(UsageError):
         Life(plan(1)).engine(without=["m1"])
 
 
@@ -166,13 +168,13 @@ def test_halted_says_what_is_owed() -> None:
     life.session("forward", silent=GONE, without=GONE)
     life.session("forward", silent=GONE)
     assert isinstance(life.error, Halted)
-    assert "m3 is absent: " in life.error.means
+    golden(life.error.means)
     assert any(explanation.KEEP_STOPPED in said for said in explanation.owed(replay(life.lines)))
     assert life.error.next[0].startswith("runbook resume ")
     life.session("backward", silent=GONE)
     life.session("backward", silent=GONE)
     assert isinstance(life.error, Halted)
-    assert "m3 is absent: " in life.error.means
+    golden(life.error.means)
     assert life.error.next[0].startswith("runbook resume ")
 
 
@@ -238,7 +240,7 @@ def test_a_node_that_is_back_is_owed_the_last_checks_until_they_say_yes(found: F
         assert life.session("forward").startswith("Halted: m3 ")
         assert life.error
         assert life.error.reference == "absent-node-not-caught-up"
-        assert "m3: only the last checks are pending" in life.error.means
+        golden(life.error.means)
         assert lineages(life)[2] == lineages(life)[0]
         assert not any(host.exists(LOCK) for host in life.world.hosts.values())
     found["verify"].clear()

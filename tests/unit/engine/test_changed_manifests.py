@@ -18,6 +18,7 @@ from tests.fake.hosts import Fuse
 from tests.fake.sessions import BOUND, RUN, Life, plan
 from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
+from tests.support.golden import golden
 from tests.support.healthy_cluster import NODES, PLAN, four
 from tests.support.patching import everywhere
 
@@ -82,7 +83,8 @@ def test_it_stops_at_once_and_both_ways_out_are_printed(what: str) -> None:
     assert life.world.now == clock, "nothing was waited for"
     changed = {h: {p for p, was in tree.items() if life.tree()[h].get(p) != was} for h, tree in before.items()}
     assert not {p for paths in changed.values() for p in paths if not p.endswith(("/epoch", "/journal.jsonl"))}
-    assert "m2: etcd.yaml was changed" in error.message
+    assert error.reference == "manifest-changed"
+    golden(error.message.splitlines()[0])
     assert "+kind: Pod" in error.message
     assert "hunter22" not in error.message
     verb = {"forward": "resume", "backward": "rollback"}[what]
@@ -132,7 +134,8 @@ def test_another_hosts_change_is_not_accepted_with_it() -> None:
         edit(life.world.hosts[name])
     life.session("forward", accepting=["m2"])
     assert isinstance(life.error, Halted)
-    assert "m1: etcd.yaml was changed" in life.error.message
+    assert "m1: etcd.yaml" in life.error.message
+    golden(life.error.message.splitlines()[0])
     assert "m2: etcd.yaml" not in life.error.message
 
 
@@ -142,7 +145,8 @@ def test_a_manifest_that_is_in_neither_place_is_named() -> None:
     m2.drop(f"{SAVED}/kube-scheduler.yaml")
     life.session("forward")
     assert isinstance(life.error, Halted)
-    assert "m2: kube-scheduler.yaml is missing" in life.error.message
+    assert "m2: kube-scheduler.yaml" in life.error.message
+    golden(life.error.message)
 
 
 def test_a_parked_manifest_is_not_accepted() -> None:

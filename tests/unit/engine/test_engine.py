@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -21,6 +22,7 @@ from runbook.runs.journal import Journal, Line, read
 from tests.fake.hosts import FakeHosts, Fuse
 from tests.fake.sessions import BOUND, PROCEDURE, RUN, Life, after, plan
 from tests.fake.world import FakeHost
+from tests.support.golden import golden
 from tests.support.patching import everywhere
 
 JOURNAL = f"/var/lib/etcd-runbook/{RUN}/journal.jsonl"
@@ -116,8 +118,7 @@ def test_a_check_of_the_serving_cluster_that_fails(findings: dict[str, list[Find
     life.session("forward")
     error = told(life, Unverified, 7)
     assert life.state == "unverified"
-    assert "but not verified" in error.message
-    assert "is verified" not in str(error)
+    golden(error)  # must not call the cluster verified anywhere
     assert f"m2, m3: {host_facts.UNSURE}" in error.true
     assert any("--accept" in command for command in error.next)
     assert not any(host.exists(LOCK) for host in life.world.hosts.values()), "it is unlocked"
@@ -134,7 +135,7 @@ def test_a_halt_in_the_outage(monkeypatch: pytest.MonkeyPatch) -> None:
     error = told(life, Halted, 4)
     assert "bumpRevision" in str(error)
     assert replay(life.lines).halted_from == "outage"
-    assert "API is down" in error.means
+    golden(re.sub(r"\d[^)]*(?=\))", "<DURATION>", error.means))
     assert life.session("backward") == "rolled-back"
     assert not life.faults(restored=False)
 
@@ -150,10 +151,11 @@ def test_a_halt_tells_the_last_words_of_what_did_not_come_up(monkeypatch: pytest
     life.world.last_words["m2", "etcd"] = f'{{"status": {{"exitCode": 1, "metadata": {{"attempt": 4}}}}}}\n----\n{log}'
     life.session("forward")
     error = told(life, Halted, 4)
-    words = "the last container etcd ended with exit code 1, after 4 restarts; last log lines: fatal: "
-    assert words + "discovery failed: https://me:•••@10.0.1.11 refused" in str(error)
-    assert error.message.count("last log lines") == 1, "the others have nothing to tell"
-    assert words in str(life.lines)
+    assert error.message.count("discovery failed: https://me:•••@10.0.1.11 refused") == 1
+    golden(error.message)  # the others have nothing to tell
+    words = re.search(r"[^:;\n]* 1, [^:;]* 4 [^:]*: fatal: discovery failed", error.message)
+    assert words
+    assert words[0] in str(life.lines)
     assert "swordfish" not in f"{error}{life.lines}"
 
 
@@ -186,7 +188,8 @@ def test_a_changed_manifest_is_found_before_anything_is_undone() -> None:
     before = life.tree()
     life.session("backward")
     error = told(life, Halted, 4)
-    assert "m2: etcd.yaml was changed" in str(error)
+    assert error.reference == "manifest-changed"
+    golden(error.message.splitlines()[0])
     assert life.tree() == before
     assert replay(life.lines).state == "complete"
 
@@ -216,7 +219,7 @@ def test_later_data_that_was_given_the_same_inode_is_still_another() -> None:
     mine = m2.nodes["/var/lib/etcd/member"]
     m2.nodes["/var/lib/etcd/member"] = replace(mine, birth=mine.birth + 3600)
     life.session("backward")
-    assert "member is not the data that this run put there" in str(told(life, Refused, 3))
+    golden(told(life, Refused, 3).message)
     assert life.state == "complete"
     m2.nodes["/var/lib/etcd/member"] = mine
     assert life.session("backward") == "rolled-back"
@@ -258,7 +261,7 @@ def test_a_lock_that_cannot_be_released_is_told(monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setattr(FakeHosts, "act", act)
     life.session("forward")
     error = told(life, Halted, 4)
-    assert "restored and verified, but the lock could not be released" in str(error)
+    golden(error.message)
     monkeypatch.undo()
     everywhere(monkeypatch, "runbook.engine.executor.inspect", lambda *_: [])
     assert life.session("forward") == "complete"

@@ -85,7 +85,9 @@ def test_a_run_that_prepared_nothing_stops_nothing() -> None:
     before = {host.name: set(host.pods) for host in life.world.hosts.values()}
     said_to_be_complete(life)
     ended = life.session("forward")
-    assert ended.startswith("Halted: a copy of the journal says that the run ended"), ended
+    assert ended.startswith("Halted: "), ended
+    assert life.error
+    assert life.error.reference == "outcome-not-shown"
     assert {host.name: set(host.pods) for host in life.world.hosts.values()} == before
     assert life.session("backward") == "rolled-back", life.error
     assert life.faults(restored=False) == []

@@ -128,7 +128,8 @@ def test_a_question_that_outlived_its_time_is_a_no() -> None:
     """The host is there, and its answer is not: waiting goes on, resuming makes no difference."""
     view = judge(questions("a").questions[0], Result(TIMED_OUT))
     assert view.verdict is Verdict.NO
-    assert "within 1 min" in view.saw
+    assert [reason.code for reason in view.reasons] == ["no-answer-in-time"]
+    assert "1 min" in view.saw
 
 
 LATE = Result(TIMED_OUT)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -21,6 +22,7 @@ from tests.fake.sessions import BOUND, RUN, Life, plan
 from tests.fake.shell import Step
 from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
+from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
 RUN_DIR = f"/var/lib/etcd-runbook/{RUN}"
@@ -73,14 +75,13 @@ def test_no_way_back_without_the_old_data(life: Life) -> None:
     for path in [p for p in m2.nodes if p == old or p.startswith(f"{old}/")]:
         del m2.nodes[path]
     said = life.session("backward")
-    assert said.startswith(f"Halted: {RUN} cannot be rolled back now: m2: the old data that was at")
-    assert "put it back there" in said
     assert isinstance(life.error, Halted)
     n = Target(life.plan, BOUND, life.plan.node("m2"))
-    assert life.error.by_hand == ("as root on m2:", *put_back(n))
+    assert life.error.reference == "cannot-roll-back"
+    assert life.error.by_hand[1:] == tuple(put_back(n))
     assert f"mv -T /WHERE/IT/IS/member {old}" in str(life.error)
-    assert "this command changed nothing" in life.error.true
-    assert life.error.next[0] == f"runbook rollback {RUN}   # once the old data is back on m2"
+    assert life.error.next[0].command == f"runbook rollback {RUN}"
+    golden(said, life.error.true, life.error.next[0].note, life.error.by_hand[0])
     after = life.tree()
     assert {h: after[h] for h in ("m1", "m3")} == {h: before[h] for h in ("m1", "m3")}
 
@@ -113,8 +114,10 @@ def test_a_rollback_that_is_stuck_prints_the_card(life: Life) -> None:
     assert life.error.reference == "rollback-stuck"
     assert life.error is not None
     n = Target(life.plan, BOUND, life.plan.node("m2"))
-    assert life.error.by_hand == ("as root on m2:", *by_hand(n))
-    assert f"By hand:       as root on m2:\n               if ls {RUN_DIR}/manifests/etcd.yaml " in str(life.error)
+    where, *commands = life.error.by_hand
+    golden(where)
+    assert commands == list(by_hand(n))
+    assert f"By hand:       {where}\n               if ls {RUN_DIR}/manifests/etcd.yaml " in str(life.error)
     assert f"mv -T {DATA}/.{RUN}.old/member {DATA}/member" in str(life.error)
     past = replay(life.lines)
     told = status.text(status.document(life.lines, past), past)
@@ -156,8 +159,8 @@ def test_entries_of_which_nobody_knows_are_asked_about(life: Life) -> None:
     assert deciding(life) == "complete"
     assert isinstance(life.error, Refused)
     told = str(life.error)
-    assert f"entries {ENTRIES - 2} to {ENTRIES}" in told
-    assert [f"entry {n}: put /k/{n}" in told for n in range(ENTRIES - 3, ENTRIES + 1)] == [False, True, True, True]
+    assert re.search(rf" {ENTRIES - 2} \w+ {ENTRIES}\b", told)
+    assert [f" {n}: put /k/{n}" in told for n in range(ENTRIES - 3, ENTRIES + 1)] == [False, True, True, True]
 
 
 @pytest.mark.parametrize(("keep", "last"), [(True, ENTRIES), (False, ENTRIES - 3)])
@@ -361,7 +364,7 @@ def test_old_data_that_is_older_than_the_snapshot_is_not_returned_to_by_accident
     """After a total loss the old data is a new, empty etcd's: the restored data is worth more."""
     assert life.session("forward") == "complete"
     monkeypatch.setattr("runbook.procedures.kept_data.restored_revision", lambda *_: 10**12)
-    assert life.session("backward").startswith("Refused: the old data ends at revision")
+    assert life.session("backward").startswith("Refused: ")
     assert life.state == "complete"
     assert life.error
     assert life.error.next[0].command.endswith("--accept-older")

@@ -19,12 +19,14 @@ import pytest
 
 from runbook.model.transport import LOCK
 from runbook.procedures.kubeadm import scripts
+from runbook.procedures.kubeadm.steps.outage import StartEtcd
 from runbook.procedures.kubeadm.steps.prepare import RestoreAside
 from tests.fake import mutations
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, plan
 from tests.fake.sweep import KINDS, WAYS, Case, doubles, effect, faults, moments, no_checks, play, returns, singles
 from tests.fake.world import MANIFEST
+from tests.support.golden import golden
 from tests.support.patching import everywhere
 
 OTHERS = ("power", "blackout", "brownout", "silent")
@@ -264,9 +266,8 @@ def test_an_edited_manifest_is_never_parked() -> None:
     life = edited_after_saving("etcd.yaml")
     host = life.world.hosts["m2"]
     before = host.read(f"{host.node.paths.manifests}/etcd.yaml")
-    ended = life.session("forward")
-    assert "was changed since this run saved it" in ended, ended
-    assert "was changed since this run saved it" in life.session("forward")
+    golden(life.session("forward"))
+    golden(life.session("forward"))
     assert not life.world.violations
     assert life.session("backward") == "rolled-back"
     assert host.read(f"{host.node.paths.manifests}/etcd.yaml") == before
@@ -312,7 +313,7 @@ Mutation = Callable[[], None]
 FORWARD = ("forward",)
 MUTATIONS: list[tuple[Mutation, Callable[[], list[Case]], str]] = [
     (mutations.no_settling, lambda: some(0, 0.9, 29), "another command still runs"),
-    (mutations.no_marker, lambda: some(0.3, 0.6, 5, ("engine", "power"), FORWARD), "Start etcd"),
+    (mutations.no_marker, lambda: some(0.3, 0.6, 5, ("engine", "power"), FORWARD), StartEtcd.short),
     (mutations.no_aside_marker, lambda: some(0.6, 0.9, 8), ".old"),
     (mutations.no_barrier, lambda: some(0, 0.9, 11, ("silent",), FORWARD), "did not suffice"),
     (
@@ -320,7 +321,7 @@ MUTATIONS: list[tuple[Mutation, Callable[[], list[Case]], str]] = [
         lambda: [c for s in (40, 60) for c in some(0.55, 1, 59, ways=("backward",), second=s, second_kind="silent")],
         "in place on m2 is",
     ),
-    (mutations.journal_after_acting, lambda: some(0, 0.9, 11, ways=("backward",)), "this was missing from the journal"),
+    (mutations.journal_after_acting, lambda: some(0, 0.9, 11, ways=("backward",)), "run-continued-elsewhere"),
     (
         mutations.no_ready,
         lambda: some(0.45, 0.85, 3, ways=FORWARD, wal=False, meddle="kube-apiserver.yaml"),
@@ -359,10 +360,10 @@ def test_the_sweep_notices_that_nothing_is_compared(monkeypatch: pytest.MonkeyPa
     text = MANIFEST.format(name="etcd.yaml") + " and edited"
     life.world.edited["m2", "etcd.yaml"] = text
     host.put(f"{host.node.paths.manifests}/etcd.yaml", text)
-    assert "was changed" in life.session("backward"), "what is asked before anything is undone compares too"
+    golden(life.session("backward"))  # what is asked before anything is undone compares too
     assert not life.world.violations
     monkeypatch.setattr(scripts, "UNCHANGED", "set -u\n:\n")
-    assert "was changed" in life.session("backward"), "and so does the look at changed manifests"
+    golden(life.session("backward"))  # and so does the look at changed manifests
     everywhere(monkeypatch, "runbook.engine.changed_manifests.settle", lambda *_args, **_kwargs: None)
     life.session("backward")
     assert any("gone is" in v for v in life.world.violations)

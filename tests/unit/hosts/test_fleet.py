@@ -20,6 +20,7 @@ from runbook.model.step import Action, Binding, Command, Result, Target
 from runbook.model.transport import Claim
 from runbook.model.trouble import Trouble
 from tests.patience import patient
+from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
 
@@ -84,7 +85,7 @@ def test_a_host_whose_thread_is_stuck_is_cut_off_and_hides_nothing(monkeypatch: 
     answers = hosts.ask({"m1": [SHOULD_RUN], "m2": [SHOULD_RUN]})
     assert time.monotonic() - begun < patient(8)
     assert (answers["m1"][0].unknown, answers["m2"][0].ok, cut.is_set()) == (True, True, True)
-    assert "no answer in time" in answers["m1"][0].err
+    golden(answers["m1"][0].err)
     free.set()
 
 

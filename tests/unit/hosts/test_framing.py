@@ -5,12 +5,12 @@ from __future__ import annotations
 import tracemalloc
 from collections.abc import Callable
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from runbook.hosts.framing import KEPT, LEAST, Frames
 from runbook.hosts.session import Lost, paired
+from tests.support.golden_errors import raises_golden
 
 NONCE = "0123456789abcdef0123456789abcdef"
 
@@ -79,7 +79,7 @@ def test_a_mark_without_end_takes_no_memory() -> None:
 
     assert peak(work) < 10
     assert frames.broken
-    with pytest.raises(Lost, match="incomplete or damaged"):
+    with raises_golden(Lost):
         paired(frames, Frames(NONCE, 1000))
 
 

@@ -13,6 +13,7 @@ from runbook.hosts.address import Address
 from runbook.hosts.login import Unreachable, open_hop
 from runbook.model.plan import Node, Plan, Snapshot
 from runbook.model.step import Binding, Target
+from tests.support.golden_errors import raises_golden
 
 
 def target(snapshot: str = "") -> Target:
@@ -37,17 +38,17 @@ def nameless(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.mark.parametrize(
     ("snapshot", "hop", "check"),
     [
-        ("", "", "check --host, and DNS"),
-        ("file:///x.db", "", "check `host` in the plan, and DNS"),
-        ("", "ann@bastion", "check --jump, and DNS"),
-        ("file:///x.db", "ann@bastion", "check `jump` in the plan, and DNS"),
+        ("", "", "--host"),
+        ("file:///x.db", "", "`host`"),
+        ("", "ann@bastion", "--jump"),
+        ("file:///x.db", "ann@bastion", "`jump`"),
     ],
 )
 def test_a_name_that_nobody_knows_is_checked_where_it_was_written(
     nameless: Path, snapshot: str, hop: str, check: str
 ) -> None:
     address = replace(Address.of(target(snapshot)), known_hosts_file=str(nameless), jump=hop)
-    with pytest.raises(Unreachable, match="cannot resolve") as caught:
+    with raises_golden(Unreachable) as caught:
         open_hop(address.hop(hop) if hop else address, None, time.monotonic() + 1, lambda _: None)
     assert check in str(caught.value)
 

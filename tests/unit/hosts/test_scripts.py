@@ -6,6 +6,7 @@ import fcntl
 import hashlib
 import json
 import os
+import re
 import secrets
 import shlex
 import shutil
@@ -29,6 +30,8 @@ from runbook.model.transport import Claim
 from runbook.procedures.kubeadm import scripts
 from tests.examples import examples
 from tests.patience import patient
+from tests.support.golden import golden
+from tests.support.golden_errors import raises_golden
 
 FULL = [[path] for name in ("dash", "bash") if (path := shutil.which(name))]
 # BusyBox prefers its own applets, and its flock knows no -w: such a host can be asked, but not changed
@@ -220,7 +223,7 @@ def test_nul_and_strange_keys_are_refused() -> None:
     with pytest.raises(ValueError, match="NUL"):
         remote_script.quote(["a\0b"])
     for key in ("", "../x", "a/b", "a b", "-x", ".x", "k.rc", "a\nb", "x" * 300):
-        with pytest.raises(ValueError, match="file name"):
+        with raises_golden(ValueError):
             remote_script.checked_key(key)
     assert remote_script.checked_key("StopEtcd.do.3.17.0") == "StopEtcd.do.3.17.0"
 
@@ -384,7 +387,7 @@ def test_an_older_engine_is_refused_and_a_newer_one_takes_over(host: Host) -> No
     assert host.command("a", "true", epoch=5)[0] == "0"
     code, _, err = host.command("b", "touch", str(host.root / "never"), epoch=4)
     assert code == "97"
-    assert b"epoch is 5, this process has 4" in err
+    golden(err.decode())
     assert not (host.root / "never").exists()
     assert host.command("c", "true", epoch=1_795_372_820)[0] == "0"
     assert (host.dir / "epoch").read_text() == "1795372820\n"
@@ -441,7 +444,7 @@ def test_a_directory_that_cannot_be_written_starts_nothing(host: Host) -> None:
     (host.dir / "lock").mkdir()
     code, _, err = host.command("a", "touch", str(host.root / "ran"))
     assert code == "1"
-    assert b"nothing was started" in err
+    golden(err.decode().splitlines()[-1])
     assert not (host.root / "ran").exists()
     (host.dir / "lock").rmdir()
 
@@ -609,7 +612,7 @@ def test_a_file_that_is_there_is_not_sent_again(host: Host) -> None:
     upload = Upload(host)
     code, _, err = upload.finish(b"")
     assert code == "0"
-    assert b"nothing was sent" in err
+    golden(err.decode())
     assert stat.S_IMODE(upload.dest.stat().st_mode) == 0o640
 
 
@@ -626,7 +629,8 @@ def test_a_damaged_file_is_refused_and_removed(host: Host, data: bytes) -> None:
     upload = Upload(host, size=len(data))
     code, _, err = upload.finish(data)
     assert code == "1"
-    assert b"sha256 mismatch" in err
+    assert hashlib.sha256(CONTENT).hexdigest().encode() in err
+    assert hashlib.sha256(data).hexdigest().encode() in err
     assert upload.dest.read_text() == "old"
     assert parts(host) == []
     assert Upload(host, size=len(data)).finish(b"")[0] == "1", "the result is found again by its key"
@@ -670,7 +674,8 @@ def test_a_file_of_the_host_itself_is_copied(host: Host) -> None:
     assert upload.finish(b"")[0] == "0"
     assert upload.dest.read_bytes() == CONTENT
     code, _, err = Upload(host, "u.1", origin=str(host.root / "none")).finish(b"")
-    assert (code, b"cannot read" in err) == ("1", True)
+    assert code == "1"
+    golden(err.decode().splitlines()[-1])
 
 
 def test_a_directory_that_is_not_there(host: Host) -> None:
@@ -680,7 +685,7 @@ def test_a_directory_that_is_not_there(host: Host) -> None:
     done = subprocess.run([*host.shell, *shlex.split(line)], input=script + b"abc", capture_output=True, check=False)
     code, _, err = end(pieces(nonce, done.stdout, done.stderr))
     assert code == "1"
-    assert b"cannot write" in err
+    golden(re.sub(r"\.\w+\.part", ".<NONCE>.part", err.decode().splitlines()[-1]))
 
 
 @pytest.mark.slow

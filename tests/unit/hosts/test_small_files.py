@@ -13,6 +13,7 @@ from runbook.model.step import Result
 from runbook.model.transport import ANY, Claim, Copy
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import Copies
+from tests.support.golden import golden
 from tests.support.journal_chain import a_key, chained
 from tests.unit.hosts.test_scripts import Host, end
 
@@ -52,7 +53,7 @@ def test_a_superseded_engine_writes_nothing(host: Host) -> None:
     assert keep(host, Claim(5), Copy("journal.jsonl", 0, b"new\n"))[0] == "0"
     code, err = keep(host, Claim(4), Copy("journal.jsonl", 0, b"old\n"))
     assert code == "97"
-    assert "epoch is 5, this process has 4" in err
+    golden(err)
     assert (host.dir / "journal.jsonl").read_bytes() == b"new\n"
 
 
@@ -70,7 +71,7 @@ def test_what_was_taken_over_is_not_taken_back_by_a_higher_number(host: Host) ->
     for epoch in (3, 4, 9):
         code, err = keep(host, Claim(epoch, "dd", ("aa", "bb")), piece)
         assert code == "97", epoch
-    assert "this run was taken over on another machine" in err
+    golden(err)
     assert keep(host, Claim(4, "ee", ("aa", "bb", "cc")), piece)[0] == "0"
     assert (host.dir / "epoch").read_text() == "4 ee\n"
 
@@ -80,7 +81,7 @@ def test_two_that_adopt_at_once_do_not_both_have_it(host: Host) -> None:
     assert keep(host, Claim(7, "aa", (ANY,)), piece)[0] == "0"
     code, err = keep(host, Claim(7, "bb", (ANY,)), piece)
     assert code == "97"
-    assert "this run was taken over elsewhere" in err, "just now or an hour ago"
+    golden(err)  # must hold whether that was just now or an hour ago
     assert keep(host, Claim(7, "aa", (ANY,)), piece)[0] == "0"
 
 
@@ -94,14 +95,11 @@ def test_who_took_a_run_over_is_told_by_the_copy_of_the_journal(host: Host, tmp_
     piece = Copy("journal.jsonl", 0, journal.tail(0))
     journal.close()
     assert keep(host, Claim(7, "bb", (ANY,)), piece)[0] == "0"
-    who = f"by eve@desk since {adopted['at'][:10]} {adopted['at'][11:19]} UTC"
-    for epoch, said in (
-        (7, f"this run was taken over elsewhere, {who}"),
-        (8, f"this run was taken over on another machine, {who}"),
-        (6, f"a newer runbook process controls this run, {who}"),
-    ):
+    since = f"{adopted['at'][:10]} {adopted['at'][11:19]} UTC"
+    for epoch in (7, 8, 6):
         code, err = keep(host, Claim(epoch, "aa", ("aa",)), piece)
-        assert (code, err.startswith(said)) == ("97", True)
+        assert (code, "eve@desk" in err, since in err) == ("97", True, True)
+        golden(err)
 
 
 def test_a_directory_that_takes_no_copy_is_named(host: Host) -> None:

@@ -11,6 +11,7 @@ import pytest
 from runbook.hosts import ssh_config as sshconfig
 from runbook.hosts.address import Address
 from runbook.hosts.login import Unreachable, jumps, ssh_config
+from tests.support.golden_errors import raises_golden
 
 KEYS = ("hostname", "port", "user", "proxyjump")
 
@@ -82,11 +83,9 @@ def test_paths_begin_at_the_folder_of_the_configuration(home: Path) -> None:
     assert (found["port"], found["user"]) == ("2222", "ops")
 
 
-@pytest.mark.parametrize(
-    ("text", "word"), [("Include config\n", "levels deep"), ("Include x-%C\n", "%C"), ('Include "x\n', "quot")]
-)
-def test_what_cannot_be_followed_is_told(home: Path, text: str, word: str) -> None:
+@pytest.mark.parametrize("text", ["Include config\n", "Include x-%C\n", 'Include "x\n'], ids=["loop", "token", "quote"])
+def test_what_cannot_be_followed_is_told(home: Path, text: str) -> None:
     write(home, {MAIN: text})
-    with pytest.raises(Unreachable, match=word) as caught:
+    with raises_golden(Unreachable) as caught:
         ssh_config(Address("m1", "m1"))
     assert "~/.ssh/config" in str(caught.value)

@@ -25,6 +25,7 @@ from runbook.model.step import Result
 from runbook.model.transport import Claim
 from runbook.model.trouble import Cause
 from tests.patience import patient
+from tests.support.golden_errors import raises_golden
 
 pytestmark = pytest.mark.slow
 
@@ -111,9 +112,9 @@ def test_a_program_that_takes_nothing_and_one_that_has_ended(opened: Opener, fil
     with opened("frame start 0; sleep 60") as session, file.open("rb", 0) as source:
         session.next(5)
         begun = time.monotonic()
-        with pytest.raises(Silent, match=r"accepted no data for 0\.5 s"):
+        with raises_golden(Silent):
             session.pour(source, 5_000_000, 0.5)
-        with pytest.raises(Silent, match="no answer"):
+        with raises_golden(Silent):
             session.next(0.2)
         assert time.monotonic() - begun < patient(3)
     with opened("frame start 0; exec <&-; sleep 0.2; frame end 1") as session, file.open("rb", 0) as source:

@@ -11,6 +11,7 @@ import pytest
 
 from runbook.procedures.kubeadm import scripts
 from tests.patience import patient
+from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
 
@@ -89,7 +90,7 @@ def test_an_etcd_that_fell_silent_is_told_of_and_its_earlier_revision_serves(hos
         host.closed()
     told = host.leader_last()
     assert told.returncode == 4
-    assert "revision is unknown" in told.stderr
+    golden(told.stderr)
     seen = host.last_revision()
     assert seen.returncode == 4
     assert '"revision":6' in seen.stdout.partition("\n\n")[2]

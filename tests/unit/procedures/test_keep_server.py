@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from runbook.procedures.kubeadm import scripts
+from tests.support.golden import golden
 
 CRICTL = """
 case $* in
@@ -133,7 +134,7 @@ def test_what_is_no_etcd_is_not_kept(host: Host) -> None:
     host.tool("etcd", "exit 3")
     done = host.keep()
     assert done.returncode == 1
-    assert "no etcd server" in done.stderr
+    golden(done.stderr)
     assert host.kept == ""
     host.tool("etcd", "echo hello")
     assert host.keep().returncode == 1

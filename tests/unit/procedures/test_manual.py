@@ -15,6 +15,7 @@ from runbook.procedures.kubeadm import scripts
 from runbook.procedures.kubeadm.manual import by_hand
 from runbook.procedures.kubeadm.vocabulary import STATIC_PODS, swap_words
 from tests.fake.sessions import BOUND, RUN, plan
+from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
 CUTS = ("whole", "between", "back again", "old gone")
@@ -168,10 +169,10 @@ def test_an_old_wal_that_is_gone_keeps_the_new_data_in_place(tmp_path: Path) -> 
     words = swap_words(n)
     assert sh(scripts.SWAP, *words, root=tmp_path).returncode == 0
     shutil.rmtree(tmp_path / f"wal/.{RUN}.old")
-    assert f"{tmp_path}/wal/.{RUN}.old is gone" in sh(scripts.KEPT, *words, root=tmp_path).stdout
+    golden(sh(scripts.KEPT, *words, root=tmp_path).stdout)
     assert "STOP" in sh("\n".join(by_hand(n)), root=tmp_path).stdout
     done = sh(scripts.SWAP_BACK, *words, root=tmp_path)
     assert done.returncode == 1
-    assert "the old WAL" in done.stderr
+    golden(done.stderr)
     assert (tmp_path / "wal/0.wal").read_text() == "new"
     assert (tmp_path / "data/member/snap/db").read_text() == "new"

@@ -14,6 +14,7 @@ from runbook.model.step import Probe, Result, Target
 from runbook.procedures.kubeadm import pods
 from runbook.procedures.kubeadm.proof import SINCE, bump_enough
 from tests.fake.sessions import BOUND, plan
+from tests.support.golden import golden
 
 PLAN = plan()
 NODE = Target(PLAN, BOUND, PLAN.nodes[0])
@@ -23,6 +24,14 @@ PODS = (Path(__file__).parents[2] / "support/samples/crictl-pods.json").read_tex
 def said(probe: Probe, result: Result) -> str:
     (question,) = probe.questions
     return str(question.judge(result))
+
+
+def objects(seen: str, fact: str) -> None:
+    """The objection names the fact. Without a fact, there is no objection."""
+    assert bool(seen) is bool(fact)
+    assert fact in seen
+    if seen:
+        golden(seen)
 
 
 def lists(containers: list[dict[str, object]], sandboxes: str = '{"items": []}') -> Result:
@@ -40,56 +49,48 @@ def box(name: str, *, pod: str = "", state: str = "SANDBOX_READY", tier: str = "
 
 
 @pytest.mark.parametrize(
-    ("result", "objection"),
+    ("result", "fact"),
     [
         (lists([]), ""),
         (lists([container("etcd", "CONTAINER_EXITED")], box("etcd", state="SANDBOX_NOTREADY")), ""),
         (lists([container("etcd-exporter"), container("etcd", namespace="monitoring")]), ""),
         (lists([], box("etcd", pod="etcd-backup-m1", tier="batch")), ""),
-        (lists([container("etcd")]), "etcd still runs: 0123456789abc"),
-        (lists([container("etcd", "CONTAINER_CREATED")]), "etcd still runs: 0123456789abc"),
+        (lists([container("etcd")]), "0123456789abc"),
+        (lists([container("etcd", "CONTAINER_CREATED")]), "0123456789abc"),
         # A crash loop: only exited containers, and a sandbox that waits for the next.
         (
             lists([container("etcd", "CONTAINER_EXITED")], box("etcd")),
-            "the pod of etcd ready: etcd-m1 (fedcba9876543)",
+            "etcd-m1 (fedcba9876543)",
         ),
-        (lists([], box("", pod="etcd-m1", tier="")), "the pod of etcd ready"),
-        (lists([], box("etcd", pod="etcd-other-node-name")), "the pod of etcd ready"),
+        (lists([], box("", pod="etcd-m1", tier="")), "etcd-m1"),
+        (lists([], box("etcd", pod="etcd-other-node-name")), "etcd-other-node-name"),
         (lists([], PODS), "etcd-m1 (f2bca817b931a)"),
         (Result(1, "/m/etcd.yaml is still there\n"), "/m/etcd.yaml is still there"),
-        (Result(3, "", "connect: no such file"), "crictl failed: connect: no such file"),
+        (Result(3, "", "connect: no such file"), "connect: no such file"),
         (Result(127, "", "sh: crictl: not found"), "crictl: not found"),
-        (Result(0, "", ""), "not JSON"),
-        (Result(0, '{"containers": []}\n----\n', ""), "not JSON"),
+        (Result(0, "", ""), "JSON"),
+        (Result(0, '{"containers": []}\n----\n', ""), "JSON"),
     ],
 )
-def test_when_a_component_is_stopped(result: Result, objection: str) -> None:
-    seen = said(pods.stopped(NODE, "etcd"), result)
-    assert seen == "" if not objection else objection in seen
+def test_when_a_component_is_stopped(result: Result, fact: str) -> None:
+    objects(said(pods.stopped(NODE, "etcd"), result), fact)
 
 
 def test_every_component_named_must_be_stopped() -> None:
     both = pods.stopped(NODE, "kube-scheduler", "kube-controller-manager")
     seen = said(both, lists([container("kube-scheduler")], box("kube-controller-manager")))
-    assert seen.startswith("kube-scheduler still runs: ")
-    assert "the pod of kube-controller-manager ready" in seen
+    assert "kube-scheduler" in seen
+    objects(seen, "kube-controller-manager")
     assert said(both, lists([container("etcd")], box("etcd"))) == ""
 
 
-@pytest.mark.parametrize(
-    ("result", "objection"),
-    [
-        (lists([container("etcd"), container("kube-apiserver", "CONTAINER_EXITED")]), ""),
-        (lists([container("etcd", "CONTAINER_EXITED")]), "etcd is not running"),
-        (
-            lists([container("etcd", namespace="monitoring"), container("etcd-exporter")]),
-            "etcd is not running, and the kubelet has created no container for etcd: see the kubelet's log",
-        ),
-    ],
-)
-def test_whether_a_component_runs(result: Result, objection: str) -> None:
-    alone = Result(0, result.out.partition("\n----\n")[0])
-    assert said(pods.runs(NODE, "etcd"), alone) == objection
+def test_whether_a_component_runs() -> None:
+    def seen(*containers: dict[str, object]) -> str:
+        return said(pods.runs(NODE, "etcd"), Result(0, json.dumps({"containers": containers})))
+
+    assert seen(container("etcd"), container("kube-apiserver", "CONTAINER_EXITED")) == ""
+    objects(seen(container("etcd", "CONTAINER_EXITED")), "etcd")
+    objects(seen(container("etcd", namespace="monitoring"), container("etcd-exporter")), "etcd")
 
 
 def test_a_host_that_has_just_booted_is_waited_for() -> None:
@@ -117,25 +118,21 @@ BUMP = PLAN.cluster.bump_revision
 
 
 @pytest.mark.parametrize(
-    ("result", "objection"),
+    ("result", "fact"),
     [
         (Result(0, FIGURES + status(100 + BUMP - 1)), ""),
-        (Result(0, FIGURES + status(100 + BUMP)), f"bumpRevision of {BUMP + 1_000_000_000} "),
+        (Result(0, FIGURES + status(100 + BUMP)), str(BUMP + 1_000_000_000)),
         # A dead cluster, from the beginning on: nobody to compare with, and no delay.
         (Result(4, FIGURES), ""),
         # One that died since: what was known of it is a lower bound.
         (Result(4, FIGURES + status(99 + BUMP - SINCE)), ""),
-        (
-            Result(4, FIGURES + status(100 + BUMP - SINCE)),
-            f"was at revision {100 + BUMP - SINCE} ",
-        ),
+        (Result(4, FIGURES + status(100 + BUMP - SINCE)), str(100 + BUMP - SINCE)),
         (Result(1, "", "cat: snapshot.json: No such file"), "No such file"),
-        (Result(0, "", ""), "not JSON"),
+        (Result(0, "", ""), "JSON"),
     ],
 )
-def test_whether_the_bump_is_enough(result: Result, objection: str) -> None:
-    seen = said(bump_enough(NODE), result)
-    assert seen == "" if not objection else objection in seen
+def test_whether_the_bump_is_enough(result: Result, fact: str) -> None:
+    objects(said(bump_enough(NODE), result), fact)
 
 
 def test_without_a_bump_there_is_nothing_to_compare() -> None:
@@ -148,21 +145,20 @@ ETCD = 'LISTEN 0 4096 127.0.0.1:2379 0.0.0.0:* users:(("etcd",pid=32,fd=7))\n'
 
 
 @pytest.mark.parametrize(
-    ("result", "objection"),
+    ("result", "fact"),
     [
         (Result(0, ""), ""),
         (Result(0, ETCD.replace("2379", "9100")), ""),
-        (Result(0, ETCD), "something still listens on port 2379: etcd (process 32)"),
+        (Result(0, ETCD), "2379"),
         (
             Result(0, ETCD + ETCD.replace("127.0.0.1:2379", "[::]:2380")),
-            "listens on port 2379, 2380: etcd (process 32)",
+            "2379, 2380",
         ),
-        (Result(0, "LISTEN 0 4096 *:2380 *:*\n"), "something still listens on port 2380"),
-        (Result(1, "", "no netlink"), "ss failed: no netlink"),
+        (Result(0, "LISTEN 0 4096 *:2380 *:*\n"), "2380"),
+        (Result(1, "", "no netlink"), "no netlink"),
     ],
 )
-def test_who_keeps_a_port_open(result: Result, objection: str) -> None:
+def test_who_keeps_a_port_open(result: Result, fact: str) -> None:
     whole = plan(1)
     (question,) = pods.closed(Target(whole, BOUND, whole.nodes[0]), 2379, 2380).questions
-    said = str(question.judge(result))
-    assert said.endswith(objection) if objection else said == ""
+    objects(str(question.judge(result)), fact)

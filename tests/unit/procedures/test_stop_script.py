@@ -14,6 +14,7 @@ import pytest
 
 from runbook.procedures.kubeadm import scripts
 from tests.patience import patient
+from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
 
@@ -260,7 +261,7 @@ def test_a_shutdown_delay_above_the_time_limit_ends_with_the_limit(runtime: Runt
     runtime.obeys()
     done = runtime.stop(API, limit=7)
     assert (done.returncode, runtime.asked("stop")) == (0, ["stop --timeout 1 0a2b"]), done.stderr
-    assert done.stderr.endswith("the container runtime does: kube-apiserver\n")
+    golden(done.stderr.splitlines()[-1])
 
 
 def test_a_time_that_a_power_cut_tore_is_read_as_now(runtime: Runtime) -> None:
@@ -283,7 +284,7 @@ def test_etcd_gets_its_whole_grace_although_its_ports_are_closed(runtime: Runtim
     assert done.returncode == 0
     assert runtime.asked("stop") == ["stop --timeout 30 0a1b"]
     assert runtime.asked("stopp") == ["stopp box-etcd"]
-    assert "the kubelet did not stop these" in done.stderr
+    golden(done.stderr.splitlines()[-1])
     assert uptime() - begun >= 9, "5 s for the kubelet to begin, 5 s for it to end the sandbox"
 
 
@@ -347,7 +348,7 @@ def test_what_crictl_could_not_stop(runtime: Runtime, case: str) -> None:
     done = runtime.stop(limit=0)
     assert done.returncode == code
     if code:
-        assert ("crictl does not answer" if "silent" in case else "could not stop these: etcd") in done.stderr
+        golden(done.stderr.splitlines()[-1])
 
 
 def log_of(runtime: Runtime, name: str, number: int, text: str) -> Path:

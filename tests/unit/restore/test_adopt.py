@@ -34,6 +34,8 @@ from runbook.restore.adopt.host_copies import PLAN, SETTINGS, AdoptRequest, Clai
 from runbook.runs import directory as runs
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import JOURNAL
+from tests.support.golden import golden
+from tests.support.golden_errors import raises_golden
 from tests.support.patching import everywhere
 from tests.unit.hosts.test_scripts import end, pieces
 
@@ -80,10 +82,7 @@ def test_the_longest_of_one_epoch(tmp_path: Path) -> None:
     assert made.source == "m2"
     assert made.journal == whole
     assert made.plan == TEXT
-    assert made.differs == (
-        f"m1: its journal lacks the last 3 lines{journal_choice.NORMAL}",
-        "m3: no answer within 10s",
-    )
+    golden(*made.differs)
 
 
 def test_copies_that_are_only_behind_are_told_as_normal_and_together(tmp_path: Path) -> None:
@@ -93,10 +92,7 @@ def test_copies_that_are_only_behind_are_told_as_normal_and_together(tmp_path: P
     copies = {"m1": copy(head(whole, 5)), "m2": copy(head(whole, 5)), "m3": copy(head(whole, 19))}
     made = choose({"this machine": own, **copies}, RUN)
     assert made.source == "this machine"
-    assert made.differs == (
-        f"m1, m2: its journal lacks the last 15 lines{journal_choice.NORMAL}",
-        f"m3: its journal lacks the last 1 line{journal_choice.NORMAL}",
-    )
+    golden(*made.differs)
     assert journal_choice.NORMAL != journal_choice.SAME
 
 
@@ -108,29 +104,28 @@ def test_a_fork_is_never_told_as_normal(tmp_path: Path) -> None:
     fork.append("begin", {"n": 99}, step="S", host="m1")
     fork.close()
     made = choose({"m1": copy(other.read_bytes()), "m2": copy(whole), "m3": copy(whole)}, RUN)
-    assert made.differs == ("m1: its journal differs from line 5 on (5 lines, epoch 1)",)
+    golden(*made.differs)
 
 
 def test_a_machine_that_was_taken_over_is_behind_and_not_as_a_host_is(tmp_path: Path) -> None:
     whole = journal(tmp_path, 20)
     own = held({JOURNAL: head(whole, 5), PLAN: TEXT}, here=True)
     made = choose({"this machine": own, "m1": copy(whole)}, RUN)
-    assert made.differs == (f"this machine: its journal lacks the last 15 lines{journal_choice.SAME}",)
+    golden(*made.differs)
 
 
 def test_a_higher_epoch_wins_over_a_longer_journal(tmp_path: Path) -> None:
     longer, newer = journal(tmp_path, 20), journal(tmp_path, 5, epoch=3, name="k")
     made = choose({"m1": copy(longer), "m2": copy(newer, 3)}, RUN)
     assert (made.source, made.epoch) == ("m2", 3)
-    assert made.differs == ("m1: its journal differs from line 1 on (20 lines, epoch 1)",)
+    golden(*made.differs)
 
 
 def test_an_engine_that_only_claimed_a_host_counts_for_the_epoch(tmp_path: Path) -> None:
     made = choose({"m1": copy(journal(tmp_path, 5), 7)}, RUN)
     assert made.epoch == 7
     (lost,) = made.differs
-    assert lost.startswith("m1: a newer runbook process (epoch 7)")
-    assert "journal is lost" in lost
+    golden(lost)
 
 
 def test_a_torn_last_line_is_dropped(tmp_path: Path) -> None:
@@ -150,7 +145,7 @@ def test_a_forged_line_is_never_gone_on_with(tmp_path: Path) -> None:
     bad = forged(whole, 4, n=99)
     alone = choose({"m1": copy(bad)}, RUN)
     assert alone.journal == head(whole, 4)
-    assert alone.differs[0].startswith("m1: line 5 of the journal is damaged (")
+    golden(alone.differs[0])
     made = choose({"m1": copy(bad), "m2": copy(head(whole, 3))}, RUN)
     assert (made.source, made.journal) == ("m1", head(whole, 4)), "the longest with valid signatures"
 
@@ -177,8 +172,7 @@ def test_the_settings_come_with_the_journal(tmp_path: Path) -> None:
     assert choose({"m1": held({**files, SETTINGS: b"newer"}), **others}, RUN).settings == b"newer"
     forged = choose({"m1": held({**files, SETTINGS: b"other"}), **others}, RUN)
     assert forged.settings == b""
-    assert any(text.startswith("m1: its plan.resumed.yaml does not match the journal") for text in forged.differs)
-    assert any("no host has the settings" in text for text in forged.differs)
+    golden(*forged.differs)
 
 
 def test_a_plan_that_was_not_approved_is_not_taken(tmp_path: Path) -> None:
@@ -213,7 +207,8 @@ def test_a_run_that_locked_and_did_nothing_else() -> None:
         choose({"m1": held({}, commands=("LockHosts.do.1.5.1",)), "m2": held({})}, RUN)
     assert caught.value.reference == "no-journal-on-hosts"
     assert caught.value.next[0].startswith(f"runbook adopt --run {RUN} --host HOST   # ")
-    assert caught.value.next[1].endswith(f"rm {LOCK}")
+    assert caught.value.next[1].endswith(LOCK)
+    golden(caught.value.next[1])
 
 
 def test_which_run() -> None:
@@ -222,8 +217,9 @@ def test_which_run() -> None:
     assert run_of({"m2": two}) == "old-1"
     assert run_of({"m1": one}, "old-1") == "old-1"
     assert run_of({"m1": Seen("elsewhere-1")}, "elsewhere-1") == "elsewhere-1"
-    with pytest.raises(UsageError, match="several runs: old-1, old-2"):
+    with pytest.raises(UsageError, match="old-1, old-2") as several:
         run_of({"m1": Seen(dirs=("/w/old-1", "/w/old-2"))})
+    assert several.value.reference == "run-ambiguous"
     with pytest.raises(UsageError) as none:
         run_of({"m1": Seen()})
     assert none.value.reference == "no-run-known"
@@ -232,7 +228,7 @@ def test_which_run() -> None:
     with pytest.raises(Halted, match=":\n  m1: timed out") as caught:
         run_of({"m1": Trouble("timed out")})
     assert caught.value.means
-    assert [command.partition("   # ")[2] for command in caught.value.next] == ["once a host answers"]
+    golden(*(step.note for step in caught.value.next))
 
 
 def test_a_host_that_answers_and_lets_nobody_in_is_not_called_silent() -> None:
@@ -240,7 +236,7 @@ def test_a_host_that_answers_and_lets_nobody_in_is_not_called_silent() -> None:
     known = KnownKeys(Path("/k"), "10.0.1.10", (), frozenset())
     address = Address.to("10.0.1.10", "10.0.1.10", Ssh(known_hosts_file=Path("/k")))
     key = Mock(asbytes=lambda: b"x", get_name=lambda: "ssh-ed25519")
-    with pytest.raises(Halted, match="unknown host key") as caught:
+    with raises_golden(Halted) as caught:
         run_of({"m1": login._bad_key(Mock(host="10.0.1.10", port=22), address, known, key)}, RUN, "root@10.0.1.10")
     again = "runbook adopt --host root@10.0.1.10"
     assert [command.partition("   # ")[0] for command in caught.value.next] == [
@@ -254,7 +250,7 @@ def test_a_host_that_answers_and_lets_nobody_in_is_not_called_silent() -> None:
     with pytest.raises(Halted) as caught:
         run_of({"m1": refused}, RUN, "root@10.0.1.10")
     assert caught.value.next[0].startswith(f"{again} --identity-file FILE --run {RUN}   # ")
-    assert "after fixing the login" in caught.value.next[-1]
+    golden(caught.value.next[-1].note)
 
 
 # Hosts whose scripts are run by sh, each with a root of its own.
@@ -433,8 +429,7 @@ def test_a_forgotten_machine_that_counts_higher_has_no_say(place: Place, knows: 
     assert done.past.steps["StartApiServers"] == "DONE"
     assert not done.past.superseded
     assert done.informed == ("m1", "m2", "m3")
-    seen = "its journal lacks the last" if knows else "its journal differs from line"
-    assert any(text.startswith("this machine: ") and seen in text for text in done.choice.differs)
+    golden(*done.choice.differs)
     assert list(a.path.glob("journal.jsonl.before-*"))
     lines = [json.loads(line) for line in (place.dir("m1") / JOURNAL).read_text().splitlines()]
     assert lines[-1]["event"] == "adopted"
@@ -455,8 +450,7 @@ def test_the_newest_engines_journal_is_nowhere(place: Place) -> None:
     assert done.past.steps["StartApiServers"] == "UNKNOWN"
     assert done.past.begun("StartApiServers"), "so that a rollback asks for consent"
     assert done.past.served
-    assert any("(epoch 3)" in text and "journal is lost" in text for text in done.choice.differs)
-    assert any(text.startswith("m1, m2: StartApiServers was started") for text in done.choice.differs)
+    golden(*done.choice.differs)
 
 
 def test_a_rollback_that_no_journal_knows_goes_on_as_one(place: Place) -> None:
@@ -466,7 +460,7 @@ def test_a_rollback_that_no_journal_knows_goes_on_as_one(place: Place) -> None:
     place.command("StartEtcd.undo.2.99.0", "m1", "m2")
     done = place.adopt()
     assert done.past.state == "rolling-back"
-    assert any(text.startswith("m1, m2: StartEtcd was being undone") for text in done.choice.differs)
+    golden(*done.choice.differs)
 
 
 def test_a_run_that_was_taken_back_by_a_stale_machine_asks_again(place: Place) -> None:
@@ -519,7 +513,7 @@ def test_whom_most_hosts_accepted_comes_before_whom_one_host_did(place: Place) -
     place.machine("c")
     done = place.adopt()
     assert done.past.steps["StartApiServers"] == "DONE"
-    assert any(t.startswith("m3: a newer runbook process") and "never accepted" in t for t in done.choice.differs)
+    golden(*done.choice.differs)
 
 
 def test_this_machines_own_journal_goes_on_where_the_copies_are_behind(place: Place) -> None:
@@ -530,7 +524,7 @@ def test_this_machines_own_journal_goes_on_where_the_copies_are_behind(place: Pl
     done = place.adopt("m2")
     assert done.choice.source == "this machine"
     assert done.past.steps["SwapData"] == "DONE"
-    assert done.choice.differs == (f"m1, m2, m3: its journal lacks the last 1 line{journal_choice.NORMAL}",)
+    golden(*done.choice.differs)
 
 
 # Who knows of it.
@@ -545,17 +539,16 @@ def test_a_host_that_could_be_read_and_not_written_is_named(place: Place) -> Non
     assert done.informed == ("m1", "m3")
     assert list(done.silent) == ["m2"]
     assert done.silent["m2"]
-    said = takeover.claims(done)
-    assert said[0].endswith(" on m1, m3")
-    assert said[1].startswith("on m2, ")
+    golden(*takeover.claims(done))
 
 
 def test_where_no_host_took_the_epoch_nothing_is_claimed(place: Place) -> None:
     a = place.begin()
     place.engine(a, "a1")
     done = place.adopt("m1")
-    with pytest.raises(Halted, match=f"no host knows that {RUN} was taken over: m1: no space; m2: no answer") as caught:
+    with pytest.raises(Halted, match=f"{RUN}.*m1: no space; m2: no answer") as caught:
         takeover.claims(replace(done, informed=(), silent={"m1": "no space", "m2": "no answer"}))
+    assert caught.value.reference == "takeover-unknown-to-hosts"
     assert caught.value.next[0].startswith("runbook adopt --host ops@10.0.1.10:2222 ")
 
 
@@ -645,8 +638,9 @@ def test_the_tie_message_logs_in_as_the_plan_does(place: Place, monkeypatch: pyt
     a = place.begin()
     place.engine(a, "a1")
     monkeypatch.setattr(Sh, "keep", lambda self, copies: {name: Result(97, err="taken") for name in copies})
-    with pytest.raises(Halted, match=f"another machine has taken {RUN} over: m1, m2, m3 ") as caught:
+    with pytest.raises(Halted, match=f"{RUN}.*m1, m2, m3 ") as caught:
         place.adopt()
+    assert caught.value.reference == "run-taken-over"
     assert caught.value.next[0].startswith(f"runbook adopt --host ops@10.0.1.10:2222 --run {RUN} --known-hosts-file ")
     assert caught.value.next[0].endswith(" --jump bastion")
 
@@ -675,8 +669,8 @@ def test_what_adopt_says(place: Place, typed: Callable[..., click.testing.Result
     place.machine("c")
     done = typed("--host", "ops@10.0.1.10:2222", "--jump", "other")
     assert done.exit_code == 0
-    assert "not informed of the takeover: m3 (no answer)" in done.stdout
-    assert " on m1, m2\non m3, " in done.stdout
+    assert "m3 (no answer)" in done.stdout
+    golden(*(line for line in done.stdout.splitlines() if line.endswith((" m1, m2", "(no answer)")) or " m3, " in line))
     assert place.contacts[0].place.ssh.jump == "other", "from now on"
     assert "    jump: other\n" in (runs.state_dir() / "runs" / RUN / SETTINGS).read_text()
 
@@ -689,8 +683,9 @@ def test_adopt_that_reaches_no_host_in_the_end_is_no_success(
     monkeypatch.setattr(Sh, "keep", lambda self, copies: {name: Result(1, err="disk full") for name in copies})
     done = typed("--host", "10.0.1.10")
     assert done.exit_code == 4
-    assert f"no host knows that {RUN} was taken over: m1: disk full; m2: disk full; m3: disk full" in done.stderr
-    assert "no service was changed; other machines" not in done.stdout + done.stderr
+    assert "takeover-unknown-to-hosts" in done.stderr
+    assert "m1: disk full; m2: disk full; m3: disk full" in done.stderr
+    golden(done.stdout, done.stderr.partition("Type next:")[0])  # no promise that other machines are locked out
 
 
 def test_what_to_type_next_has_all_that_was_typed(
@@ -707,7 +702,9 @@ def test_what_to_type_next_has_all_that_was_typed(
         return [" ".join(line.split()) for line in done.stderr.partition("Type next:")[2].splitlines()]
 
     place.silent = set(HOSTS)
-    assert next_(code=4) == [f"{again} # once a host answers"]
+    (step,) = next_(code=4)
+    assert step.startswith(f"{again} # ")
+    golden(step.removeprefix(again))
     place.silent = set()
     for run in (one := RUN, two := RUN.replace("0001", "0002")):
         (tmp_path / f"m1/srv/w/{run}").mkdir(parents=True)

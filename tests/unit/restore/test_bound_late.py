@@ -109,7 +109,8 @@ def test_a_snapshot_that_only_appears_while_a_person_thinks(desk: Desk) -> None:
     everywhere(desk.patch, "runbook.restore.prefetch.bound_meanwhile", lambda *_, **__: (Binding(), "not there yet"))
     everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: lambda _: snapshot.write_bytes(b"s"))
     typed = desk.type("run", str(desk.plan_path), code=3)
-    assert "s.db does not exist" in typed.err
+    assert "snapshot-not-found" in typed.err
+    assert "s.db" in typed.err
     assert not all_runs()
 
 
@@ -124,13 +125,14 @@ def test_a_snapshot_that_is_not_there_is_refused_before_a_run_begins(desk: Desk)
     (desk.home / "s.db").unlink()
     everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", lambda _: (Binding(), ""))
     typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
-    assert "s.db does not exist" in typed.err
+    assert "snapshot-not-found" in typed.err
+    assert "s.db" in typed.err
     assert not all_runs()
 
 
 def test_the_progress_says_what_is_restored(desk: Desk) -> None:
     typed = desk.type("run", str(desk.plan_path), "--yes")
-    assert f"has the sha256 {SHA256}" in typed.err
+    assert SHA256 in typed.err
     assert "preview_digest" not in typed.err
 
 

@@ -23,6 +23,7 @@ from runbook.runs import directory as runs
 from runbook.runs.journal import Journal, scan
 from runbook.runs.replicas import JOURNAL
 from runbook.runs.signing import PUBLIC, Key
+from tests.support.golden import golden
 from tests.support.journal_chain import a_key, chained, changed
 from tests.unit.restore.test_adopt import HOSTS, RUN, STEPS, YAML, Place, Sh, place, reaches
 
@@ -306,7 +307,7 @@ def test_one_host_left_of_three_is_taken_over_and_named(place: Place, left: str)
     done = place.adopt(left)
     assert done.run.journal_path.read_bytes().startswith(honest)
     (alone,) = done.choice.alone
-    assert alone.startswith(f"only {left} of m1, m2, m3 ")
+    golden(alone)
 
 
 def test_the_longest_signed_copy_counts_whoever_holds_it(place: Place) -> None:
@@ -380,14 +381,17 @@ def test_what_is_no_base64(text: str) -> None:
     assert small_files.decoded(text) is None
 
 
-@pytest.mark.parametrize("answer", ["QQ\u00fc=", "A" * 5_000_000, "\x1b]52;c;ZQ==\x07"])
+@pytest.mark.parametrize(
+    "answer", ["QQ\u00fc=", "A" * 5_000_000, "\x1b]52;c;ZQ==\x07"], ids=["no ASCII", "too long", "escape"]
+)
 def test_a_piece_that_is_none(answer: str) -> None:
     class Hosts:
         def ask(self, asks: dict[str, list[Command]]) -> dict[str, tuple[Result, ...]]:
             return {name: tuple(Result(0, answer) for _ in commands) for name, commands in asks.items()}
 
     found = small_files.files(Hosts(), {"m3": [small_files.Wanted("/w", JOURNAL, "10")]})  # type: ignore[arg-type]
-    assert "cannot read all of" in str(found["m3"])
+    assert isinstance(found["m3"], str)
+    golden(found["m3"])
 
 
 def test_the_key_stays_on_the_machine_that_made_it(place: Place, tmp_path: Path) -> None:

@@ -20,6 +20,7 @@ from runbook.runs.journal import Line
 from runbook.runs.replicas import JOURNAL
 from runbook.runs.signing import PUBLIC
 from tests.support.errors import advice
+from tests.support.golden import golden
 
 AGAIN = "runbook adopt --host h --run r"
 SUM = hashlib.sha256(b"text").hexdigest()
@@ -193,7 +194,8 @@ def test_one_host_against_another() -> None:
 def test_removing_the_lock_is_advised_only_if_nothing_else_was_done(other: HostCopy | str) -> None:
     locked = HostCopy(commands=("LockHosts.do.1",), fault="BAD")
     reference, (more, last) = advice(refusal(m1=locked))
-    assert (reference, more, last.endswith(f"rm {LOCK}")) == ("no-journal-on-hosts", f"{AGAIN} --host HOST", True)
+    assert (reference, more, last.endswith(LOCK)) == ("no-journal-on-hosts", f"{AGAIN} --host HOST", True)
+    golden(last)
     error = refusal(m1=locked, m2=other)
     assert advice(error) == (reference, [more, "runbook adopt --host h --workspace DIR --run r"])
     assert facts([error.message]) == ["m1 BAD m2" + " OFF" * (other == "OFF")]

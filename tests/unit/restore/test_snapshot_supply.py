@@ -15,6 +15,7 @@ from pathlib import Path
 import pyrage
 import pytest
 
+from runbook import __version__
 from runbook.base import age_keys
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.model.finding import Finding, Severity
@@ -30,6 +31,7 @@ from runbook.view.progress import waiting
 from tests.fake.desk import Desk, Typed
 from tests.fake.hosts import Fuse, Job
 from tests.fake.shell import Step
+from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.store import IDENTITY, PUBLIC, SAMPLE, Shelf
 
@@ -191,7 +193,7 @@ def test_a_resume_without_the_store_waits(desk: Desk, shelf: Shelf) -> None:
     before = run.lines()
     typed = desk.type("resume", run.id, code=4)
     assert "snapshot-unavailable" in typed.err
-    assert f"cannot list {shelf.url}: No such file" in typed.err
+    assert f"{shelf.url}: No such file" in typed.err
     assert any(line.startswith(f"runbook resume {run.id}   # ") for line in typed.next)
     assert any(line.startswith(f"runbook rollback {run.id}") for line in typed.next)
     assert run.lines() == before
@@ -211,7 +213,7 @@ def test_another_file_under_the_runs_name(desk: Desk, shelf: Shelf) -> None:
     (shelf.path / told.name).write_bytes((shelf.path / other.name).read_bytes())
     shelf.write(replace(other, name=told.name))
     typed = desk.type("resume", run.id, code=4)
-    assert f"{told.name} now has the sha256 {other.sha256}, but this run started with {told.sha256}" in typed.err
+    assert re.search(f"{told.name} .* {other.sha256}.* {told.sha256}", typed.err)
 
 
 def test_the_way_to_the_store_may_change_meanwhile(desk: Desk, shelf: Shelf) -> None:
@@ -273,11 +275,12 @@ def test_a_host_that_is_back_waits_for_a_store_that_is_gone(desk: Desk, shelf: S
 
 
 def refused(desk: Desk, *told: str) -> Typed:
-    """Exit 3, in these words; no run began, and nothing was left."""
+    """Exit 3, with these facts; no run began, and nothing was left."""
     typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
     for words in told:
         assert words in typed.err
-    assert "no host is changed" in typed.err
+    error = typed.err[typed.err.index("Error: ") :].partition("Type next:")[0].replace(PUBLIC, "<KEY>")
+    golden(re.sub(r"[\d,.]+ [KMG]iB", "<SIZE>", error))
     assert typed.next[-1].partition("   # ")[0] == f"runbook run {desk.quoted}"
     assert not all_runs()
     assert left(desk) == []
@@ -287,44 +290,38 @@ def refused(desk: Desk, *told: str) -> Typed:
 
 def test_a_store_that_is_not_there(desk: Desk, shelf: Shelf) -> None:
     empty(shelf)
-    refused(
-        desk, f"spec.snapshot.from: cannot list {shelf.url}: No such file or directory", f"ls -ld {shelf.store.path}"
-    )
+    refused(desk, "spec.snapshot.from", f"{shelf.url}: No such file or directory", f"-ld {shelf.store.path}")
 
 
 def test_none_that_was_verified(desk: Desk, shelf: Shelf) -> None:
     name = put(shelf, 5, verified=False)
-    refused(desk, f"{shelf.url} has no verified snapshot; there are {name} (5 h old, not verified, of prod)")
+    refused(desk, shelf.url, name)
 
 
 def test_no_identity(desk: Desk, shelf: Shelf) -> None:
     name = put(shelf)
     takes(desk, f"{shelf.url}?latest=verified", "")
-    typed = refused(desk, f"{shelf.url}/{name} is encrypted for {PUBLIC}, and no private key was given")
+    typed = refused(desk, f"{shelf.url}/{name}", PUBLIC)
     assert typed.next[0].startswith(f"export {age_keys.IDENTITY}=FILE")
 
 
 def test_another_identity(desk: Desk, shelf: Shelf) -> None:
     name = put(shelf)
     (desk.home / "keys.txt").write_text(f"{pyrage.x25519.Identity.generate()}\n")
-    typed = refused(
-        desk,
-        f"{shelf.url}/{name}: the snapshot cannot be decrypted",
-        f"(encrypted for {PUBLIC}; the private key is from",
-    )
+    typed = refused(desk, f"{shelf.url}/{name}", PUBLIC)
     assert typed.next[0].startswith(f"runbook snapshot list {shelf.url}   # ")
 
 
 def test_a_file_that_is_no_identity(desk: Desk, shelf: Shelf) -> None:
     put(shelf)
     (desk.home / "keys.txt").write_text("SECRET stuff\n")
-    assert "stuff" not in refused(desk, "keys.txt has neither an age identity").err
+    assert "stuff" not in refused(desk, "keys.txt").err
 
 
 def test_sums_that_do_not_match(desk: Desk, shelf: Shelf) -> None:
     told = shelf.put(now=datetime.now(UTC), recipients=(PUBLIC,))
     shelf.write(replace(told, sha256="f" * 64))
-    refused(desk, f"{told.name}: the unpacked file has", f"its sidecar file says {told.size} and {'f' * 64}")
+    refused(desk, told.name, str(told.size), "f" * 64)
 
 
 def test_a_snapshot_that_is_none_although_its_sums_match(desk: Desk, shelf: Shelf) -> None:
@@ -332,26 +329,26 @@ def test_a_snapshot_that_is_none_although_its_sums_match(desk: Desk, shelf: Shel
     data = bytearray(SAMPLE.read_bytes())
     data[5000] ^= 1
     name = put(shelf, data=bytes(data))
-    refused(desk, f"{shelf.url}/{name}: ", "checksum", f"runbook snapshot list {shelf.url}")
+    refused(desk, f"{shelf.url}/{name}: ", f"runbook snapshot list {shelf.url}")
 
 
 def test_no_room(desk: Desk, shelf: Shelf) -> None:
     name = put(shelf)
     desk.patch.setattr(scratch, "RESERVE", 1 << 60)
-    refused(desk, f"cannot download {shelf.url}/{name}: ", "TMPDIR")
+    refused(desk, f"{shelf.url}/{name}: ", "TMPDIR")
 
 
 def test_no_sidecar(desk: Desk, shelf: Shelf) -> None:
     name = put(shelf)
     (shelf.path / (name + SUFFIX)).unlink()
     takes(desk, f"{shelf.url}/{name}")
-    refused(desk, f"{shelf.url}/{name} has no sidecar")
+    refused(desk, f"{shelf.url}/{name}")
 
 
 def test_the_plans_sum_is_another(desk: Desk, shelf: Shelf) -> None:
     put(shelf)
     takes(desk, f"{shelf.url}?latest=verified", f', sha256: "{"7e" * 32}"')
-    refused(desk, f"its sidecar has the sha256 {sha256(SAMPLE)}, but the plan has {'7e' * 32}")
+    refused(desk, sha256(SAMPLE), "7e" * 32)
 
 
 def test_where_nobody_could_log_in_nothing_is_fetched(desk: Desk, shelf: Shelf) -> None:
@@ -359,7 +356,7 @@ def test_where_nobody_could_log_in_nothing_is_fetched(desk: Desk, shelf: Shelf) 
     (desk.home / "known").unlink()
     desk.patch.setattr(scratch, "held", lambda *_: pytest.fail("the snapshot was fetched"))
     typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
-    assert "this machine cannot log in to the hosts" in typed.err
+    assert "login-files-missing" in typed.err
     assert not all_runs()
 
 
@@ -371,9 +368,7 @@ def test_a_preview_connects_to_nothing(desk: Desk, shelf: Shelf) -> None:
     text = desk.type("preview", str(desk.plan_path), "--commands").out
     head = text.partition("HOSTS")[0]
     assert f"{shelf.url}?latest=verified" in head
-    assert "the snapshot is chosen when the run starts" in head
-    assert "the digest does not cover the snapshot's content" in head
-    assert "checked on this machine" in head
+    golden(head.replace(__version__, "<VERSION>"))
     assert f"upload '{shelf.url}?latest=verified' → " in text
     desk.type("validate", str(desk.plan_path))
 
@@ -384,7 +379,8 @@ def test_an_approved_digest_is_the_previews(desk: Desk, shelf: Shelf) -> None:
     digest = desk.type("preview", str(desk.plan_path)).out.splitlines()[-1].removeprefix("digest: ")
     typed = desk.type("run", str(desk.plan_path), "--approve", digest, code=2)
     assert "snapshot-not-pinned" in typed.err
-    assert f"{shelf.url}/{name}, or spec.snapshot.sha256" in typed.next[0]
+    assert f"{shelf.url}/{name}," in typed.next[0]
+    assert "spec.snapshot.sha256" in typed.next[0]
     desk.plan_path.write_text(text.replace(f"{shelf.url}?latest=verified", f"{shelf.url}/{name}"))
     digest = desk.type("preview", str(desk.plan_path)).out.splitlines()[-1].removeprefix("digest: ")
     run = desk.restore("--approve", digest)
@@ -408,8 +404,7 @@ def test_a_check_tells_that_it_cannot_be_had_beside_all_else(desk: Desk, shelf: 
     put(shelf, verified=False)
     checks(desk, Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
     typed = desk.type("preview", str(desk.plan_path), "--check", code=3)
-    assert "has no verified snapshot" in typed.out
-    assert "runbook snapshot verify" in typed.out
+    golden(*(line for line in typed.out.splitlines() if shelf.url in line))
     assert "swap is on" in typed.out
 
 

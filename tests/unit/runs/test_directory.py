@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import json
 import os
+import re
 import time
 from collections.abc import Callable
 from functools import partial
@@ -19,6 +20,7 @@ from runbook.cli.main import cli
 from runbook.runs import directory as runs
 from runbook.runs import signing
 from tests.patience import patient
+from tests.support.golden import golden
 
 GOOD = "prod-20260409t140000z-0001"
 
@@ -77,9 +79,9 @@ def test_a_strange_directory_is_not_taken_for_a_run_that_is_meant(home: Path) ->
     (home / "runs/loop").symlink_to("loop")
     done = CliRunner().invoke(cli, ["status", "--output", "json"])
     assert json.loads(done.stdout)["run"] == good.id
-    assert [name for name in ("0002", "pipe", "device", "file", "loop") if f"{name} is ignored" in done.stderr] == [
-        *("0002", "pipe", "device")
-    ]
+    named = [name for name in ("0002", "pipe", "device", "file", "loop") if re.search(rf"[/-]{name}\b", done.stderr)]
+    assert named == ["0002", "pipe", "device"]
+    golden(*sorted(done.stderr.splitlines()))
 
 
 @pytest.mark.parametrize("name", ["journal.jsonl", "lock", "plan.yaml", "plan.resumed.yaml", signing.KEY_FILE])

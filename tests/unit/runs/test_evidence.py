@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from functools import cache
 
 import pytest
@@ -15,6 +16,7 @@ from runbook.runs.journal import Line
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import Life, plan
 from tests.fake.world import FakeHost
+from tests.support.golden import golden
 from tests.support.patching import everywhere
 
 pytestmark = pytest.mark.slow
@@ -167,7 +169,8 @@ def test_what_an_engine_elsewhere_has_begun_is_learned_when_the_hosts_are_claime
     del life.lines[end + 1 :]
     first = life.session(then)
     assert first.startswith("Halted: ")
-    assert f"{newer} was started" in first
+    assert newer in first
+    golden(re.sub(r"m\d(, m\d)*", "<HOSTS>", first))
     assert replay(life.lines).begun(newer)
     assert life.session(then) == ("complete" if then == "forward" else "rolled-back")
     assert life.faults(restored=then == "forward") == []
@@ -179,7 +182,7 @@ def test_a_finish_that_learns_of_a_step_removes_nothing_and_leaves_the_way_back(
     life.session("backward")
     assert life.state == "rolled-back"
     life.lines[:] = [line for line in life.lines if line.get("step") != "SwapData"]
-    assert "SwapData was started" in life.session("finish")
+    golden(re.sub(r"m\d(, m\d)*", "<HOSTS>", life.session("finish")))
     past = replay(life.lines)
     assert (past.state, past.finishing, past.closed) == ("stuck", False, False)
     assert life.session("backward") == "rolled-back"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import stat
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta, tzinfo
@@ -25,6 +24,7 @@ from runbook.runs.journal import ZEROS, Journal, JournalDamaged, fields, last, r
 from runbook.runs.journal_schema import KNOWN
 from tests.examples import examples
 from tests.fake.sessions import BOUND, PROCEDURE, plan
+from tests.support.golden_errors import raises_golden
 from tests.support.journal_chain import a_key, chained
 
 NAMES = st.text(st.characters(codec="utf-8", exclude_characters="\x00"), max_size=12)
@@ -214,12 +214,12 @@ WRONG: list[tuple[dict[str, Any], str]] = [
 ]
 
 
-@pytest.mark.parametrize(("line", "said"), WRONG, ids=[said for _, said in WRONG])
-def test_a_line_that_cannot_be_read_as_what_it_says_is_damage(tmp_path: Path, line: dict[str, Any], said: str) -> None:
+@pytest.mark.parametrize("line", [pytest.param(line, id=name) for line, name in WRONG])
+def test_a_line_that_cannot_be_read_as_what_it_says_is_damage(tmp_path: Path, line: dict[str, Any]) -> None:
     """Its chain may be whole: nobody who replays it may stumble over it."""
     path = tmp_path / "journal.jsonl"
     write_chain(path, {"event": "run", "run": "r-1"}, line)
-    with pytest.raises(JournalDamaged, match=f":2: the journal is damaged: .*{re.escape(said)}"):
+    with raises_golden(JournalDamaged, match=":2: "):
         read(path)
 
 
@@ -249,7 +249,7 @@ def test_a_line_signed_with_another_key_is_damage(tmp_path: Path) -> None:
     path = tmp_path / "journal.jsonl"
     three(path)
     path.write_bytes(chained(a_key(2), {"event": "begin", "step": "S", "host": "m1"}, after=path.read_bytes()))
-    with pytest.raises(JournalDamaged, match=r":4: the journal is damaged: .* not signed"):
+    with raises_golden(JournalDamaged, match=":4: "):
         Journal(path)
 
 
@@ -293,7 +293,7 @@ def test_any_field_of_any_event_is_signed(tmp_path: Path) -> None:
 @pytest.mark.parametrize("make", [os.mkfifo, lambda path: path.symlink_to("/dev/zero"), Path.mkdir])
 def test_what_is_no_file_is_named_and_not_waited_for(tmp_path: Path, make: Callable[[Path], None]) -> None:
     make(tmp_path / "journal.jsonl")
-    with pytest.raises(JournalDamaged, match=r"journal\.jsonl cannot be read: "):
+    with raises_golden(JournalDamaged, match=r"journal\.jsonl"):
         read(tmp_path / "journal.jsonl")
 
 

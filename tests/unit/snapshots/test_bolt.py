@@ -17,6 +17,7 @@ from runbook.snapshots.format import bolt
 from runbook.snapshots.format.bolt import Database, NotBolt
 from tests.examples import examples
 from tests.patience import patient
+from tests.support.golden_errors import raises_golden
 from tests.support.snapshot_file import Entry, Writer, branch, database, leaf, opened, revision
 
 
@@ -88,7 +89,7 @@ def test_the_newer_meta_page_counts_and_the_other_serves_where_it_is_damaged() -
     data[4096 + 16 + 40] ^= 1  # the newer: the older one's tree is still there
     assert last(bytes(data)) == 5
     data[16 + 40] ^= 1
-    with pytest.raises(NotBolt, match="checksums"):
+    with raises_golden(NotBolt):
         last(bytes(data))
 
 
@@ -99,29 +100,26 @@ def test_the_second_meta_page_serves_alone() -> None:
 
 
 @pytest.mark.parametrize(
-    ("data", "says"),
-    [
-        (b"", "has only 0"),
-        (b"\0" * 100000, "magic"),
-        (struct.pack(">QHHIII", 0, 4, 0, 0, 0xED0CDAED, 2).ljust(20000, b"\0"), "big-endian"),
-    ],
+    "data",
+    [b"", b"\0" * 100000, struct.pack(">QHHIII", 0, 4, 0, 0, 0xED0CDAED, 2).ljust(20000, b"\0")],
+    ids=["empty", "no magic", "big-endian"],
 )
-def test_no_database(data: bytes, says: str) -> None:
-    with pytest.raises(NotBolt, match=says):
+def test_no_database(data: bytes) -> None:
+    with raises_golden(NotBolt):
         last(data)
 
 
 def test_another_programs_database() -> None:
     writer = Writer()
     root = writer.tree([(1, b"buckets", struct.pack("<QQ", 2, 0))], 3)
-    with pytest.raises(NotBolt, match="no database bucket `key`"):
+    with raises_golden(NotBolt):
         last(writer.file(root))
 
 
 def test_a_key_that_is_no_bucket() -> None:
     writer = Writer()
     root = writer.tree([(0, b"key", struct.pack("<QQ", 2, 0))], 3)
-    with pytest.raises(NotBolt, match="no database bucket `key`"):
+    with raises_golden(NotBolt):
         last(writer.file(root))
 
 
@@ -130,7 +128,7 @@ def test_a_circle_ends() -> None:
     circle = len(writer.pages)
     writer.add(*branch([(revision(1), circle)]))
     root = writer.tree([(1, b"key", struct.pack("<QQ", circle, 0))], 3)
-    with pytest.raises(NotBolt, match="cycle"):
+    with raises_golden(NotBolt):
         last(writer.file(root))
 
 
@@ -138,7 +136,7 @@ def test_a_circle_above_the_bucket_ends() -> None:
     writer = Writer()
     circle = len(writer.pages)
     writer.add(*branch([(b"a", circle)]))
-    with pytest.raises(NotBolt, match="deep"):
+    with raises_golden(NotBolt):
         last(writer.file(circle))
 
 
@@ -151,38 +149,38 @@ def small(page: tuple[int, int, bytes]) -> Writer:
     return writer
 
 
-DAMAGE: list[tuple[tuple[int, int, bytes], str]] = [  # what stands for the bucket's page, and what is said of it
+DAMAGE: list[tuple[tuple[int, int, bytes], str]] = [  # what stands for the bucket's page, and the name of the case
     ((0x10, 1, b""), "unknown type 0x10"),
     ((0x01, 0, b""), "empty branch page"),
     (branch([(b"a", 999)]), "invalid page 999"),
     (branch([(b"a", 1)]), "invalid page 1"),
-    ((0x02, 400, leaf([(0, revision(1), b"x")])[2]), "more elements at byte 12288"),
-    ((0x02, 1, struct.pack("<IIII", 0, 5000, 17, 0)), "key at byte 17304 that exceeds its page"),
-    ((0x02, 1, struct.pack("<IIII", 0, 16, 17, 4096) + revision(1)), "value at byte 12337 that exceeds its page"),
-    (leaf([(0, b"short", b"x")]), "invalid revision"),
-    (leaf([(0, revision(1).replace(b"_", b"-"), b"x")]), "invalid revision"),
-    (leaf([(0, b"\xff" + revision(1)[1:], b"x")]), "invalid revision"),
-    (leaf([(0, revision(1) + b"tt", b"x")]), "invalid revision"),
+    ((0x02, 400, leaf([(0, revision(1), b"x")])[2]), "too many elements"),
+    ((0x02, 1, struct.pack("<IIII", 0, 5000, 17, 0)), "key beyond its page"),
+    ((0x02, 1, struct.pack("<IIII", 0, 16, 17, 4096) + revision(1)), "value beyond its page"),
+    (leaf([(0, b"short", b"x")]), "short revision"),
+    (leaf([(0, revision(1).replace(b"_", b"-"), b"x")]), "revision with another separator"),
+    (leaf([(0, b"\xff" + revision(1)[1:], b"x")]), "negative revision"),
+    (leaf([(0, revision(1) + b"tt", b"x")]), "long revision"),
 ]
 
 
-@pytest.mark.parametrize(("page", "says"), DAMAGE)
-def test_each_damage_is_named(page: tuple[int, int, bytes], says: str) -> None:
-    with pytest.raises(NotBolt, match=says):
+@pytest.mark.parametrize("page", [pytest.param(page, id=name) for page, name in DAMAGE])
+def test_each_damage_is_named(page: tuple[int, int, bytes]) -> None:
+    with raises_golden(NotBolt):
         last(b"".join(small(page).pages))
 
 
 def test_a_page_in_another_s_place() -> None:
     writer = small(leaf([(0, revision(1), b"x")]))
     writer.pages[3] = struct.pack("<Q", 4) + writer.pages[3][8:]
-    with pytest.raises(NotBolt, match="page 4 where page 3 should be"):
+    with raises_golden(NotBolt):
         last(b"".join(writer.pages))
 
 
 def test_a_page_that_goes_on_past_the_end() -> None:
     writer = small(leaf([(0, revision(1), b"x")]))
     writer.pages[3] = writer.pages[3][:12] + struct.pack("<I", 2) + writer.pages[3][16:]
-    with pytest.raises(NotBolt, match="page 3 that goes beyond the end"):
+    with raises_golden(NotBolt):
         last(b"".join(writer.pages))
 
 

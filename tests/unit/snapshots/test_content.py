@@ -20,6 +20,7 @@ from runbook.snapshots.format import content, reader, tally
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.content import Content, Encrypted, read
 from tests.examples import examples
+from tests.support.golden_errors import raises_golden
 from tests.support.snapshot_file import (
     Entry,
     History,
@@ -221,7 +222,7 @@ def test_a_tree_that_turns_in_a_circle() -> None:
     root = next(at for at in range(0, len(raw), 4096) if raw[at + 8] == 1 and raw[at + 10] == 2)
     page = struct.unpack_from("<Q", raw, root)[0]
     struct.pack_into("<Q", raw, root + 16 + 8, page)  # its first child is itself
-    with pytest.raises(NotBolt, match="damaged tree"):
+    with raises_golden(NotBolt):
         told(bytes(raw))
 
 
@@ -231,7 +232,7 @@ def test_a_tree_that_turns_in_a_circle() -> None:
 def test_what_is_no_key_and_value(value: bytes) -> None:
     writer = Writer()
     inner = struct.pack("<QQ", writer.add(*leaf([(0, revision(2), value)])), 0)
-    with pytest.raises(NotBolt, match="no valid key and value"):
+    with raises_golden(NotBolt):
         told(writer.file(writer.tree([(1, b"key", inner)], 2)))
 
 
@@ -246,7 +247,7 @@ def test_a_page_whose_elements_or_values_do_not_fit() -> None:
         number = writer.add(*leaf(entries))
         data = bytearray(writer.file(writer.tree([(1, b"key", struct.pack("<QQ", number, 0))], 2)))
         data[number * 4096 + where : number * 4096 + where + len(what)] = what
-        with pytest.raises(NotBolt, match=r"than fit on|exceeds its page"):
+        with raises_golden(NotBolt):
             told(bytes(data))
 
 
@@ -269,7 +270,7 @@ def test_what_cannot_be_read_is_told(tmp_path: Path) -> None:
         reader.begin(tmp_path / "none").result(30)
     path = tmp_path / "s.db"
     path.write_bytes(b"x" * 20_000)
-    with pytest.raises(NotBolt, match="has no bbolt magic number"):
+    with raises_golden(NotBolt):
         reader.begin(path).result(30)
     with pytest.raises(OSError, match="Is a directory"):
         reader.begin(tmp_path).result(30)
@@ -297,7 +298,7 @@ def test_a_file_that_is_written_to_meanwhile(tmp_path: Path, monkeypatch: pytest
         return whole(*args)
 
     monkeypatch.setattr(content, "_content", slow)
-    with pytest.raises(content.Changed, match="changed while it was being read"):
+    with raises_golden(content.Changed):
         read(path)
 
 

@@ -27,6 +27,8 @@ from runbook.snapshots.selection import Found
 from runbook.snapshots.sidecar import Sidecar
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.files import Files
+from tests.support.golden import golden
+from tests.support.golden_errors import raises_golden
 from tests.support.store import IDENTITY, PUBLIC, REVISION, SAMPLE, Shelf
 
 
@@ -67,7 +69,7 @@ def test_it_is_what_was_taken(shelf: Shelf, compress: bool, recipients: tuple[st
 
 def test_how_much_has_come() -> None:
     coming = Coming("fetching it", 500 << 20)
-    assert str(coming) == "fetching it: waiting for the store"
+    golden(coming)
     coming.came = 120 << 20
     assert str(coming) == "fetching it: 120 of 500 MiB"
 
@@ -79,7 +81,7 @@ def test_another_tools_plain_file(shelf: Shelf) -> None:
         bring_into(shelf, Found("etcd.db", None, len(data)), file)
         assert path.read_bytes() == data
     for size in (len(data) - 1, len(data) + 1):
-        with scratch.held(size, private) as (file, _), pytest.raises(Unsealable, match=r"incomplete|more than"):
+        with scratch.held(size, private) as (file, _), raises_golden(Unsealable):
             bring_into(shelf, Found("etcd.db", None, size), file)
 
 
@@ -126,12 +128,12 @@ def test_messages_name_it_as_the_store_does(shelf: Shelf) -> None:
         source.open()
         file.write(b"y")
         file.flush()
-        with pytest.raises(SourceTrouble, match=r"^s3://bucket/x\.db changed while it was being sent"):
+        with raises_golden(SourceTrouble):
             list(source.chunks(4096))
     assert "/proc" not in str(caught.value)
-    assert str(caught.value).startswith("s3://bucket/a b/x.db: this is a text")
+    golden(caught.value.message)
     assert "runbook snapshot list 's3://bucket/a b'" in str(caught.value)
-    with pytest.raises(SourceTrouble, match=r"^cannot read s3://bucket/x\.db: No such file"):
+    with raises_golden(SourceTrouble):
         source.open()
 
 
@@ -158,14 +160,14 @@ def test_what_was_changed_in_the_store_does_not_pass(shelf: Shelf, damage: str) 
 def test_a_sidecar_that_tells_of_another_file(shelf: Shelf) -> None:
     told = shelf.put()
     other = replace(told, sha256="f" * 64)
-    with scratch.held(told.size, private) as (file, _), pytest.raises(Unsealable, match="its sidecar file says"):
+    with scratch.held(told.size, private) as (file, _), raises_golden(Unsealable):
         bring_into(shelf, found(other), file)
 
 
 def test_another_key(shelf: Shelf) -> None:
     told = shelf.put(recipients=(PUBLIC,))
     wrong = (pyrage.x25519.Identity.generate(),)
-    with scratch.held(told.size, private) as (file, _), pytest.raises(Unsealable, match="cannot be decrypted"):
+    with scratch.held(told.size, private) as (file, _), raises_golden(Unsealable):
         bring_into(shelf, found(told), file, wrong)
 
 
@@ -184,7 +186,7 @@ def test_a_store_that_breaks_off(shelf: Shelf) -> None:
 
 def test_a_full_disk_is_told_as_this_machines(shelf: Shelf) -> None:
     told = shelf.put()
-    failure = pytest.raises(OSError, match="here on this machine: No space left on device")
+    failure = raises_golden(OSError)
     with open("/dev/full", "wb", buffering=0) as full, failure:
         bring_into(shelf, found(told), full)
 

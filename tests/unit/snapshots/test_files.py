@@ -13,6 +13,8 @@ import pytest
 
 from runbook.snapshots.stores.base import AlreadyThere, NotThere, StoreTrouble
 from runbook.snapshots.stores.files import Files
+from tests.support.golden import golden
+from tests.support.golden_errors import raises_golden
 
 NAME = "a-20260409t140000z-3f2a.db"
 
@@ -40,7 +42,7 @@ def test_what_is_written_is_read_and_private(store: Files) -> None:
 
 def test_a_name_that_is_taken(store: Files) -> None:
     store.write(NAME, [b"old"])
-    with pytest.raises(AlreadyThere, match="already has"):
+    with raises_golden(AlreadyThere):
         store.write(NAME, [b"new"])
     assert b"".join(store.read(NAME)) == b"old"
     store.write(NAME, [b"new"], over=True)
@@ -59,7 +61,7 @@ def test_a_source_that_breaks_leaves_nothing(store: Files) -> None:
 
 
 def test_what_is_not_there(store: Files) -> None:
-    with pytest.raises(NotThere, match=f"has no {NAME}"):
+    with pytest.raises(NotThere, match=NAME):
         list(store.read(NAME))
     store.remove(NAME)
 
@@ -73,7 +75,7 @@ def test_removed(store: Files) -> None:
 def test_a_directory_that_is_not_there_is_not_made(tmp_path: Path) -> None:
     store = Files(tmp_path / "not-mounted")
     for work in (store.entries, lambda: store.write(NAME, [b"x"]), lambda: store.remove(NAME)):
-        with pytest.raises(StoreTrouble, match="ls -ld"):
+        with raises_golden(StoreTrouble):
             work()
     assert not store.path.exists()
 
@@ -81,7 +83,7 @@ def test_a_directory_that_is_not_there_is_not_made(tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", ["", ".", "..", "a/b", "/etc/passwd"])
 def test_names_that_lead_elsewhere(store: Files, name: str) -> None:
     for work in (lambda: list(store.read(name)), lambda: store.remove(name)):
-        with pytest.raises(ValueError, match="file name"):
+        with raises_golden(ValueError):
             work()
 
 
@@ -100,7 +102,7 @@ def test_a_full_disk(store: Files, monkeypatch: pytest.MonkeyPatch) -> None:
         raise OSError(28, "No space left on device")
 
     monkeypatch.setattr("os.write", full)
-    with pytest.raises(StoreTrouble, match="df -h") as caught:
+    with raises_golden(StoreTrouble) as caught:
         store.write(NAME, [b"x"])
     assert "No space left on device" in caught.value.what
     assert names(store) == []
@@ -109,7 +111,7 @@ def test_a_full_disk(store: Files, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_more_than_a_sidecar_has(store: Files) -> None:
     store.write(NAME, [b"x" * 100])
     assert store.read_small(NAME, 100) == b"x" * 100
-    with pytest.raises(StoreTrouble, match="more than 99 bytes"):
+    with raises_golden(StoreTrouble):
         store.read_small(NAME, 99)
 
 
@@ -159,23 +161,20 @@ def test_a_trial_of_writing_leaves_nothing(store: Files) -> None:
 
 
 def test_a_trial_finds_out_what_a_writer_would(store: Files, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(StoreTrouble, match="ls -ld"):
+    with raises_golden(StoreTrouble):
         Files(tmp_path / "not-mounted").trial()
 
     def no_links(*_: object, **__: object) -> None:
         raise PermissionError(errno.EPERM, os.strerror(errno.EPERM))
 
     monkeypatch.setattr(os, "link", no_links)
-    with pytest.raises(StoreTrouble, match="hard links"):
+    with raises_golden(StoreTrouble):
         store.trial()
     assert names(store) == []
 
 
-@pytest.mark.parametrize(
-    ("options", "says"),
-    [("ro", "Read-only file system; let the user"), ("size=256k", "No space left on device; free some space")],
-)
-def test_a_trial_on_such_a_disk(tmp_path: Path, options: str, says: str) -> None:
+@pytest.mark.parametrize("options", ["ro", "size=256k"])
+def test_a_trial_on_such_a_disk(tmp_path: Path, options: str) -> None:
     """As root, who may do everything but this."""
     mounted = 'mount -t tmpfs -o "$1" none "$2" && exec "$3" -c "$4" "$2"'
     program = "import os, sys; from pathlib import Path; from runbook.snapshots.stores.files import Files\n"
@@ -184,5 +183,5 @@ def test_a_trial_on_such_a_disk(tmp_path: Path, options: str, says: str) -> None
     done = subprocess.run(argv, capture_output=True, text=True, check=False)
     if done.returncode:
         pytest.skip(f"no file system can be mounted here: {done.stderr}")
-    assert f"cannot write into file://{tmp_path}: {says}" in done.stdout
+    golden(done.stdout)
     assert done.stdout.endswith(" []\n")

@@ -33,6 +33,7 @@ from runbook.snapshots.format import remote_reader
 from runbook.snapshots.sidecar import NoSidecar, Sidecar
 from tests.examples import examples
 from tests.fake.sessions import plan
+from tests.support.golden_errors import raises_golden
 from tests.support.healthy_cluster import framed, sample
 
 pytestmark = pytest.mark.slow
@@ -147,7 +148,7 @@ def test_hostile_json_is_refused_quickly(text: str, reader: Callable[[str], Any]
 
 
 def test_a_huge_answer_of_small_values_is_not_read() -> None:
-    with pytest.raises(ValueError, match="values"):
+    with raises_golden(ValueError):
         cheaply(lambda: load("[" + "[]," * 5_000_000 + "[]]"))
 
 
@@ -188,7 +189,7 @@ def test_numbers_of_hosts_are_read_without_a_traceback() -> None:
         assert list(questions.backups(Result(0, f"{text} {text} /x"))) == []
         assert list(key_listing.objects([f"pods {text} {text}", f"volume {text} {text} x"])) == []
         assert data_loss.living(Result(0, f"plain\npage {text} {text} end\npods {text} {text}"), 1) is None
-        with pytest.raises(OSError, match="output of stat"):
+        with raises_golden(OSError, mask=r"(?s)(?<=: ).*"):
             remote_reader._parsed(f"{text} {text} {text} {text} {text} {text} x\nabc")
 
 

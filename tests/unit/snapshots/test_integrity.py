@@ -24,6 +24,7 @@ from runbook.snapshots.format.integrity import (
     inspect_once,
 )
 from tests.examples import examples
+from tests.support.golden import golden
 from tests.support.snapshot_file import Writer, database
 
 BODY = database(list(range(1, 40)))
@@ -72,15 +73,14 @@ def test_a_raw_copy_only_where_the_plan_allows_it(snapshot: Path) -> None:
     facts = inspect_file(snapshot, allow_missing_trailer=True)
     assert (facts.has_trailer, facts.revision) == (False, 39)
     assert facts.sha256 == hashlib.sha256(BODY).hexdigest()
-    assert any("no checksum" in w for w in facts.warnings())
+    golden(*facts.warnings())
 
 
 def test_what_will_halt_the_run_in_the_outage_is_told_before(snapshot: Path) -> None:
     body = database([5], auth=[(0, b"authEnabled", b"\1")], alarms=[(0, b"\x10\x01", b"")])
     snapshot.write_bytes(body + hashlib.sha256(body).digest())
     login, alarm = inspect_file(snapshot).warnings()
-    assert "etcdctl auth disable" in login
-    assert "etcdctl alarm disarm" in alarm
+    golden(login, alarm)
 
 
 def test_a_raw_copy_with_room_at_its_end(snapshot: Path) -> None:
@@ -96,27 +96,28 @@ def test_readable_by_all_is_warned_of(snapshot: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("content", "reason", "says"),
+    ("content", "reason"),
     [
-        (b"", "empty", "empty"),
-        (b"apiVersion: runbook/v1\n" * 100, "text", "'apiVersion: runbook/v1'"),
-        ("größer\n".encode() * 100, "text", "größer"),
-        (gzip.compress(WHOLE), "packed", "gzip"),
-        (bytes(20000), "not-bolt", "magic"),
-        (b"\x7fELF" + os.urandom(0) + b"\x01" * 600, "not-bolt", "magic"),
-        (WHOLE[:-1], "truncated", f"{len(WHOLE) - 1} bytes"),
-        (WHOLE[: 8192 + 32], "truncated", "at least 16384"),
-        (WHOLE[:-32], "no-trailer", "allowMissingTrailer"),
-        (BODY + bytes(32), "trailer", "wrong checksum"),
-        (WHOLE + b"\n", "truncated", f"{len(WHOLE) + 1} bytes"),
-        (WHOLE[:-512], "truncated", f"{len(WHOLE) - 512} bytes"),
+        pytest.param(b"", "empty", id="empty"),
+        pytest.param(b"apiVersion: runbook/v1\n" * 100, "text", id="YAML"),
+        pytest.param("größer\n".encode() * 100, "text", id="UTF-8"),
+        pytest.param(gzip.compress(WHOLE), "packed", id="gzip"),
+        pytest.param(bytes(20000), "not-bolt", id="zeros"),
+        pytest.param(b"\x7fELF" + b"\x01" * 600, "not-bolt", id="a program"),
+        pytest.param(WHOLE[:-1], "truncated", id="a byte less"),
+        pytest.param(WHOLE[: 8192 + 32], "truncated", id="two pages"),
+        pytest.param(WHOLE[:-32], "no-trailer", id="no trailer"),
+        pytest.param(BODY + bytes(32), "trailer", id="another trailer"),
+        pytest.param(WHOLE + b"\n", "truncated", id="a byte more"),
+        pytest.param(WHOLE[:-512], "truncated", id="a sector less"),
     ],
 )
-def test_damage_has_its_reason(snapshot: Path, content: bytes, reason: str, says: str) -> None:
+def test_damage_has_its_reason(snapshot: Path, content: bytes, reason: str) -> None:
     snapshot.write_bytes(content)
     error = refused(snapshot)
     assert error.reason == reason
-    assert says in str(error)
+    golden(error.message, *error.next)
+    assert reason != "no-trailer" or "allowMissingTrailer" in str(error)
 
 
 @pytest.mark.parametrize("allow", [False, True])
@@ -128,8 +129,7 @@ def test_one_that_is_cut_where_a_raw_copy_could_end(snapshot: Path, page_size: i
     snapshot.write_bytes(body[:-cut])
     error = refused(snapshot, allow=allow)
     assert error.reason == "truncated"
-    assert f"{len(body) - cut} bytes, but the database in it needs {len(body)}" in str(error)
-    assert "or use another one" in str(error)
+    golden(error.message, *error.next)
     assert "allowMissingTrailer" not in str(error)
 
 
@@ -161,7 +161,7 @@ def test_a_good_trailer_on_another_programs_database(snapshot: Path) -> None:
     snapshot.write_bytes(body + hashlib.sha256(body).digest())
     error = refused(snapshot)
     assert error.reason == "bolt"
-    assert "no database bucket `key`" in str(error)
+    golden(error.message)
 
 
 def test_places(tmp_path: Path, snapshot: Path) -> None:
@@ -280,5 +280,6 @@ def test_a_file_that_nobody_touched_is_read_once(snapshot: Path, monkeypatch: py
     stamp = snapshot.stat()
     snapshot.write_bytes(damaged)
     os.utime(snapshot, ns=(stamp.st_atime_ns, stamp.st_mtime_ns))
-    with pytest.raises(SnapshotDamaged, match="wrong checksum"):
+    with pytest.raises(SnapshotDamaged) as caught:
         inspect_once(snapshot)
+    assert caught.value.reason == "trailer"

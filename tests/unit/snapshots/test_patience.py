@@ -13,6 +13,7 @@ from runbook.base.background import Beside, Feed, ahead
 from runbook.snapshots.stores import patience
 from runbook.snapshots.stores.base import NotThere, StoreTrouble
 from runbook.snapshots.stores.patience import Silence
+from tests.support.golden import golden
 
 URL = "s3://bucket/prod"
 
@@ -49,13 +50,8 @@ def test_a_word_after_fifteen_seconds_and_then_ever_more_seldom(clock: Clock) ->
         clock.passes(still, 14)
         assert told == []
         clock.passes(still, 236)
-    assert told == [
-        f"{URL}: the store has not confirmed any data for 15 s; giving up after 4 min",
-        f"{URL}: the store has not confirmed any data for 30 s; giving up after 4 min",
-        f"{URL}: the store has not confirmed any data for 1 min; giving up after 4 min",
-        f"{URL}: the store has not confirmed any data for 2 min; giving up after 4 min",
-        f"{URL}: the store has not confirmed any data for 4 min; still waiting",
-    ]
+    assert len(told) == 5
+    golden(*told)
 
 
 def test_what_moves_begins_anew_and_what_the_store_does_not_keep_waiting_is_not_counted(clock: Clock) -> None:
@@ -77,7 +73,7 @@ def test_a_failure_that_is_tried_again_is_the_same_silence(clock: Clock) -> None
     silent = StoreTrouble("it does not answer", "")
     failed(clock, still, "sent nothing", 180, 14, silent)
     failed(clock, still, "not answered", 120, 2, silent)
-    assert told == [f"{URL}: the store has not answered for 15 s; giving up after 2 min 14 s"]
+    golden(*told)
     clock.now += 60  # much later, something else is asked
     with still.waiting("not answered", 120):
         clock.passes(still, 14)

@@ -10,6 +10,7 @@ import pytest
 from runbook.model.step import Command, Result
 from runbook.snapshots.wal import remote_database
 from runbook.snapshots.wal.remote_database import LENGTH, DatabaseFacts, read_database
+from tests.support.golden import golden
 from tests.support.snapshot_file import database, keyspace
 from tests.unit.snapshots.test_wal_remote import Local
 
@@ -75,4 +76,5 @@ def test_a_host_that_lies_is_bounded(tmp_path: Path, answer: str) -> None:
 def test_a_file_whose_pages_lead_everywhere_ends(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(remote_database, "MOST_PIECES", 1)
     found = read_database(Local(), "m1", laid(tmp_path, etcds(size=6000)))
-    assert "too many" in str(found)
+    assert isinstance(found, str)
+    golden(found)

@@ -28,6 +28,8 @@ from runbook.snapshots.format import reader, remote_reader
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import Changed, NotWhole, read, touched
 from runbook.snapshots.format.reader import Fetched, There, begin_there
+from tests.support.golden import golden
+from tests.support.golden_errors import raises_golden
 from tests.support.snapshot_file import keyspace, snapshot
 
 SAMPLE = Path(__file__).parents[2] / "support/samples/etcd-3.5.16-kubernetes.db"
@@ -112,15 +114,15 @@ def test_it_is_what_it_would_be_on_this_machine(host: Host, there: There) -> Non
 def test_how_far_it_is_can_be_read_meanwhile(host: Host, there: There) -> None:
     size = Path(there.path).stat().st_size
     with reader._followed(there) as told:
-        assert reader.coming() == "the snapshot on m2: waiting for the host"
+        golden(reader.coming())
         seen: list[str] = []
         host.meanwhile = lambda: seen.append(reader.coming())
         remote_reader._tell(told, 120 << 20, 500 << 20)
-        assert reader.coming() == "the snapshot on m2: 120 of 500 MiB"
+        golden(reader.coming())
         assert remote_reader.fetch(there, told).size == size
         assert os.pread(told or 0, 64, 0).startswith(f"{size} {size}\n".encode())
-        assert reader.coming() == f"the snapshot on m2: all {size >> 10} KiB fetched, reading"
-    assert seen == [f"the snapshot on m2: {size >> 11} of {size >> 10} KiB"]
+        golden(reader.coming())
+    golden(*seen)
     assert reader.coming() == ""
 
 
@@ -132,7 +134,7 @@ def test_the_process_is_given_the_file_to_say_so(there: There, monkeypatch: pyte
     Path(sys.executable).chmod(0o755)
     with reader._followed(there) as told:
         assert reader._process("any", {**order, "told": told}, 20, told) == "1\n"
-        assert reader.coming() == "the snapshot on m2: 1 of 3 MiB"
+        golden(reader.coming())
 
 
 def test_a_file_that_everybody_may_read_there_is_told(host: Host, there: There) -> None:
@@ -172,23 +174,23 @@ def flipped(data: bytes) -> bytes:
 
 
 @pytest.mark.parametrize(
-    ("change", "text", "streamed"),
+    ("change", "streamed"),
     [
-        (flipped, "wrong checksum", True),
-        (lambda b: b[:-32], "no checksum at its end", True),
-        (lambda b: b[: -32 - 4096], "truncated", True),
-        (lambda b: b[:-1], "truncated", True),
-        (lambda b: b"x" * 5000, "not an etcd snapshot", False),
-        (lambda b: b"", "not an etcd snapshot", False),
+        (flipped, True),
+        (lambda b: b[:-32], True),
+        (lambda b: b[: -32 - 4096], True),
+        (lambda b: b[:-1], True),
+        (lambda b: b"x" * 5000, False),
+        (lambda b: b"", False),
     ],
     ids=["flipped", "no trailer", "cut as a raw copy", "cut short", "another file", "empty"],
 )
 def test_what_is_not_whole_is_not_read(
-    host: Host, there: There, change: Callable[[bytes], bytes], text: str, streamed: bool
+    host: Host, there: There, change: Callable[[bytes], bytes], streamed: bool
 ) -> None:
     path = Path(there.path)
     path.write_bytes(change(path.read_bytes()))
-    with pytest.raises(NotWhole, match=text) as caught:
+    with raises_golden(NotWhole) as caught:
         remote_reader.fetch(there)
     assert there.path in str(caught.value)
     assert host.streamed == streamed
@@ -199,22 +201,22 @@ def test_a_raw_copy_where_the_plan_allows_it(host: Host, there: There) -> None:
     path.write_bytes(path.read_bytes()[:-32])
     found = remote_reader.fetch(replace(there, allow_missing_trailer=True))
     assert len(found.warnings) == 1
-    assert "no checksum at its end" in found.warnings[0]
+    golden(found.warnings[0])
 
 
 def test_the_plans_sum_is_that_of_what_came_over(host: Host, there: There) -> None:
     sha256 = hashlib.sha256(Path(there.path).read_bytes()).hexdigest()
     assert remote_reader.fetch(replace(there, sha256=sha256.upper())).sha256 == sha256
-    with pytest.raises(NotWhole, match=f"the SHA-256 is {sha256}, but ffff"):
+    with raises_golden(NotWhole, match=f"{sha256}.*ffff"):
         remote_reader.fetch(replace(there, sha256="f" * 64))
 
 
 def test_what_is_not_there_or_not_complete_is_not_fetched(host: Host, there: There, tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe.db")
-    for name, text in (("none.db", "no such file"), ("tmp", "no such file"), ("pipe.db", "no such file")):
-        with pytest.raises(NotWhole, match=text):
+    for name in ("none.db", "tmp", "pipe.db"):
+        with raises_golden(NotWhole):
             remote_reader.fetch(replace(there, path=str(tmp_path / name)))
-    with pytest.raises(NotWhole, match=r"ends in \.part"):
+    with raises_golden(NotWhole):
         remote_reader.fetch(replace(there, path=f"{there.path}.part"))
     assert not host.streamed
 
@@ -223,7 +225,7 @@ def test_a_damaged_tree_below_a_right_checksum(host: Host, there: There) -> None
     raw = bytearray(keyspace([(i, b"/registry/pods/a/b", b"v") for i in range(2, 9)]))
     raw[raw.index(b"/registry/pods") - 2] = 0x12
     Path(there.path).write_bytes(snapshot(bytes(raw)))
-    with pytest.raises(NotBolt, match="at byte"):
+    with raises_golden(NotBolt):
         remote_reader.fetch(there)
 
 
@@ -244,7 +246,7 @@ def test_a_file_that_changes_meanwhile(host: Host, there: There, tmp_path: Path,
             raise SourceTrouble("9 of 10 bytes arrived")
 
     host.meanwhile = change
-    with pytest.raises(Changed, match="was changed or replaced while it was being fetched"):
+    with raises_golden(Changed):
         remote_reader.fetch(there)
 
 
@@ -258,7 +260,7 @@ def test_where_nobody_can_say_whether_it_changed(host: Host, there: There) -> No
         host.silent = True
 
     host.meanwhile = silence
-    with pytest.raises(OSError, match=r"it is unknown whether .* changed.*: m2 .* no answer"):
+    with raises_golden(OSError):
         remote_reader.fetch(there)
 
 
@@ -267,7 +269,7 @@ def test_a_full_disk_of_this_machine_is_told_as_its_own(
 ) -> None:
     full = open("/dev/full", "wb", buffering=0)  # noqa: SIM115 # closed by whom it is given to
     monkeypatch.setattr(tempfile, "TemporaryFile", lambda dir: full)
-    with pytest.raises(OSError, match="tmp on this machine: No space left on device"):
+    with raises_golden(OSError):
         remote_reader.fetch(there)
 
 
@@ -280,10 +282,10 @@ def test_a_link_that_dies_half_way(host: Host, there: There, tmp_path: Path) -> 
 
 def test_no_room_is_told_before_anything_comes(host: Host, there: There, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(scratch, "RESERVE", 1 << 60)
-    with pytest.raises(OSError, match=r"on this machine has .* MiB free, .* TMPDIR"):
+    with raises_golden(OSError, match="TMPDIR", mask=r"[\d,.]+(?= MiB)"):
         remote_reader.fetch(there)
     monkeypatch.setenv("TMPDIR", "/none/such")
-    with pytest.raises(OSError, match="/none/such on this machine: No such file"):
+    with raises_golden(OSError):
         remote_reader.fetch(there)
     assert not host.streamed
 
@@ -291,7 +293,7 @@ def test_no_room_is_told_before_anything_comes(host: Host, there: There, monkeyp
 def test_a_date_without_fractions_is_the_seconds_end() -> None:
     assert remote_reader._parsed("600 1 2 3 4 5 2026-04-09 14:00:00.250000000 +0000\nx\n")[0][3] == 4_250_000_000
     assert remote_reader._parsed("600 1 2 3 4 5 2026-04-09 14:00:00\nx")[0][3] == 4_999_999_999
-    with pytest.raises(OSError, match="output of stat"):
+    with raises_golden(OSError):
         remote_reader._parsed("stat: usage")
 
 
@@ -325,7 +327,7 @@ def test_a_host_that_cannot_be_reached_is_named(mute: There) -> None:
 @pytest.mark.slow
 def test_it_takes_no_longer_than_it_may(mute: There, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(reader, "PATIENCE", 1.0)
-    with pytest.raises(OSError, match="took longer than 1 s"):
+    with raises_golden(OSError):
         begin_there(mute).result(30)
 
 

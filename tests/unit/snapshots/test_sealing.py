@@ -18,6 +18,7 @@ from runbook.base.age_keys import NoKey, identities_of, recipient
 from runbook.snapshots.sealing import Opened, Sealed, Unsealable
 from runbook.snapshots.sidecar import Sidecar, Stored
 from tests.examples import examples
+from tests.support.golden_errors import raises_golden
 
 IDENTITY = pyrage.x25519.Identity.generate()
 PUBLIC = str(IDENTITY.to_public())
@@ -80,14 +81,14 @@ def test_another_plain_file_under_the_same_sidecar() -> None:
     """Whoever can write to the store can encrypt too: the recipients are public."""
     _, told = seal(PLAIN)
     other, _ = seal(PLAIN[::-1])
-    with pytest.raises(Unsealable, match="its sidecar file says"):
+    with raises_golden(Unsealable, mask=r"\b\d{6}\b"):
         list(Opened(pieces(other), told, [IDENTITY]))
 
 
 def test_a_file_that_would_fill_the_disk() -> None:
     bomb, _ = seal(b"\0" * 50_000_000)
     _, told = seal(b"\0" * 1000)
-    with pytest.raises(Unsealable, match="larger than the 1000 bytes"):
+    with raises_golden(Unsealable):
         next(iter(Opened(pieces(bomb), told, [IDENTITY])))
 
 
@@ -95,13 +96,13 @@ def test_the_wrong_key_and_none() -> None:
     stored, told = seal(PLAIN)
     with pytest.raises(Unsealable, match="No matching keys"):
         list(Opened(pieces(stored), told, [pyrage.x25519.Identity.generate()]))
-    with pytest.raises(Unsealable, match=f"encrypted for {PUBLIC}, and no private key was given"):
+    with raises_golden(Unsealable, match=PUBLIC, mask=PUBLIC):
         Opened(pieces(stored), told)
 
 
 @pytest.mark.parametrize("text", ["", "age1qqq", "ssh-ed25519 AAAA", "AGE-SECRET-KEY-1", "/etc/passwd"])
 def test_what_is_no_recipient(text: str) -> None:
-    with pytest.raises(NoKey, match="is not a public key"):
+    with raises_golden(NoKey, mask=r"(?<=\): ).*"):
         recipient(text)
 
 

@@ -15,6 +15,8 @@ from runbook.snapshots.selection import Found, NoneFits, aged, find
 from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.files import Files
+from tests.support.golden import golden
+from tests.support.golden_errors import raises_golden
 from tests.support.store import NOW, PUBLIC, Shelf
 
 SMALL = b"x" * 100
@@ -49,16 +51,15 @@ def test_the_newest_verified_one_until_a_time(shelf: Shelf) -> None:
     assert at(shelf, 5).name == names[5]
     assert at(shelf, 5.5).name == names[9]
     assert at(shelf, -5).name == names[1]
-    with pytest.raises(NoneFits, match=r"no verified snapshot taken up to 2026-04-09 04:00:00 UTC"):
+    with raises_golden(NoneFits, match="2026-04-09 04:00:00 UTC"):
         at(shelf, 10)
 
 
 def test_by_a_clock_that_is_behind_no_old_one_is_the_newest(shelf: Shelf) -> None:
     old = shelf.put(SMALL, hours=30)
     newest = shelf.put(SMALL, hours=-1)
-    with pytest.raises(NoneFits, match=f"has {newest.name}, which is from the future") as caught:
+    with raises_golden(NoneFits, match=newest.name):
         latest(shelf)
-    assert "date -u" in caught.value.do
     assert at(shelf, 2).name == old.name
     assert find(shelf.store, Reference(shelf.url, newest.name), NOW).name == newest.name
 
@@ -67,12 +68,12 @@ def test_anothers_are_not_the_next_best(shelf: Shelf) -> None:
     """Where the cluster's own are not verified, or too young, no other cluster's takes their place."""
     shelf.put(SMALL, hours=5, cluster="prod-eu1")
     mine = shelf.put(SMALL, hours=3, cluster="prod-eu2", verified=False)
-    with pytest.raises(NoneFits, match="has no verified snapshot") as caught:
+    with raises_golden(NoneFits) as caught:
         latest(shelf, "prod-eu2")
     assert mine.name in caught.value.what
     assert "prod-eu1" not in caught.value.what
     shelf.put(SMALL, hours=1, cluster="prod-eu2")
-    with pytest.raises(NoneFits, match="has no verified snapshot taken up to"):
+    with raises_golden(NoneFits):
         find(shelf.store, Reference(shelf.url, at=(NOW - timedelta(hours=4)).isoformat()), NOW, "prod-eu2")
 
 
@@ -89,23 +90,18 @@ def test_what_is_not_whole_is_never_chosen(shelf: Shelf) -> None:
     (shelf.path / ("gone-20260409t140000z-3f2a.db" + SUFFIX)).write_text("{}")
     assert latest(shelf).name == good.name
     faults = {seen.name: seen.why for seen in catalogue.read(shelf.store, NOW).items}
-    assert "no sidecar" in faults.pop(half.name)
-    assert "it is not JSON" in faults.pop(damaged.name)
-    assert f"belongs to another snapshot, {good.name}" in faults.pop(others.name)
-    assert "runbook did not write it" in faults.pop(huge.name)
+    assert good.name in faults[others.name]
+    golden(*(faults.pop(bad.name) for bad in (half, damaged, others, huge)))
     assert faults == {good.name: ""}
 
 
 def test_where_none_fits_it_is_told_what_there_is(shelf: Shelf) -> None:
-    with pytest.raises(NoneFits, match="no snapshot made by runbook") as caught:
+    with raises_golden(NoneFits) as caught:
         latest(shelf)
     assert shelf.url in caught.value.what
     names = [shelf.put(SMALL, hours=hours, verified=False).name for hours in (1, 100, 200, 300)]
-    with pytest.raises(NoneFits) as caught:
+    with raises_golden(NoneFits, match=f"{names[0]}.*{names[1]}"):
         latest(shelf)
-    assert f"{names[0]} (1 h old, not verified, of prod), {names[1]} (4 d old" in caught.value.what
-    assert "and 1 more" in caught.value.what
-    assert "runbook snapshot verify" in caught.value.do
 
 
 def test_a_store_of_several_clusters(shelf: Shelf) -> None:
@@ -113,12 +109,12 @@ def test_a_store_of_several_clusters(shelf: Shelf) -> None:
     mine = shelf.put(SMALL, hours=5, cluster="prod")
     shelf.put(SMALL, hours=1, cluster="staging")
     assert latest(shelf, "prod").name == mine.name
-    with pytest.raises(NoneFits, match=r"snapshots of 2 clusters: prod, staging; choose a snapshot"):
+    with raises_golden(NoneFits):
         latest(shelf, "other")
     shelf.put(SMALL, hours=0.5, cluster="other", verified=False)
-    with pytest.raises(NoneFits, match="has no verified snapshot"):
+    with raises_golden(NoneFits):
         latest(shelf, "other")
-    with pytest.raises(NoneFits, match="snapshots of 3 clusters"):
+    with raises_golden(NoneFits):
         latest(shelf, "another")
 
 
@@ -156,22 +152,22 @@ def test_a_folder_that_is_taken_for_a_snapshot(shelf: Shelf) -> None:
 @pytest.mark.parametrize("name", ["a.db.zst", "a.db.age", "a.db.zst.age"])
 def test_a_sealed_one_needs_its_sidecar(shelf: Shelf, name: str) -> None:
     (shelf.path / name).write_bytes(SMALL)
-    with pytest.raises(NoneFits, match=f"{name} has no sidecar"):
+    with raises_golden(NoneFits, match=name):
         find(shelf.store, Reference(shelf.url, name), NOW)
 
 
 def test_a_name_that_is_not_there(shelf: Shelf) -> None:
     there = shelf.put(SMALL)
-    with pytest.raises(NoneFits, match=f"has no none.db; there are {there.name}"):
+    with raises_golden(NoneFits, match=there.name):
         find(shelf.store, Reference(shelf.url, "none.db"), NOW)
-    with pytest.raises(NoneFits, match="no snapshot at all"):
+    with raises_golden(NoneFits):
         find(Shelf(shelf.path / "empty").store, Reference("x", "none.db"), NOW)
 
 
 def test_a_sidecar_that_is_anothers(shelf: Shelf) -> None:
     one, other = shelf.put(SMALL), shelf.put(SMALL)
     shelf.write(one, other.name)
-    with pytest.raises(NoneFits, match=f"belongs to another snapshot, {one.name}"):
+    with raises_golden(NoneFits, match=one.name):
         find(shelf.store, Reference(shelf.url, other.name), NOW)
 
 
@@ -226,11 +222,8 @@ def test_a_newer_programs_sidecar_is_understood(shelf: Shelf) -> None:
     assert latest(shelf).sidecar == one
 
 
-@pytest.mark.parametrize(
-    ("hours", "told"), [(0.5, "30 min old"), (60, "60 h old"), (100, "4 d old"), (-2, "taken 2 h in the future")]
-)
-def test_how_old(hours: float, told: str) -> None:
-    assert aged(NOW - timedelta(hours=hours), NOW) == told
+def test_how_old() -> None:
+    golden(*(f"{hours} hours: {aged(NOW - timedelta(hours=hours), NOW)}" for hours in (0.5, 60, 100, -2)))
 
 
 def test_two_of_the_same_second(shelf: Shelf) -> None:

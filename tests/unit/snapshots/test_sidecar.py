@@ -13,6 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from runbook.snapshots.sidecar import NoSidecar, Sidecar, Stored, is_name, new_name
+from tests.support.golden_errors import raises_golden
 
 AT = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
 WHOLE = Sidecar(
@@ -45,28 +46,28 @@ def changed(**keys: Any) -> str:
 
 
 @pytest.mark.parametrize(
-    ("text", "why"),
+    "text",
     [
-        ("", "not JSON"),
-        ("[]", "kind"),
-        ('{"kind": "Other"}', "kind"),
-        (changed(apiVersion="runbook/v9"), "kind"),
-        (changed(stored=None), "stored is missing"),
-        (changed(stored={"size": 1}), "missing keys: stored.sha256"),
-        (changed(stored={"size": 1, "sha256": "no"}), "stored.sha256 is 'no'"),
-        (changed(stored={"size": 1, "sha256": "ab" * 32, "compressed": "lzma"}), "compressed"),
-        (changed(sha256=None), "missing keys: sha256"),
-        (changed(size=-1), "size is -1"),
-        (changed(size=10**400), "size is 1000"),
-        (changed(size=True), "size is True"),
-        (changed(at="2026-04-09T14:00:00"), "at is"),
-        (changed(name="../../etc/passwd"), "name is"),
-        (changed(kinds={"pods": "many"}), "kinds is"),
-        (changed(verified="yes"), "verified is"),
+        pytest.param("", id="not JSON"),
+        pytest.param("[]", id="a list"),
+        pytest.param('{"kind": "Other"}', id="kind"),
+        pytest.param(changed(apiVersion="runbook/v9"), id="apiVersion"),
+        pytest.param(changed(stored=None), id="stored is missing"),
+        pytest.param(changed(stored={"size": 1}), id="missing keys: stored.sha256"),
+        pytest.param(changed(stored={"size": 1, "sha256": "no"}), id="stored.sha256 is 'no'"),
+        pytest.param(changed(stored={"size": 1, "sha256": "ab" * 32, "compressed": "lzma"}), id="compressed"),
+        pytest.param(changed(sha256=None), id="missing keys: sha256"),
+        pytest.param(changed(size=-1), id="size is -1"),
+        pytest.param(changed(size=10**400), id="size is 1000"),
+        pytest.param(changed(size=True), id="size is True"),
+        pytest.param(changed(at="2026-04-09T14:00:00"), id="at"),
+        pytest.param(changed(name="../../etc/passwd"), id="name"),
+        pytest.param(changed(kinds={"pods": "many"}), id="kinds"),
+        pytest.param(changed(verified="yes"), id="verified"),
     ],
 )
-def test_what_is_no_sidecar(text: str, why: str) -> None:
-    with pytest.raises(NoSidecar, match=why.replace(".", r"\.")):
+def test_what_is_no_sidecar(text: str) -> None:
+    with raises_golden(NoSidecar):
         Sidecar.from_json(text)
 
 

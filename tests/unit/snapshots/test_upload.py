@@ -22,6 +22,8 @@ from runbook.snapshots.sidecar import SUFFIX, Sidecar
 from runbook.snapshots.stores.base import AlreadyThere, Entry, StoreTrouble
 from runbook.snapshots.stores.files import Files
 from runbook.snapshots.upload import Facts, ship
+from tests.support.golden import golden
+from tests.support.golden_errors import raises_golden
 from tests.support.snapshot_file import keyspace, snapshot
 
 NOW = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
@@ -92,7 +94,7 @@ def test_the_sidecar_tells_of_what_was_stored(store: Files) -> None:
 
 
 def test_a_snapshot_that_is_not_whole_leaves_nothing(store: Files) -> None:
-    with pytest.raises(NotASnapshot, match="wrong checksum"):
+    with raises_golden(NotASnapshot):
         ship(store, [GOOD[:-1] + b"\0"], facts())
     assert names(store) == []
 
@@ -145,7 +147,7 @@ def test_the_sidecar_of_another_snapshot_stays(store: Files, monkeypatch: pytest
 def test_a_store_that_has_other_than_it_was_given(tmp_path: Path) -> None:
     store = Failing(tmp_path)
     store.sidecar, store.forgets = False, True
-    with pytest.raises(StoreTrouble, match="but lists"):
+    with raises_golden(StoreTrouble, mask=r"(?<= )\d+\b"):
         ship(store, [GOOD], facts())
     assert names(store) == []
 
@@ -174,23 +176,22 @@ def edited(store: Files, told: Sidecar, **changes: object) -> None:
 
 
 @pytest.mark.parametrize(
-    ("changes", "why"),
+    "changes",
     [
-        ({"kind": "Pod"}, "does not have kind: EtcdSnapshot"),
-        (
-            {"name": "prod-20260409t140000z-ffff.db.zst"},
-            "another snapshot, prod-20260409t140000z-ffff.db.zst",
-        ),
-        ({"at": "2027-04-09T14:00:00Z"}, "dated in the future"),
-        ({"stored": {"size": 1, "sha256": "0" * 64}}, "but 1 according to its sidecar file"),
+        {"kind": "Pod"},
+        {"name": "prod-20260409t140000z-ffff.db.zst"},
+        {"at": "2027-04-09T14:00:00Z"},
+        {"stored": {"size": 1, "sha256": "0" * 64}},
     ],
+    ids=" ".join,
 )
-def test_a_sidecar_that_does_not_match(store: Files, changes: dict[str, object], why: str) -> None:
+def test_a_sidecar_that_does_not_match(store: Files, changes: dict[str, object]) -> None:
     good, bad = shipped(store, NOW - timedelta(days=1)), shipped(store)
     edited(store, bad, **changes)
     found = catalogue.read(store, NOW)
     assert [i.name for i in found.items] == [good.name, bad.name]
-    assert why in found.items[1].why
+    assert str(changes.get("name", "")) in found.items[1].why
+    golden(found.items[1].why.replace(f" {bad.stored.size} ", " <SIZE> "))
     assert not found.items[1].good
 
 
@@ -268,7 +269,7 @@ def test_a_clock_that_jumped_is_told_of_and_nothing_is_pruned_then(store: Files)
     assert save.clock(store, "prod", now) == ""
     ahead = (now + timedelta(hours=1)).timestamp()
     os.utime(store.path / told.name, (ahead, ahead))
-    assert "a clock is wrong" in save.clock(store, "prod", now)
+    golden(save.clock(store, "prod", now))
     assert save.clock(store, "other", now) == ""
 
 
@@ -312,7 +313,7 @@ def test_a_run_that_fails_shows_that_the_newest_one_has_grown_older(tmp_path: Pa
     help_ = next(
         line for line in path.read_text().splitlines() if line.startswith("# HELP runbook_snapshot_age_seconds")
     )
-    assert "time() - runbook_snapshot_last_success_timestamp_seconds" in help_
+    golden(help_)
 
 
 def test_no_age_is_told_where_there_is_no_snapshot(tmp_path: Path) -> None:

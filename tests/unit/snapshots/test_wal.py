@@ -13,6 +13,7 @@ from runbook.snapshots.wal import records
 from runbook.snapshots.wal.summary import Log, Tail, commit_record, elect, enough, highest_revision
 from runbook.snapshots.wal.writes import Write
 from tests.examples import examples
+from tests.support.golden_errors import raises_golden
 from tests.support.wal import CLUSTER, NODE, Files, begun, proto, put, read
 
 ZEROS = bytes(128 * 1024)
@@ -323,7 +324,7 @@ def test_cutting_where_an_entry_was_written_twice() -> None:
 def test_cutting_where_there_is_no_entry(upto: int) -> None:
     files = grown(begun(), 2, 20, term=2, commit=10)
     files.entry(17, 3)
-    with pytest.raises(ValueError, match="no entry"):
+    with raises_golden(ValueError):
         read(files.files, upto=upto)
 
 
@@ -348,9 +349,9 @@ def test_the_election_is_won_by_term_then_index_then_name() -> None:
     assert elect({"m1": a_log(100, 2), "m2": a_log(50, 3), "m3": a_log(60, 3)}) == "m3"
     assert elect({"m2": a_log(60, 3), "m1": a_log(60, 3)}) == "m1"
     assert elect({"m1": a_log(60, 3, commit=1), "m2": a_log(61, 3, commit=0)}) == "m2"
-    with pytest.raises(ValueError, match="one cluster"):
+    with raises_golden(ValueError):
         elect({"m1": a_log(1), "m2": a_log(1, cluster_id=7)})
-    with pytest.raises(ValueError, match="one cluster"):
+    with raises_golden(ValueError):
         elect({})
 
 

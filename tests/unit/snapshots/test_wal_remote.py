@@ -14,6 +14,7 @@ from runbook.model.transport import Witness
 from runbook.snapshots.wal import remote_reader
 from runbook.snapshots.wal.remote_reader import LIST, PIECE, LogPlace, read_logs
 from runbook.snapshots.wal.summary import Log, Tail
+from tests.support.golden import golden
 from tests.support.wal import Files, begun, put, read
 
 
@@ -171,7 +172,7 @@ def test_a_log_without_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> N
     monkeypatch.setattr(remote_reader, "MOST_BYTES", 3 << 20)
     found = read_logs(Local(), {"m1": laid(tmp_path, big().files)})["m1"]
     assert isinstance(found, str)
-    assert "more than" in found
+    golden(found)
 
 
 def test_a_running_etcd_begins_a_file_and_removes_another(tmp_path: Path) -> None:
