@@ -41,8 +41,9 @@ FOREIGN = (
     "context deadline exceeded",  # Go
     "regular empty file",  # stat
     "No such file",  # strerror
-    "error sending request",  # this and the next three: obstore
+    "error sending request",  # this and the next four: obstore
     "error decoding response body",
+    "error reading a body",
     "specified container does not exist",
     "incorrectly configured region",
 )
