@@ -14,7 +14,7 @@ from runbook.lab import Lab
 from runbook.lab.guest import wire
 from runbook.lab.layout import Host
 from tests.lab.kit import Desk
-from tests.lab.sampled import LONG
+from tests.lab.sampled import FIRST, LONG
 from tests.patience import patient
 
 NAME = f"test-{os.getpid()}"
@@ -45,9 +45,12 @@ def make_whole(lab: Lab) -> None:
     lab.wait_healthy(60)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def shared_lab() -> Iterator[Lab]:
-    """Three nodes, for the whole session. Without root or tools it fails, and says what is missing."""
+    """Three nodes, for one test file. Without root or tools it fails, and says what is missing.
+
+    A boot costs as much CPU as one idle minute, and a new lab has no back-offs from the crashes of earlier files.
+    """
     lab = Lab.up(NAME, nodes=3)
     try:
         yield lab
@@ -57,7 +60,7 @@ def shared_lab() -> Iterator[Lab]:
 
 @pytest.fixture
 def lab(shared_lab: Lab) -> Iterator[Lab]:
-    """The session's lab, healthy before the test and made whole after it."""
+    """The file's lab, healthy before the test and made whole after it."""
     make_whole(shared_lab)
     yield shared_lab
     make_whole(shared_lab)
@@ -92,6 +95,7 @@ def fresh_lab() -> Iterator[Callable[..., Lab]]:
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Mark the tests of ``sampled.LONG``; a name there that no test has any more is an error."""
+    items.sort(key=lambda item: not (item.path.stem in FIRST and item.path.parent.name == "lab"))
     names: dict[str, set[str]] = {}
     for item in items:
         names.setdefault(item.path.stem, set()).add(item.name)

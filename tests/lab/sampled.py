@@ -114,6 +114,11 @@ LONG: dict[str, tuple[str, ...]] = {
         "test_ctrl_c_is_heard_in_a_stalled_outage[both pipes full, json]",
         "test_ctrl_c_is_heard_in_a_stalled_outage[json on a full pipe]",
     ),
+    "test_ways_out": (
+        "test_the_printed_commands_lead_out[3-1]",
+        "test_the_printed_commands_lead_out[5-2]",
+        "test_the_printed_commands_lead_out[5-3]",
+    ),
     "test_wal_etcd": (
         "test_the_database_alone_loses_writes[3.5]",
         "test_a_torn_tail_at_every_byte[3.5]",
@@ -142,3 +147,10 @@ LONG: dict[str, tuple[str, ...]] = {
     ),
 }
 """By test file, the tests with their parameters."""
+
+FIRST = (
+    *("test_restore", "test_other_hosts_pods", "test_checks_lab", "test_refusals", "test_ways_out"),
+    *("test_procedure_hosts", "test_snapshot_save", "test_proof", "test_lab_watch", "test_wal_etcd"),
+    *("test_other_hosts_env", "test_rollback_watch", "test_hosts_pipe", "test_hosts_connect", "test_lab_kubelet"),
+)
+"""The longest files. They start first, so that the workers end together."""

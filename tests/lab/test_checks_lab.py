@@ -33,7 +33,7 @@ from runbook.model.plan import Cluster, Node, Plan, Snapshot, Ssh, Timeouts, Too
 from runbook.model.step import Binding, Target
 from runbook.model.transport import Claim
 from tests.lab.conftest import eventually
-from tests.lab.kit import etcd_ids, mentions
+from tests.lab.kit import Desk, mentions
 
 pytestmark = pytest.mark.lab
 
@@ -42,7 +42,7 @@ OTHER = "prod-20260401t000000z-ffff"
 Told = set[tuple[str, str, str]]
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def snapshot(shared_lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Path:
     shared_lab.fill(objects=20)
     return shared_lab.snapshot(tmp_path_factory.mktemp("checks") / "snapshot.db")
@@ -570,7 +570,8 @@ def test_the_serving_cluster(lab: Lab, plan: Plan) -> None:
     found = survey(lab, good, "verify")
     # Nothing was restored here, and that is what the proof says.
     assert told(found) == {("EtcdHealthy", n.name, "blocks") for n in plan.nodes}
-    assert all(len(set(etcd_ids(f.saw))) == 2 for f in found if f.severity is Severity.BLOCKS), "two cluster ids"
+    status = json.loads(Desk(lab, Path()).etcdctl("m1", "member", "list", "-w", "json"))
+    assert all(f"{status['header']['cluster_id']:x}" in f.saw for f in found if f.severity is Severity.BLOCKS)
 
 
 def test_what_is_wrong_with_the_serving_cluster(lab: Lab, plan: Plan) -> None:

@@ -34,6 +34,8 @@ def off(row: Row, host: str, *names: str) -> None:
     """Take static pods out of the kubelet's directory, and wait until their containers are gone."""
     for name in names:
         row.sh(host, f"mv {MANIFESTS}/{name}.yaml /root/")
+        if name == "kube-apiserver":  # open watches would keep it for 30 s
+            row.sh(host, "sleep 1; pkill -KILL -x kube-apiserver || :")
         eventually(f"{name} is gone on {host}", partial(stopped, row, host, name), within=60)
 
 

@@ -209,8 +209,11 @@ def _alone(pod: Pod) -> None:
 
 def test_a_living_member_that_only_the_data_names(third: Desk) -> None:
     """As on the first node of kubeadm's, whose etcd.yaml names itself alone."""
+    # An etcd that is just starting would create an empty database before the old one is back.
+    stop = "systemctl stop kubelet; crictl ps -q --name etcd | xargs -r crictl stop"
+    third.lab.exec("m3", ["sh", "-c", stop], check=True)
     edit(third.lab, "m3", "etcd.yaml", _alone)
-    put_back = "systemctl stop kubelet; rm /var/lib/etcd/member; cp -a /root/member.bak /var/lib/etcd/member"
+    put_back = "rm /var/lib/etcd/member; cp -aT /root/member.bak /var/lib/etcd/member"
     third.lab.exec("m3", ["sh", "-c", put_back], check=True)
     try:
         said = refused(third)

@@ -100,7 +100,7 @@ def test_who_reads_from_a_server_that_vanished_is_told_so(
     lines: list[str] = []
     assert own.server
     store = Objects(own.place(), lines.append)
-    store.write(NAME, pieces(60))
+    own.foreign(NAME, b"".join(pieces(60)))  # the short patience is for the read only
     reading = iter(store.read(NAME))
     next(reading)
     lines.clear()  # on a crowded machine the store may be slow enough to be told of
