@@ -1,4 +1,4 @@
-# An image with runbook, etcdctl and etcdutl, without anything to build it. Its context is dist/, after `make dist` and
+# An image with runbook and etcd's programs, without anything to build it. Its context is dist/, after `make dist` and
 # with etcd's releases unpacked there. No step needs a network. docs/install.md has the commands.
 
 # An image with Python 3.11 to 3.14 and glibc.
@@ -15,8 +15,8 @@ ARG ETCD_3_5
 ARG ETCD_3_6
 # Which of the two is on PATH.
 ARG ETCD=3.6
-COPY --chmod=0755 ${ETCD_3_5}/etcdctl ${ETCD_3_5}/etcdutl /opt/etcd/3.5/
-COPY --chmod=0755 ${ETCD_3_6}/etcdctl ${ETCD_3_6}/etcdutl /opt/etcd/3.6/
+COPY --chmod=0755 ${ETCD_3_5}/etcd ${ETCD_3_5}/etcdctl ${ETCD_3_5}/etcdutl /opt/etcd/3.5/
+COPY --chmod=0755 ${ETCD_3_6}/etcd ${ETCD_3_6}/etcdctl ${ETCD_3_6}/etcdutl /opt/etcd/3.6/
 COPY --from=build /opt/runbook /opt/runbook
 ENV PATH=/opt/runbook/bin:/opt/etcd/${ETCD}:$PATH
 USER 65532:65532

@@ -10,7 +10,7 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test lint test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
-	faults coverage mutation sweep oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 lock clean
+	faults coverage mutation sweep oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
@@ -86,6 +86,8 @@ bench: setup tools ## measure the figures of docs/figures.md on this machine
 	$(BIN)/python -m tests.bench.shipping --over-ssh
 	$(BIN)/python -m tests.bench.verifying
 	$(BIN)/python -m tests.bench.objectstores
+	$(BIN)/python -m tests.bench.drills
+	$(BIN)/python -m tests.bench.tampering
 
 real: setup tools ## run the scenarios on a real kubeadm cluster (needs Go, root and 10 GB); S=plain runs one
 	$(BIN)/python -m tests.real run $(S)
@@ -113,6 +115,9 @@ tools: setup ## download the programs that the lab runs
 
 stores: setup ## build the object stores that the tests start (S3 and GCS need Go, Azure needs npm)
 	$(BIN)/python -m tests.stores.building
+
+kube-apiserver: setup ## build the kube-apiserver that drills and their tests use (needs Go; 6 minutes)
+	$(BIN)/python -m tests.real apiserver
 
 etcd-3.6: setup ## build etcd 3.6 from its Go modules (needs Go)
 	$(BIN)/python -m runbook.lab.etcdbuild

@@ -19,6 +19,7 @@ spec:
     region: eu-central-1
     serverSideEncryption: aws:kms         # or AES256; in addition to age below
     kmsKey: ""                  # ID, alias or ARN of the key; "": the account's default key
+  sign: ""                      # an Ed25519 SSH key that signs each sidecar
   compress: true                # with zstd
   encrypt:
     recipients:                 # public keys (age-keygen, ssh-keygen -t ed25519); each private key can decrypt

@@ -23,6 +23,8 @@ spec:
     from: file:///srv/backups/etcd-20260409-140000.db
     # As sha256sum prints it; verified on each machine that reads the file. Default: computed when it is first read.
     sha256: 5b7c1f0e3a9d8c6b4f2e1d0c9b8a79685746352413021f0e9d8c7b6a59483726
+    require: ""                 # signed: only a snapshot from a store, signed by a key in signedBy
+    signedBy: []                # ssh-ed25519 …: the public key of the backup plan's spec.sign
     allowMissingTrailer: false  # true only for a raw copy of member/snap/db, which has no checksum at its end
     store: {endpoint: "", region: ""}          # of an object store; default: from the environment
     identityFile: ""            # file on your machine that decrypts the snapshot: age identities, or an SSH private
@@ -78,6 +80,7 @@ spec:
     workspace: /var/lib/etcd-runbook           # directories of the runs; must survive a reboot
 
   restore:
+    strategy: swap              # by renaming, within the data directory
     owner: keep                 # keep (owner, mode and security label of the old directory) | user:group
 
   timeouts: {stop: 120s, quorum: 120s, apiServer: 180s, nodesReady: 300s, command: 60s, restore: 30m}

@@ -16,7 +16,7 @@ HEAD = """\
 
 Generated from [`schemas/events.schema.json`](../schemas/events.schema.json) by `make docs`; a test keeps it in step.
 
-With `--output json`, `run`, `resume`, `rollback` and `finish` print one JSON object per line while they work:
+With `--output json`, `run`, `resume`, `rollback`, `finish` and `drill` print one JSON object per line while they work:
 
 ```console
 $ runbook run plan.yaml --yes --output json | jq -r '.message // empty'

@@ -18,6 +18,7 @@ from runbook.model.snapshot_url import about
 from runbook.snapshots import upload
 from runbook.snapshots.format.trailer import NotASnapshot
 from runbook.snapshots.sidecar import Sidecar
+from runbook.snapshots.signing_key import load_key
 
 
 def push(file: Path, at: Where, cluster: str, recipients: Sequence[str], known: Origin, tell: Tell) -> Sidecar:
@@ -38,9 +39,12 @@ def push(file: Path, at: Where, cluster: str, recipients: Sequence[str], known: 
         member=known.member,
         fingerprints=dict(known.fingerprints),
     )
+    key = load_key(backup.sign) if backup and backup.sign else None
     keys = backup.recipients if backup else tuple(recipients)
     with told([at.typed("list")]):
-        return upload.ship(at.store, _pieces(file, proof), facts, keys, compress=backup.compress if backup else True)
+        return upload.ship(
+            at.store, _pieces(file, proof), facts, keys, compress=backup.compress if backup else True, sign=key
+        )
 
 
 def _pieces(file: Path, proof: Proof) -> Iterator[bytes]:

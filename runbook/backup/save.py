@@ -29,6 +29,7 @@ from runbook.snapshots import catalogue, upload
 from runbook.snapshots.format.content import named
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.sidecar import Sidecar, cluster_of
+from runbook.snapshots.signing_key import load_key
 from runbook.snapshots.stores.base import Store, StoreTrouble
 from runbook.snapshots.stores.registry import open_store
 
@@ -106,6 +107,7 @@ def _taken(
     backup: Backup, store: Store, chosen: Chosen, bring: tuple[Tool, ...], at: datetime, tell: Tell
 ) -> tuple[Sidecar, str]:
     """Return the stored snapshot's sidecar, and why its objects could not be counted ("" if they were)."""
+    key = load_key(backup.sign) if backup.sign else None
     order = Order(chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, bring)
     with Taking(Link(Address.of(chosen.target)), order) as taking:
         taking.save()
@@ -123,7 +125,9 @@ def _taken(
             fingerprints=dict(chosen.fingerprints),
         )
         counted = lambda: replace(facts, kinds=kinds.result()[0])  # noqa: E731 # known after the upload
-        sidecar = upload.ship(store, taking.pieces(), facts, backup.recipients, compress=backup.compress, late=counted)
+        sidecar = upload.ship(
+            store, taking.pieces(), facts, backup.recipients, compress=backup.compress, late=counted, sign=key
+        )
         return sidecar, kinds.result()[1]
 
 

@@ -1,7 +1,8 @@
 """Errors shown to the responder: each has the facts, their meaning, and the next command.
 
 Exit codes are part of the contract: 1 internal error, 2 bad usage or plan, 3 a check failed and no host is changed, 4
-halted part-way, 6 another run has locked a host, 7 restored but not verified, 130 interrupted.
+halted part-way, 6 another run has locked a host, 7 restored but not verified, 8 try the drill again,
+130 interrupted.
 """
 
 from __future__ import annotations
@@ -138,6 +139,12 @@ class Unverified(RunbookError):
     """Restored, but a check of the VERIFY phase failed."""
 
     code = 7
+
+
+class Unavailable(RunbookError):
+    """A drill lacks a store, a program or room. This says nothing about the snapshot, and a retry may help."""
+
+    code = 8
 
 
 class Interrupted(RunbookError):

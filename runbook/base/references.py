@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from runbook.base.drill_references import DRILL
 from runbook.base.usage_references import USAGE
 
 ERRORS: Mapping[str, tuple[str, str]] = {
     **USAGE,
+    **DRILL,
     "absent-node-behind": (
         "The run continued without a node, and that node's steps are still pending.",
         "Bring the node back and type `runbook resume RUN`, or close the run: `runbook finish RUN --accept`.",
@@ -391,9 +393,5 @@ ERRORS: Mapping[str, tuple[str, str]] = {
     "tools-upload-unreadable": (
         "The directory in `spec.tools.upload` has no readable etcdctl and etcdutl.",
         "Put both programs there, or give another directory.",
-    ),
-    "tls-files-unusable": (
-        "The files of `--tls` cannot be read, or the key does not belong to the certificate.",
-        "Give a certificate, then its private key, both in PEM format.",
     ),
 }

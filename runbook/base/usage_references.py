@@ -25,6 +25,10 @@ USAGE: Mapping[str, tuple[str, str]] = {
         "Standard output cannot be written, for example because the disk is full.",
         "Send the output to a place with room, then repeat the command.",
     ),
+    "tls-files-unusable": (
+        "The files of `--tls` cannot be read, or the key does not belong to the certificate.",
+        "Give a certificate, then its private key, both in PEM format.",
+    ),
     "wrong-usage": (
         "The command line has an unknown command or option, a wrong value, or lacks an argument.",
         "Read the help of the command: `runbook COMMAND --help`.",

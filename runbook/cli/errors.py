@@ -71,7 +71,7 @@ def interrupted(command: str | None) -> Interrupted:
     )
 
 
-STREAMS = ("run", "resume", "rollback", "finish")
+STREAMS = ("run", "resume", "rollback", "finish", "drill")
 """Commands whose JSON output is a stream of events."""
 HELP: Any = getattr(click.exceptions, "NoArgsIsHelpError", ())
 """What click 8.2 and newer raise for a group of commands without a command: the help text."""
@@ -113,10 +113,17 @@ def _end(error: RunbookError, words: Sequence[str]) -> NoReturn:
     wanted = "--output=json" in words or ("--output", "json") in itertools.pairwise(words)
     if wanted and not error.told:
         with contextlib.suppress(OSError):
-            if words[0] in STREAMS:
+            if _needs_format_line(words):
                 click.echo('{"format": "runbook/events/v1"}')
             click.echo(as_json({"event": "result", "message": error.message, **error.document()}))
     sys.exit(error.code)
+
+
+def _needs_format_line(words: Sequence[str]) -> bool:
+    context = click.get_current_context(silent=True)
+    begun = context and context.meta.get("streaming")
+    document = words[0] == "drill" and words[1] in ("schedule", "fetch-apiserver")
+    return words[0] in STREAMS and not (begun or document)
 
 
 def _after_fixing(file: str) -> NextStep:

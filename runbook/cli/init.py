@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import shlex
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import click
+import yaml
 
-from runbook.base.errors import UsageError, closing
+from runbook.base.errors import NextStep, UsageError, closing
 from runbook.base.text import as_json, visible
 from runbook.cli.log_options import logged
 from runbook.discovery.init import Made, Request, login, make, tools_in
 from runbook.discovery.output_file import Again, may_write, write
+from runbook.drill import plan as drill_plan
 
 
 @click.command(epilog="Example: runbook init --host root@10.0.1.10 --snapshot etcd.db -o plan.yaml")
@@ -20,16 +23,15 @@ from runbook.discovery.output_file import Again, may_write, write
     "--host",
     "hosts",
     multiple=True,
-    required=True,
     metavar="[USER@]HOST[:PORT]",
-    help="A control-plane host (repeatable). Name all, the dead ones too.",
+    help="A control-plane host (repeatable). Name all, the dead ones too. Required, except for a drill.",
 )
 @click.option(
     "--kind",
-    type=click.Choice(["restore", "backup"]),
+    type=click.Choice(["restore", "backup", "drill"]),
     default="restore",
     show_default=True,
-    help="Kind of plan: to restore a snapshot, or to take snapshots.",
+    help="Kind of plan: to restore a snapshot, to take snapshots, or to test them.",
 )
 @click.option("--snapshot", metavar="FILE|URL", help="The snapshot: a local file, host://NODE/PATH, or a store's URL.")
 @click.option(
@@ -61,6 +63,11 @@ def init(
 
     Hosts that are down are filled in from the others. Nothing is changed on any host.
     """
+    if kind == "drill":
+        _drill(snapshot, tools, out, force, output)
+        return
+    if not hosts:
+        raise click.MissingParameter(param_hint="'--host'", param_type="option")
     ssh, upload = login(identity_file, known_hosts_file, jump), tools_in(tools)
     asked = Request(hosts, ssh, snapshot or "", out, upload, kind)
     if kind == "backup" and snapshot:
@@ -80,6 +87,10 @@ def init(
         _keep(made, out, force, again, output)
     for text in made.warnings:
         click.echo(visible(f"warning: {text}"), err=True)
+    _show(made, out, output)
+
+
+def _show(made: Made, out: Path | None, output: str) -> None:
     if output == "json":
         document: dict[str, Any] = {"plan": made.document, "text": made.text, "file": str(out) if out else None}
         document |= {"warnings": list(made.warnings), "exit_code": 0}
@@ -89,6 +100,28 @@ def init(
     if not out:
         click.echo(made.text, nl=False)
     click.echo(visible(summary), err=not out)
+
+
+def _drill(snapshot: str | None, tools: Path | None, out: Path | None, force: bool, output: str) -> None:
+    """Write a drill plan. It names a store and no host."""
+    if not snapshot:
+        raise click.UsageError("a drill plan needs --snapshot, with a store or a snapshot")
+    text = drill_plan.written(snapshot, out, tools and tools.absolute())
+
+    def again(file: Path) -> str:
+        return shlex.join(["runbook", "init", "--kind", "drill", "--snapshot", snapshot, "-o", str(file)])
+
+    if out:
+        may_write(out, force, again)
+        write(out, text, force, again)
+    if output == "json":
+        document = {"plan": yaml.safe_load(text), "text": text, "file": out and str(out), "warnings": []}
+        click.echo(as_json({**document, "exit_code": 0}, 2))
+    elif out:
+        step = NextStep(shlex.join(["runbook", "drill", str(out)]), "after checking metadata.name and the targets")
+        click.echo(visible("\n".join([f"{out}: a drill plan", *closing("", "", [step])])))
+    else:
+        click.echo(text, nl=False)
 
 
 def _keep(made: Made, out: Path, force: bool, again: Again, output: str) -> None:

@@ -5,16 +5,16 @@ from __future__ import annotations
 import click
 
 from runbook.cli.options import OUTPUT
-from runbook.planfile.schema import BACKUP, KINDS, RESTORE, path_of
+from runbook.planfile.schema import BACKUP, DRILL, KINDS, RESTORE, path_of
 
-FILES = {"restore": KINDS[RESTORE], "backup": KINDS[BACKUP], "events": "events.schema.json"}
+FILES = {"restore": KINDS[RESTORE], "backup": KINDS[BACKUP], "drill": KINDS[DRILL], "events": "events.schema.json"}
 
 
 @click.command(epilog="Example: runbook schema restore > plan.schema.json")
 @click.argument("kind", type=click.Choice(list(FILES)))
 @OUTPUT
 def schema(kind: str, output: str) -> None:
-    """Print the JSON Schema of a restore or backup plan, or of the events that `--output json` prints.
+    """Print the JSON Schema of a kind of plan, or of the events that `--output json` prints.
 
     Editors and other programs use it. Both output formats are the same JSON.
     """

@@ -11,7 +11,19 @@ from typing import ClassVar
 
 import click
 
-HELPERS = {"colour", "confirm", "errors", "known_names", "log_options", "main", "options", "output", "verbs"}
+HELPERS = {
+    "colour",
+    "confirm",
+    "errors",
+    "explained",
+    "installed",
+    "known_names",
+    "log_options",
+    "main",
+    "options",
+    "output",
+    "verbs",
+}
 """Modules in these packages that are not verbs."""
 
 
@@ -31,13 +43,13 @@ class Verbs(click.Group):
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return all verbs, sorted by name."""
         found = pkgutil.iter_modules([str(self._folder)])
-        return sorted(module.name for module in found if module.name not in HELPERS)
+        return sorted(module.name.replace("_", "-") for module in found if module.name not in HELPERS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Return the verb's command, or None if the verb is unknown."""
         if cmd_name not in self.list_commands(ctx):
             return None
-        defined = vars(importlib.import_module(f"{self.package}.{cmd_name}")).values()
+        defined = vars(importlib.import_module(f"{self.package}.{cmd_name}".replace("-", "_"))).values()
         return next(one for one in defined if isinstance(one, click.Command) and one.name == cmd_name)
 
     def resolve_command(
@@ -62,6 +74,6 @@ class Verbs(click.Group):
 
     def summary(self, verb: str) -> str:
         """Return the first line of the verb's module."""
-        module = self._folder / f"{verb}.py"
+        module = self._folder / f"{verb}.py".replace("-", "_")
         with (module if module.exists() else self._folder / verb / "__init__.py").open(encoding="utf-8") as file:
             return file.readline().strip().strip('"').rstrip(".")

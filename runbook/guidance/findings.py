@@ -98,7 +98,7 @@ def told(groups: Iterable[Group]) -> list[str]:
 def reason(what: str, groups: Sequence[Group]) -> str:
     """Format an error message: ``what`` was refused, and all findings."""
     if len(groups) == 1:
-        return f"{what}: " + " → ".join(line.strip() for line in told(groups))
+        return f"{what}: " + "\n  ".join(told(groups))
     return "\n".join([f"{what}:", *(f"  {line}" for line in told(groups))])
 
 

@@ -28,10 +28,12 @@ def on_path(name: str) -> Path | None:
     return Path(found) if found else None
 
 
-def says(argv: list[str]) -> str:
+def says(argv: list[str], env: dict[str, str] | None = None) -> str:
     """Return a program's output on both streams; "" if it cannot run."""
     try:
-        done = subprocess.run(argv, capture_output=True, text=True, timeout=60, check=False, stdin=subprocess.DEVNULL)
+        done = subprocess.run(
+            argv, env=env, capture_output=True, text=True, timeout=60, check=False, stdin=subprocess.DEVNULL
+        )
     except (OSError, subprocess.TimeoutExpired):
         return ""
     return done.stdout + done.stderr

@@ -106,6 +106,13 @@ def ensure(etcd: str = "") -> Toolchain:
     return Toolchain(programs, layer)
 
 
+def cached_etcd(series: str) -> Path:
+    """Return the directory with the lab's own etcd 3.5 or 3.6, which is downloaded or built once. Raises Missing."""
+    cache = cache_dir()
+    with locked(cache):
+        return (etcdbuild.ensure(cache) if series == etcdbuild.SERIES else _ensure_etcd(cache))["etcd"].parent
+
+
 def _etcd(cache: Path, wanted: str) -> dict[str, Path]:
     if wanted:
         programs = {name: Path(wanted).expanduser().absolute() / name for name in ETCD}

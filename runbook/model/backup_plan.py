@@ -49,7 +49,7 @@ class Schedule:
 class Backup:
     """A valid backup plan. ``name`` is the cluster's, used in snapshot names; ``recipients`` are age public keys.
 
-    ``metrics`` is a directory on this machine for Prometheus' textfile collector.
+    ``metrics`` is a directory on this machine for Prometheus' textfile collector. ``sign`` is the key for sidecars.
     """
 
     name: str
@@ -60,6 +60,7 @@ class Backup:
     keep: Keep = KEEP
     schedule: Schedule = Schedule()
     metrics: Path | None = None
+    sign: Path | None = None
     ticket: str = ""
     file: Path = field(default=Path("backup.yaml"), compare=False)
     text: bytes = field(default=b"", compare=False, repr=False)

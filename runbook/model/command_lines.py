@@ -62,6 +62,8 @@ def keys_to_copy(plan: Plan) -> list[str]:
         "spec.snapshot.store.endpoint": source.store and source.store.endpoint,
         "spec.snapshot.store.region": source.store and source.store.region,
         "spec.snapshot.identityFile": source.identity_file,
+        "spec.snapshot.require": source.signed_by,
+        "spec.snapshot.signedBy": source.signed_by,
         "spec.cluster.token": cluster.token != usual.token,
         "spec.cluster.bumpRevision": cluster.bump_revision != usual.bump_revision,
         "spec.cluster.markCompacted": cluster.mark_compacted != usual.mark_compacted,

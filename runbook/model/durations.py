@@ -19,11 +19,11 @@ LONGEST = 24 * 3600.0
 """A day, in seconds: no wait in a restore is worth more."""
 
 
-def parse_duration(text: str) -> float:
+def parse_duration(text: str, longest: float = LONGEST) -> float:
     """Return the seconds in ``90s``, ``1h30m``, ``1.5h`` or ``500ms``.
 
     Raises:
-        ValueError: not a duration, not above zero, or above ``LONGEST``; the message says which.
+        ValueError: not a duration, not above zero, or above ``longest`` seconds; the message says which.
     """
     if len(text) > 64:
         raise ValueError("is too long for a duration")
@@ -43,9 +43,14 @@ def parse_duration(text: str) -> float:
     seconds = total / 1e9
     if total == 0:
         raise ValueError("is zero")
-    if seconds > LONGEST:
-        raise ValueError("is more than 24h")
+    if seconds > longest:
+        raise ValueError(f"is more than {format_duration(longest)}")
     return seconds
+
+
+def parse_age(text: str) -> float:
+    """Like :func:`parse_duration`, for the age of a snapshot or a drill: up to ten years."""
+    return parse_duration(text, 3650 * LONGEST)
 
 
 def format_duration(seconds: float) -> str:

@@ -133,6 +133,8 @@ class Snapshot:
     name: str = ""
     trouble: str = ""
     fingerprints: tuple[tuple[str, str], ...] = ()
+    signed_by: tuple[str, ...] = ()
+    """SSH public keys. If there are any, one of them must have signed the sidecar."""
 
     @property
     def fetched(self) -> bool:
@@ -252,6 +254,8 @@ class Plan:
         del plain["file"], plain["text"]
         if not self.notify:  # the same digest as before plans had this key
             del plain["notify"]
+        if not self.snapshot.signed_by:
+            del plain["snapshot"]["signed_by"]
         return hashlib.sha256(json.dumps(plain, sort_keys=True).encode()).hexdigest()
 
 

@@ -90,6 +90,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
         recipients=tuple(spec.get("encrypt", {}).get("recipients", ())),
         keep=Keep(**{f: spec.get("keep", {}).get(f, getattr(KEEP, f)) for f in Keep.__dataclass_fields__}),
         schedule=_schedule(spec.get("schedule", {})),
+        sign=local(spec["sign"], base) if spec.get("sign") else None,
         metrics=local(metrics, base) if metrics else None,
         file=file,
         text=text,

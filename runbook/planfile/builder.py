@@ -47,6 +47,7 @@ FIELDS = {
     "clientURLs": "client_urls",
     "from": "source",
     "allowMissingTrailer": "allow_missing_trailer",
+    "signedBy": "signed_by",
     "urlFrom": "url_from",
     "as": "form",
 }
@@ -95,6 +96,8 @@ def _snapshot(values: Values, base: Path) -> Snapshot:
     else:
         path = local(source, base)
     store, identity = fields.pop("store", {}), fields.pop("identity_file", "")
+    fields.pop("require", "")  # a valid plan has keys exactly if it requires a signature
+    fields["signed_by"] = tuple(fields.get("signed_by", ()))
     place = None
     if is_reference(source):
         node, path = None, NOWHERE

@@ -7,12 +7,13 @@ in command lines, URLs, file names and etcd's ``--initial-cluster``.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from runbook.base import age_keys
 from runbook.base.redaction.typed import holds_identity
 from runbook.model.cron import cron
-from runbook.model.durations import parse_duration
+from runbook.model.durations import parse_age, parse_duration
 from runbook.planfile.characters import MEMBER, USER, Check, strange, word
 from runbook.planfile.locations import (
     endpoint_url,
@@ -132,10 +133,10 @@ def shell(text: str) -> str:
     return "" if all(c in "\n\t" or c.isprintable() for c in text) else "contains a control character"
 
 
-def duration(text: str) -> str:
+def duration(text: str, parse: Callable[[str], float] = parse_duration) -> str:
     """Check a duration in Go's syntax."""
     try:
-        parse_duration(text)
+        parse(text)
     except ValueError as e:
         return str(e)
     return ""
@@ -153,6 +154,11 @@ def sha256(text: str) -> str:
     if odd := strange(text, "0-9a-fA-F"):
         return odd
     return f"has {len(text)} digits"
+
+
+def signer(text: str) -> str:
+    """Check an Ed25519 public key in OpenSSH's format."""
+    return recipient(text) or ("" if text.startswith("ssh-ed25519 ") else "is not an Ed25519 key")
 
 
 def recipient(text: str) -> str:
@@ -223,6 +229,7 @@ FORMATS: dict[str, Format] = {
         "`age-keygen -y FILE`, or from the .pub file",
         recipient,
     ),
+    "signer": Format("ssh-ed25519 …, copied from the .pub file", signer),
     "cron-or-empty": Format('five cron fields: minute hour day month weekday; "" for none', or_empty(cron)),
     "namespace": Format("a DNS label: a-z, 0-9 and -, but no - at the start or end, at most 63 characters", namespace),
     "object-name-or-empty": Format('a DNS subdomain: a-z, 0-9, . and -; "" for none', or_empty(object_name)),
@@ -251,4 +258,5 @@ FORMATS: dict[str, Format] = {
     ),
     "shell": Format("shell text, at most 8192 characters", shell),
     "duration-go": Format("a duration above 0 and at most 24h, such as 90s, 1h30m or 500ms", duration),
+    "age": Format("a duration such as 90m or 168h", lambda text: duration(text, parse_age)),
 }

@@ -11,14 +11,15 @@ from pathlib import Path
 from typing import Any
 
 from runbook.model.backup_plan import Backup
+from runbook.model.drill_plan import Drill
 from runbook.model.durations import format_duration, parse_duration
 from runbook.model.plan import Plan
-from runbook.planfile import backup, webhooks
+from runbook.planfile import backup, drill, signers, webhooks
 from runbook.planfile.builder import build
 from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.problems import PlanErrors, Problem, Where, file_name, in_order, written
 from runbook.planfile.rules import View, errors, warnings
-from runbook.planfile.schema import BACKUP, KINDS, RESTORE, faults
+from runbook.planfile.schema import BACKUP, DRILL, KINDS, RESTORE, faults
 from runbook.planfile.yaml_tree import MAX_BYTES, Fault, Mapping, Spot, Unreadable, look_up, parse, position
 
 __all__ = [
@@ -27,6 +28,7 @@ __all__ = [
     "format_duration",
     "load",
     "load_backup",
+    "load_drill",
     "load_with_warnings",
     "parse_duration",
     "pinned_differences",
@@ -65,8 +67,15 @@ def read_backup(data: bytes, file: Path) -> tuple[Backup, tuple[Problem, ...]]:
     return backup.build(values, file, data, file.parent.absolute()), hints
 
 
+def load_drill(path: Path) -> tuple[Drill, tuple[Problem, ...]]:
+    """Load the drill plan in a file, and return its warnings too. Raises PlanErrors like ``load``."""
+    data = _bytes(path)
+    values, hints = _checked(data, path, DRILL)
+    return drill.build(values, path, data), hints
+
+
 def validate(path: Path, *, here: bool = False) -> tuple[Problem, ...]:
-    """Return errors and warnings of a plan file of either kind, in file order. A valid plan has only warnings.
+    """Return errors and warnings of a plan file of any kind, in file order. A valid plan has only warnings.
 
     ``here``: also check whether this machine has the URLs of the plan's webhooks.
     """
@@ -103,9 +112,12 @@ def _checked(data: bytes, file: Path, wanted: str) -> tuple[dict[str, Any], tupl
     values, shapeless = faults(tree, kind)
     found = broken + shapeless
     view = View(values, [f.where for f in found if f.where])
-    judges = (backup.errors, backup.warnings) if kind == BACKUP else (errors, warnings)
+    others = {BACKUP: (backup.errors, backup.warnings), DRILL: (drill.errors, drill.warnings)}
+    judges = others.get(kind, (errors, warnings))
     wrong, odd = ([Fault(position(tree, where), where, says) for where, says in judge(view)] for judge in judges)
     found += wrong
+    if kind != BACKUP:
+        found += [Fault(position(tree, where), where, says) for where, says in signers.errors(view)]
     hints = in_order(_problem(file, hint, warning=True) for hint in odd)
     if found:
         raise PlanErrors((_problem(file, fault) for fault in found), hints)
@@ -134,7 +146,11 @@ def _bytes(path: Path) -> bytes:
 
 def _other_kind(tree: Mapping, kind: str, wanted: str) -> Fault:
     """Return the fault for a plan of the other kind, with the commands that take it."""
-    takes = {RESTORE: "`runbook preview` and `runbook run`", BACKUP: "`runbook snapshot save`"}
+    takes = {
+        RESTORE: "`runbook preview` and `runbook run`",
+        BACKUP: "`runbook snapshot save`",
+        DRILL: "`runbook drill`",
+    }
     message = f'found "{kind}", a plan for {takes[kind]}; allowed here: {wanted}'
     where: Where = ("kind",)
     return Fault(position(tree, where), where, message)

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 Schema = Mapping[str, Any]
 
 
-RESTORE, BACKUP = "EtcdRestore", "EtcdBackup"
-KINDS = {RESTORE: "plan.schema.json", BACKUP: "backup.schema.json"}
+RESTORE, BACKUP, DRILL = "EtcdRestore", "EtcdBackup", "EtcdDrill"
+KINDS = {RESTORE: "plan.schema.json", BACKUP: "backup.schema.json", DRILL: "drill.schema.json"}
 """The kinds of plans, each with its schema file."""
 
 

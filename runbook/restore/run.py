@@ -52,7 +52,7 @@ def start(
     with supply.at_hand(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
         if not consent:
             return _begin(restore, here, listener())
-        verdict = checked(here, restore.bound, measure=True)
+        verdict = checked(here, restore.bound, measure=not here.snapshot.node)
         if refusal := verdict.refusal():
             raise refusal
         agreed = AgreedLoss(verdict.findings)

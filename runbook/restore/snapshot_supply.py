@@ -18,18 +18,19 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
 from runbook.base.age_keys import IDENTITY, NoKey, identities_of
-from runbook.base.errors import Halted, NextStep, Refused
+from runbook.base.errors import Halted, NextStep, Refused, Unavailable
 from runbook.base.text import size, utc
 from runbook.guidance import next_steps
 from runbook.hosts.connecting import missing_files
 from runbook.model.plan import Place, Plan, Snapshot
-from runbook.model.snapshot_url import Reference, about, parse_reference
+from runbook.model.snapshot_url import Reference, about, is_reference, parse_reference
 from runbook.model.states import FINISHED
 from runbook.runs import directory as runs
 from runbook.runs.run_state import FOUND
-from runbook.snapshots import scratch
+from runbook.snapshots import catalogue, scratch
 from runbook.snapshots.download import Coming, bring
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_source
+from runbook.snapshots.provenance import is_signed
 from runbook.snapshots.sealing import Unsealable
 from runbook.snapshots.selection import NoneFits, aged, find
 from runbook.snapshots.stores.base import StoreTrouble
@@ -189,6 +190,8 @@ def _told(place: Place, name: str = "", opened: str = "") -> Iterator[None]:
     except Unsealable as error:
         do = "the file or its sidecar was changed, or the key is wrong: use another snapshot, or the right key"
         raise _Amiss(f"{where}: {error}{opened}", do, another) from error
+    except Unavailable as error:
+        raise _Amiss(error.message, "install the OpenSSH client, which verifies the signature") from error
     except NoKey as error:
         raise _Amiss(
             str(error), f"set spec.snapshot.identityFile or {IDENTITY} to a file with a private key"
@@ -217,10 +220,23 @@ def _found(store: Store, plan: Plan) -> Found:
         reference = Reference(reference.place_url, source.name)
     with _told(_place(source)):
         found = find(store, reference, datetime.now(UTC), plan.name)
+        if source.signed_by and not is_signed(found.sidecar, source.signed_by):
+            saw = f"{store.url}/{found.name} is not signed by a key in spec.snapshot.signedBy"
+            raise NoneFits(saw, f"it may be forged; {_signed_instead(store, source.signed_by)}")
     if source.sha256 and found.sha256 and found.sha256 != source.sha256:
         saw = f"{store.url}/{found.name}: its sidecar has the sha256 {found.sha256}, but the plan has {source.sha256}"
         raise _Amiss(saw, "correct spec.snapshot.from or spec.snapshot.sha256")
     return found
+
+
+def _signed_instead(store: Store, keys: Sequence[str]) -> str:
+    """Name the newest good snapshot that is signed."""
+    for item in catalogue.read(store, datetime.now(UTC)).items:
+        if item.good and item.sidecar and is_signed(item.sidecar, keys):
+            url = f"{store.url}/{item.name}"
+            url = url if is_reference(url) else f"{store.url}?at={item.sidecar.at}"
+            return f"for the newest signed snapshot, set spec.snapshot.from to {url}"
+    return "this store has no snapshot that these keys have signed"
 
 
 def _fetched(plan: Plan, held: contextlib.ExitStack, stream: TextIO | None, bound: str = "") -> Plan:

@@ -10,6 +10,8 @@ from datetime import UTC, datetime, timedelta
 from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, NoSidecar, Sidecar, is_name
 from runbook.snapshots.stores.base import Entry, NotThere, Store
 
+EVIDENCE = ".drill."
+"""In the name of each file that a drill writes."""
 AHEAD = timedelta(minutes=5)
 """Tolerated clock difference: a snapshot may be dated this far in the future."""
 
@@ -67,7 +69,7 @@ def read(store: Store, now: datetime) -> Catalogue:
         items = list(pool.map(lambda e: _item(store, e, sizes.get(e.name + SUFFIX), now), ours))
         orphans = [s for s in pool.map(lambda name: _orphan(store, name), lone) if s]
     known = {e.name for e in ours} | theirs | {o.name + SUFFIX for o in orphans}
-    foreign = [e.name for e in entries if e.name not in known]
+    foreign = [e.name for e in entries if e.name not in known and EVIDENCE not in e.name]
     return Catalogue(tuple(_sorted(items)), tuple(orphans), tuple(foreign))
 
 

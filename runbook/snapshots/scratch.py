@@ -30,7 +30,7 @@ def place() -> str:
 def room(size: int) -> IO[bytes]:
     """Create an unnamed file for ``size`` bytes. Raises OSError if there is not enough room."""
     where = place()
-    _has_room(where, size)
+    require_room(where, size)
     with own_disk(where):
         return tempfile.TemporaryFile(dir=where)
 
@@ -54,7 +54,7 @@ def held(size: int, private: Callable[[], Path]) -> Iterator[tuple[IO[bytes], Pa
         return
     own = private()
     _tidy(own)
-    _has_room(str(own), size)
+    require_room(str(own), size)
     with own_disk(str(own)):
         named = tempfile.NamedTemporaryFile(dir=own, prefix=_PREFIX)  # noqa: SIM115 # closed below; its mode is 0600
     with named:
@@ -78,7 +78,8 @@ def _tidy(private: Path) -> None:
             left.unlink()
 
 
-def _has_room(where: str, size: int) -> None:
+def require_room(where: str, size: int) -> None:
+    """Raise OSError unless this directory has room for ``size`` bytes and the reserve."""
     with own_disk(where):
         disk = os.statvfs(where)
     free = disk.f_bavail * disk.f_frsize

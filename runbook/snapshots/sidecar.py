@@ -92,6 +92,8 @@ class Sidecar:
     verified: str = ""
     damaged: str = ""
     runbook: str = ""
+    signature: str = ""
+    """See :mod:`runbook.snapshots.provenance`; "" if the backup plan has no key."""
 
     def json(self) -> str:
         """Return the text of the sidecar."""
@@ -173,6 +175,7 @@ _FIELDS: Mapping[str, tuple[Test, bool]] = {
     "verified": (lambda value: value == "" or _time(value), False),
     "damaged": (_text, False),
     "runbook": (_text, False),
+    "signature": (_text, False),
 }
 """The test for each key, and whether the key is required."""
 _STORED: Mapping[str, tuple[Test, bool]] = {

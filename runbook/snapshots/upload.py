@@ -8,7 +8,9 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from runbook import __version__
+from runbook.base.sshsig import Key
 from runbook.snapshots.format.trailer import Proven
+from runbook.snapshots.provenance import signed
 from runbook.snapshots.sealing import Sealed
 from runbook.snapshots.sidecar import SUFFIX, Sidecar, Stored, new_name
 from runbook.snapshots.stores.base import AlreadyThere, Store, StoreTrouble
@@ -42,6 +44,7 @@ def ship(
     *,
     compress: bool = True,
     late: Callable[[], Facts] | None = None,
+    sign: Key | None = None,
 ) -> Sidecar:
     """Write a snapshot and its sidecar, and return the sidecar. If anything fails, nothing is left in the store.
 
@@ -68,6 +71,7 @@ def ship(
             runbook=__version__,
             **{key: value for key, value in vars(facts).items() if key != "at"},
         )
+        sidecar = signed(sidecar, sign) if sign else sidecar
         write(name + SUFFIX, [sidecar.json().encode()])
     return sidecar
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError, Missing
-from tests.real.building import ensure, passed_file
+from tests.real.building import apiserver, ensure, passed_file
 from tests.real.cluster import up
 from tests.real.lab import NAME, check_machine, down
 
@@ -30,11 +30,14 @@ def main(argv: list[str]) -> int:
         if verb == "run":
             each.add_argument("scenario", nargs="*", help="such as plain, or rest; default: all")
     verbs.add_parser("down", help="take the cluster away")
+    verbs.add_parser("apiserver", help="build only kube-apiserver, for drills")
     chosen = parser.parse_args(argv)
     try:
         if chosen.verb == "build":
             check_machine()
             ensure(chosen.etcd)
+        elif chosen.verb == "apiserver":
+            print(apiserver())
         elif chosen.verb == "up":
             up(etcd=chosen.etcd)
         elif chosen.verb == "down":

@@ -17,6 +17,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from runbook.drill.programs import cached_apiserver
 from runbook.lab import etcdbuild, toolchain
 from runbook.lab.errors import Missing
 from runbook.lab.programs import cache_dir, locked, on_path
@@ -71,6 +72,19 @@ def ensure(etcd: str = etcdbuild.SERIES) -> Parts:
         parts = Parts(version(), programs, packages, home / "images", _etcd(tools.programs), etcd_version)
         _images(parts)
     return parts
+
+
+def apiserver() -> Path:
+    """Build only kube-apiserver, where drills look for it. Raises Missing."""
+    target = cached_apiserver()
+    target.parent.mkdir(parents=True, exist_ok=True)
+    if _built(cache_dir() / "real"):
+        shutil.copy(program(target.name), target)
+    elif go := on_path("go"):
+        _build(go, target.name, PROGRAMS[target.name], target.parent)
+    else:
+        raise Missing("kube-apiserver is built from its Go modules, and there is no go on PATH")
+    return target
 
 
 def version() -> str:

@@ -99,7 +99,7 @@ def test_the_manual_names_every_command_and_troff_reads_it() -> None:
     page = docs.FOLDER / "runbook.1"
     text = page.read_text(encoding="utf-8")
     for context in docs.every_command():
-        assert f".B {context.command_path}\n" in text
+        assert f".B {context.command_path}\n".replace("-", r"\-") in text
     if shutil.which("groff"):
         argv = ["groff", "-k", "-ww", "-man", "-Tutf8", str(page)]
         done = subprocess.run(argv, capture_output=True, text=True, check=True)
@@ -143,6 +143,8 @@ def test_commands_can_be_typed(name: str) -> None:
             try:
                 parse(arguments)
             except click.UsageError as error:
+                if isinstance(error, click.BadParameter) and isinstance(error.__context__, FileNotFoundError):
+                    continue  # the example's file
                 pytest.fail(f"{line}: {error.message}")
         if arguments := typed(line, "make"):
             assert arguments[0] in targets, line

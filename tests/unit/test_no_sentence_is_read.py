@@ -53,7 +53,7 @@ READERS = {
     "checks/preflight/snapshot_integrity.py": (1, "a placeholder in a script"),
     "cluster/container_logs.py": (3, "etcd and kube-apiserver"),
     "cluster/member_view.py": (1, "etcd"),
-    "diagnose/collect.py": (2, "the mark that a script leaves where it cuts a log"),
+    "diagnose/collect.py": (1, "the mark that a script leaves where it cuts a log"),
     "discovery/snapshot_argument.py": (2, "stat"),
     "hosts/login.py": (1, "paramiko"),
     "model/timeouts.py": (2, "etcdctl and kubectl"),

@@ -19,13 +19,13 @@ from urllib.parse import urlsplit
 
 from runbook.backup.origin import CAS
 from runbook.backup.schedule.naming import Facts, refused
-from runbook.backup.schedule.template import fill
 from runbook.base.errors import NextStep
 from runbook.checks.preflight.certificates import pki
 from runbook.model.backup_plan import Backup
 from runbook.model.durations import format_duration
 from runbook.planfile.locations import url_address
 from runbook.planfile.writer import document, scalar
+from runbook.view.manifests import fill
 
 DAY = 24 * 3600
 KEPT = 7 * DAY
@@ -68,7 +68,7 @@ def cronjob(it: Facts) -> str:
         "pki": f" --pki {shlex.quote(pki(node))}" if ca else "",
         "directory": it.directory or None,
     }
-    return fill("cronjob.yaml", values, _quote)
+    return fill(__package__, "cronjob.yaml", values, _quote)
 
 
 def alerts(it: Facts) -> str:
@@ -81,7 +81,7 @@ def alerts(it: Facts) -> str:
         "window": format_duration(max(DAY, 3 * it.longest)),
         "first_run": format_duration(min(it.longest, DAY) + it.deadline),
     }
-    return fill("alerts.yaml", values, _quote)
+    return fill(__package__, "alerts.yaml", values, _quote)
 
 
 def _quote(value: object, _line: str) -> str:
@@ -159,6 +159,8 @@ def _faults(backup: Backup) -> Iterator[str]:
             "spec.schedule.image: this key is missing; set an image that contains runbook, which verifies, encrypts "
             "and stores the snapshot (Dockerfile: docs/schedule.md)"
         )
+    if backup.sign:
+        yield "spec.sign: the CronJob cannot sign snapshots; remove the key, or use --systemd"
     if backup.store.url.startswith("host://"):
         yield (
             f"spec.store.url: found {backup.store.url!r}, but a pod should have no SSH key for the hosts; "

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import shlex
-import shutil
-import sys
 from pathlib import Path
 
 import click
 
 from runbook.backup.arguments import backup_of
 from runbook.backup.schedule.render import Kind, render
-from runbook.base import one_file
 from runbook.base.errors import UsageError
 from runbook.base.text import as_json
+from runbook.cli.installed import program_for_a_service
 from runbook.cli.snapshot.options import OUTPUT, PLAN
 from runbook.cli.snapshot.output import tell
 from runbook.model.snapshot_url import OBJECTS
@@ -45,14 +43,7 @@ def schedule(plan: str, systemd: bool, only: str | None, etcd_image: str, output
             next=(f"runbook snapshot schedule {shlex.quote(plan)} --systemd",),
         )
     kind: Kind = "systemd" if systemd else "cronjob" if only == "cronjob" else "rules" if only else "kubernetes"
-    own = Path(sys.argv[0]).absolute()
-    installed = own if own.name == "runbook" else Path(shutil.which("runbook") or "/usr/local/bin/runbook")
-    program = one_file.path() or installed
-    hidden = [p for p in (program.resolve(), Path(plan).absolute()) if p.parts[1] in ("root", "home", "tmp")]
-    for path in hidden if systemd else ():
-        tell(
-            f"warning: the service's user cannot read {path}: move it below /opt or /etc, then type this command again"
-        )
+    program = program_for_a_service(Path(plan), warn=systemd)
     backup = backup_of(Path(plan), tell)
     text = render(backup, kind, etcd_image, program)
     if only != "rules" and backup.store.url.partition("://")[0] in OBJECTS:

@@ -77,7 +77,7 @@ def _figures(past: Replay) -> Measured | None:
 def words(earlier: Measured | None, octets: int | None, rate_now: float | None = None) -> str:
     """Return the estimate for a snapshot of this size, or else what was measured. ``rate_now``: bytes per second."""
     if rate_now and octets and not (earlier and earlier.seconds_for(octets)):
-        copy = f"about {duration(math.ceil(octets / rate_now))} to copy"
+        copy = f"roughly {duration(math.ceil(octets / rate_now))} to copy"
         return f"{copy}, at the {size(round(rate_now))}/s measured just now; then each host restores its copy"
     if not earlier:
         return UNKNOWN

@@ -14,10 +14,10 @@ import pytest
 from click.testing import CliRunner
 
 from runbook.backup.schedule.render import render
-from runbook.backup.schedule.systemd import calendar, word
 from runbook.base.errors import UsageError
 from runbook.cli.snapshot.schedule import schedule
 from runbook.model.cron import parse_cron
+from runbook.view.units import calendar, word
 from tests.support.backup_plan import S3, Json, backup, units
 
 needs_systemd = pytest.mark.skipif(

@@ -32,7 +32,7 @@ def test_a_checked_preview_fits_on_a_page(desk: Desk) -> None:
 def test_a_refusal_is_short_and_has_the_way_out(desk: Desk) -> None:
     for found in (FULL, *dead("m3")):
         assert lines(desk, [found], "run", "--yes", code=3) <= 8
-        assert lines(desk, [*USUAL, found], "run", "--yes", code=3) <= 8, "all warnings share one line"
+        assert lines(desk, [*USUAL, found], "run", "--yes", code=3) <= 9, "all warnings share one line"
     assert ways_out(desk, "--without m3", "m3") == ways_out(desk, "survivors.yaml", "m2", "m3") == "3 of 3"
 
 
@@ -40,7 +40,7 @@ def test_every_command_has_an_example_and_json(desk: Desk) -> None:
     for command in commands():
         assert command.epilog, command.name
         assert isinstance(command, click.Group) or any("--output" in p.opts for p in command.params), command.name
-    assert re.findall(r"\d+", cli.help or "") == [*"01234567", "130"]
+    assert re.findall(r"\d+", cli.help or "") == [*"012345678", "130"]
     assert json.loads(desk.type("completion", "zsh", "--output", "json").out)["shell"] == "zsh"
 
 

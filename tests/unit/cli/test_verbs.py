@@ -17,7 +17,17 @@ VERBS = cli.list_commands(click.Context(cli))
 
 def test_the_contracts_verbs_are_there() -> None:
     wanted = {"validate", "preview", "run", "resume", "rollback", "adopt", "status", "runs", "report", "finish"}
-    assert wanted | {"init", "diagnose", "snapshot", "lab", "schema", "completion", "serve"} == set(VERBS)
+    assert wanted | {
+        "init",
+        "diagnose",
+        "snapshot",
+        "lab",
+        "schema",
+        "completion",
+        "serve",
+        "drill",
+        "evidence",
+    } == set(VERBS)
 
 
 @pytest.mark.parametrize("verb", VERBS)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib.resources
 import json
 import subprocess
 import sys
@@ -19,7 +18,7 @@ from runbook.model.webhook import UrlFrom, Webhook
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import load, load_backup, load_with_warnings, pinned_differences, read, validate
-from runbook.planfile.schema import resolved, schema
+from runbook.planfile.schema import path_of, resolved, schema
 from tests.support.golden import golden
 
 ROOT = Path(__file__).parents[3]
@@ -165,7 +164,7 @@ def test_the_schema_is_closed_and_its_formats_known() -> None:
 
 
 def test_the_schema_comes_with_the_package() -> None:
-    text = importlib.resources.files("runbook.schemas").joinpath("plan.schema.json").read_text()
+    text = path_of("EtcdRestore").read_text()
     assert json.loads(text) == json.loads((ROOT / "schemas" / "plan.schema.json").read_text())
 
 

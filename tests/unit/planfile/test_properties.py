@@ -346,6 +346,8 @@ SAFE = {
     "rbac": r"[A-Za-z0-9][A-Za-z0-9/:._-]*",
     "sha256": r"[0-9a-fA-F]*",
     "duration-go": r"[0-9.][0-9.a-zµμ]*",
+    "age": r"[0-9.][0-9.a-zµμ]*",
+    "signer": r"ssh-ed25519 [ -~]+",
     "member-or-place": r"[A-Za-z0-9][A-Za-z0-9._-]*",
     "endpoint-or-empty": r"(https?://[A-Za-z0-9._:/\[\]-]+)?",
     "region-or-empty": r"([A-Za-z0-9][A-Za-z0-9-]*)?",

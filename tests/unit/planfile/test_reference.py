@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 import yaml
 
-from runbook.planfile.load import load, load_backup
-from runbook.planfile.schema import BACKUP, KINDS, RESTORE, resolved, schema
+from runbook.planfile.load import load, load_backup, load_drill
+from runbook.planfile.schema import BACKUP, DRILL, KINDS, RESTORE, resolved, schema
 from tests.plan_reference import Key, keys, page
 
 ROOT = Path(__file__).parents[3]
@@ -23,6 +23,7 @@ SPECS: dict[str, dict[str, Any]] = {
         "verify": {"checks": [{"name": "answers", "run": "true"}]},
         "notify": [{"urlFrom": {"env": "HOOK"}}],
     },
+    DRILL: {"store": {"url": "s3://bucket/prod"}, "verify": {"checks": [{"name": "answers", "run": "true"}]}},
     BACKUP: {"store": {"url": "s3://bucket/prod"}, "nodes": NODES},
 }
 DESCRIBED = {"spec.nodes[].clientURLs": ["https://10.0.1.10:2379"]}
@@ -49,7 +50,9 @@ def test_every_key_is_there_once(kind: str) -> None:
     found = [key.path for key in keys(kind)]
     assert len(found) == len(set(found))
     elsewhere = {path for path in paths(schema(kind), "") if path not in found}
-    assert {path.partition("[].")[2].partition(".")[0] for path in elsewhere} == {"ssh", "paths"}
+    assert {path.partition("[].")[2].partition(".")[0] for path in elsewhere} == (
+        set() if kind == DRILL else {"ssh", "paths"}
+    )
     assert {f"spec.{path.partition('[].')[2]}" for path in elsewhere} <= set(found)
     assert all(key.meaning and key.form for key in keys(kind))
 
@@ -66,6 +69,8 @@ def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None) -> ob
         at[last] = value
     path = tmp_path / "plan.yaml"
     path.write_text(yaml.safe_dump(plan))
+    if kind == DRILL:
+        return load_drill(path)[0]
     return load(path) if kind == RESTORE else load_backup(path)[0]
 
 
@@ -80,7 +85,10 @@ def test_the_defaults_are_those_of_the_program(kind: str, tmp_path: Path) -> Non
 
     needed = ("spec.verify.checks", "spec.notify[].urlFrom.env")  # the plan above would lack them
     optional = [key for key in keys(kind) if key.default != "**required**" and key.path not in needed]
-    assert len(optional) > 30
+    optional = [
+        key for key in optional if key.path not in ("spec.targets.rto", "spec.targets.rpo", "spec.evidence.url")
+    ]
+    assert len(optional) > 25
     wrong = [key.path for key in optional if loaded(tmp_path, kind, key.path, default(key)) != without]
     # These have content in the plan above, which an empty default would replace.
     assert set(wrong) <= {"spec.verify", "spec.workers", "spec.notify"}

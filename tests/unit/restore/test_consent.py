@@ -164,8 +164,8 @@ def test_without_a_question_nothing_is_checked_twice(desk: Desk, questions: list
     assert len(all_runs()) == 1
 
 
-@pytest.mark.parametrize(("seconds", "times"), [(1, 3), (25, 2)])
-def test_checks_that_wait_for_a_dead_cluster_run_once_after_the_consent(desk: Desk, seconds: int, times: int) -> None:
+@pytest.mark.parametrize("seconds", [1, 25])
+def test_even_slow_checks_run_again_under_the_lock(desk: Desk, seconds: int) -> None:
     groups: list[str] = []
 
     def inspect(group: str, *_: Any, **__: Any) -> list[Finding]:
@@ -177,7 +177,7 @@ def test_checks_that_wait_for_a_dead_cluster_run_once_after_the_consent(desk: De
     everywhere(desk.patch, "runbook.restore.preflight.inspect", inspect)
     everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: lambda _: None)
     desk.type("run", str(desk.plan_path))
-    assert groups.count("preflight") == times
+    assert groups.count("preflight") == 3
 
 
 def test_a_doubtful_way_back_is_not_promised(desk: Desk, questions: list[str]) -> None:

@@ -96,7 +96,7 @@ def appended() -> set[str]:
 def test_the_schema_has_all_events_and_no_others() -> None:
     from runbook.engine.last_copy import EVENT
 
-    assert set(kinds()) == (appended() | {EVENT} | PRINTED) - BEFORE
+    assert set(kinds()) == (appended() | {EVENT, "phase", "verdict"} | PRINTED) - BEFORE
     assert set(kinds()) >= journal_schema.KNOWN - BEFORE
 
 

@@ -212,7 +212,7 @@ def test_a_wait_says_what_is_lacking() -> None:
         ss = next(q for q in StartEtcd().done(targets[0]).questions if q.says == "port 2379 open")
         view.answered("m1", ss.ask, Result(0, "LISTEN 0 4096 *:2379 *:*"))
         view.answered("m2", ss.ask, Result(0, ""))
-        view.answered("m3", ss.ask, Result(None, err="m3 (10.0.1.12:22): no answer within 10s; check it"))
+        view.answered("m3", ss.ask, Result(None, err="no answer within 10s; check it"))
         view.answered("m9", ss.ask, Result(0, ""))
         said = ended(view, out, began, 42)
         assert re.search(r"42 s .* m2: .* 2379; m3: no answer within 10s; check it", said)

@@ -21,12 +21,12 @@ Quote = Callable[[object, str], str]
 """Returns a value as it is written on a given line of the template."""
 
 
-def fill(template: str, values: Mapping[str, object], quote: Quote) -> str:
-    """Return a filled template. ``quote`` is for values; comments and texts only get invisible characters escaped."""
+def fill(package: str, template: str, values: Mapping[str, object], quote: Quote) -> str:
+    """Fill a template of that package. ``quote`` is for values; comments and texts are only made printable."""
     lines: list[str] = []
     comments: list[str] = []
     text = sys.maxsize  # the indentation of the key with the current text
-    for line in resources.files(__package__).joinpath("templates", template).read_text("utf-8").splitlines():
+    for line in resources.files(package).joinpath("templates", template).read_text("utf-8").splitlines():
         indent = len(line) - len(line.lstrip())
         text = text if indent > text else indent if _TEXT.search(line) else sys.maxsize
         comment = line.lstrip().startswith("#")

@@ -1,0 +1,76 @@
+"""Signatures in OpenSSH's format (PROTOCOL.sshsig).
+
+Signing needs no other program, so it works in a minimal image. `ssh-keygen` verifies, and reads the allowed signers.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import subprocess
+import tempfile
+from pathlib import Path
+from typing import TYPE_CHECKING, TypeAlias
+
+from runbook.base.errors import Unavailable
+
+if TYPE_CHECKING:
+    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+Key: TypeAlias = "Ed25519PrivateKey"
+_MAGIC, _VERSION, _ALGORITHM = b"SSHSIG", (1).to_bytes(4, "big"), b"ssh-ed25519"
+
+
+def sign(data: bytes, key: Key, namespace: str) -> bytes:
+    """Return what `ssh-keygen -Y sign` writes."""
+    scope = _strings(namespace.encode(), b"", b"sha512")
+    signature = key.sign(_MAGIC + scope + _strings(hashlib.sha512(data).digest()))
+    return _armored(_MAGIC + _VERSION + _strings(_public(key)) + scope + _strings(_strings(_ALGORITHM, signature)))
+
+
+def signer(data: bytes, signature: bytes, allowed: bytes, namespace: str) -> str:
+    """Return the principal in this allowed-signers text who signed the data, or "". Raises Unavailable."""
+    try:
+        blob = base64.b64decode(b"".join(signature.splitlines()[1:-1]))
+    except ValueError:
+        return ""
+    # OpenSSH ignores text after the signature, and accepts the version 0.
+    if signature != _armored(blob) or not blob.startswith(_MAGIC + _VERSION):
+        return ""
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "signature").write_bytes(signature)
+        Path(folder, "allowed").write_bytes(allowed)
+        both = ("-f", f"{folder}/allowed", "-s", f"{folder}/signature")
+        for principal in _keygen(b"", "find-principals", *both).stdout.decode(errors="replace").splitlines():
+            if _keygen(data, "verify", *both, "-n", namespace, "-I", principal).returncode == 0:
+                return principal
+    return ""
+
+
+def fingerprint(key: Key) -> str:
+    """Return what `ssh-keygen -l` prints for the key."""
+    return "SHA256:" + base64.b64encode(hashlib.sha256(_public(key)).digest()).decode().rstrip("=")
+
+
+def _keygen(data: bytes, *words: str) -> subprocess.CompletedProcess[bytes]:
+    try:
+        done = subprocess.run(["ssh-keygen", "-Y", *words], input=data, capture_output=True, timeout=60, check=False)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise Unavailable(f"cannot run ssh-keygen: {error}", reference="ssh-keygen-missing") from error
+    if b"usage: ssh-keygen" in done.stderr:
+        raise Unavailable("ssh-keygen is too old to verify signatures", reference="ssh-keygen-missing")
+    return done
+
+
+def _public(key: Key) -> bytes:
+    return _strings(_ALGORITHM, key.public_key().public_bytes_raw())
+
+
+def _strings(*values: bytes) -> bytes:
+    return b"".join(len(value).to_bytes(4, "big") + value for value in values)
+
+
+def _armored(blob: bytes) -> bytes:
+    text = base64.b64encode(blob)
+    lines = [text[at : at + 70] for at in range(0, len(text), 70)]
+    return b"\n".join([b"-----BEGIN SSH SIGNATURE-----", *lines, b"-----END SSH SIGNATURE-----", b""])

@@ -1,0 +1,29 @@
+"""Test a restore, and write signed evidence."""
+
+from __future__ import annotations
+
+import click
+
+from runbook.cli.explained import Explained
+
+
+class _Drills(Explained):
+    """`drill PLAN` is short for `drill run PLAN`."""
+
+    package = "runbook.cli.drill"
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        named = bool(args) and args[0] in (*self.list_commands(ctx), *ctx.help_option_names)
+        return super().parse_args(ctx, args if named or ctx.resilient_parsing else ["run", *args])
+
+
+@click.group(
+    cls=_Drills,
+    subcommand_metavar="[PLAN|URL] [--level data|api|cluster] | COMMAND",
+    epilog="Example: runbook drill 's3://backups/prod?latest=verified'",
+)
+def drill() -> None:
+    """Prove that a snapshot can be restored, time the restore, and write signed evidence next to the snapshot.
+
+    `runbook drill PLAN` is short for `runbook drill run PLAN`. `runbook drill run --help` lists the options.
+    """

@@ -1,0 +1,81 @@
+"""Run a drill."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import click
+
+from runbook.base.text import as_json, printable, visible
+from runbook.cli.explained import explain
+from runbook.cli.snapshot.options import ENDPOINT, IDENTITY, OUTPUT, REGION
+from runbook.cli.snapshot.output import tell
+from runbook.drill import run as drills
+from runbook.drill.evidence import pages
+from runbook.drill.plan import drill_of, store_of
+from runbook.model.drill_plan import LEVELS
+from runbook.view.progress.json_lines import FORMAT
+
+PATH = click.Path(path_type=Path)
+
+
+@click.command(epilog="Example: runbook drill run drill.yaml --level api")
+@click.argument("what", metavar="[PLAN|URL]", default="drill.yaml")
+@click.option("--level", type=click.Choice(LEVELS), help="How far to go. Default: the plan's level, or data.")
+@click.option("--etcd", type=PATH, metavar="DIR", help="Directory with etcd, etcdctl and etcdutl.")
+@click.option("--apiserver", type=PATH, help="A real kube-apiserver, for the levels api and cluster.")
+@click.option("--encryption-config", type=PATH, help="The cluster's EncryptionConfiguration, to read Secrets.")
+@click.option("--sign", type=PATH, help="Ed25519 SSH key that signs the evidence. Default: this machine's own.")
+@click.option("--evidence", metavar="STORE", help="Where the evidence goes. Default: next to the snapshot.")
+@IDENTITY
+@ENDPOINT
+@REGION
+@OUTPUT
+@click.pass_context
+def run(ctx: click.Context, /, what: str, endpoint: str, region: str, output: str, **settings: Any) -> None:
+    """Restore a snapshot on this machine, check the result, and write signed evidence. Logs in to no real host.
+
+    Give a drill plan (default: drill.yaml), a snapshot file, STORE/NAME or STORE?latest=verified.
+
+    Levels, each with the ones before it. data: a throwaway etcd serves the snapshot. api: a real kube-apiserver reads
+    every kind. cluster: the whole restore runs on a lab, and is killed and resumed once; needs root.
+
+    Exit codes: 0 passed · 3 failed · 7 restored, but a target was missed · 8 a store or a program was not available.
+    """
+    settings["evidence"] = settings["evidence"] and store_of(settings["evidence"])
+    drill = drill_of(what, tell)
+    store = replace(drill.store, endpoint=endpoint or drill.store.endpoint, region=region or drill.store.region)
+    drill = replace(drill, store=store, **{name: value for name, value in settings.items() if value})
+
+    def emit(event: dict[str, Any]) -> None:
+        if output == "text":
+            tell(printable(event["message"]))
+            return
+        if not ctx.meta.get("streaming"):
+            ctx.meta["streaming"] = True
+            click.echo(as_json(FORMAT))
+        click.echo(as_json(event))
+
+    outcome = drills.run(drill, emit, tell)
+    result, error = outcome.statement["predicate"], outcome.error
+    if error:
+        explain(error, shlex.join(["runbook", *ctx.meta["words"]]))
+        error.told = True
+    if output == "json":
+        ended = error.document() if error else {"exit_code": 0, "error": None}
+        emit(
+            {"event": "result", "message": pages.title(result), "evidence": outcome.evidence, "drill": result, **ended}
+        )
+    else:
+        click.echo(visible(_summary(result, outcome.evidence)))
+    if error:
+        raise error
+
+
+def _summary(result: dict[str, Any], evidence: str) -> str:
+    rows = {"Data age:": pages.seconds(result["rpo_seconds"]), "Recovery time:": pages.seconds(result["rto_seconds"])}
+    rows = ({} if result["failure"] else rows) | {"Evidence:": evidence or "not stored"}
+    return "\n".join([pages.title(result), *(f"{label:15}{text}" for label, text in rows.items())])

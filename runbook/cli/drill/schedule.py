@@ -1,0 +1,33 @@
+"""Print a CronJob or a timer for a drill plan."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from runbook.cli.installed import program_for_a_service
+from runbook.cli.options import OUTPUT, PLAN
+from runbook.cli.snapshot.output import show, tell
+from runbook.drill.schedule import render
+from runbook.planfile.load import load_drill
+
+
+@click.command(epilog="Example: runbook drill schedule drill.yaml | kubectl apply -f -")
+@PLAN
+@click.option("--systemd", is_flag=True, help="Print a timer and a service.")
+@click.option("--only", type=click.Choice(["cronjob", "rules"]), help="Print only the CronJob, or only the alerts.")
+@OUTPUT
+def schedule(plan: Path, systemd: bool, only: str | None, output: str) -> None:
+    """Print a CronJob with alerts for a drill plan, or a systemd timer. Connects to nothing.
+
+    The alerts of `--only rules` also cover a timer, if the plan has spec.metrics.
+    """
+    if systemd and only:
+        raise click.UsageError("--systemd and --only cannot be used together")
+    drill, warnings = load_drill(plan)
+    for warning in warnings:
+        tell(str(warning))
+    kind = "systemd" if systemd else only or "kubernetes"
+    text = render(drill, kind, program_for_a_service(plan, warn=systemd and not drill.includes("cluster")))
+    show({"kind": kind, "text": text}, text.rstrip("\n"), output)

@@ -1,0 +1,27 @@
+"""List the drills in a store."""
+
+from __future__ import annotations
+
+import click
+
+from runbook.cli.evidence.options import SIGNERS
+from runbook.cli.snapshot.options import ENDPOINT, OUTPUT, REGION
+from runbook.cli.snapshot.output import show
+from runbook.drill.evidence.audit import Policy, in_store, table
+from runbook.drill.plan import store_of
+from runbook.model.plan import Place
+
+
+@click.command("list", epilog="Example: runbook evidence list s3://backups/prod --allowed-signers signers")
+@click.argument("store")
+@SIGNERS()
+@ENDPOINT
+@REGION
+@OUTPUT
+def list_(store: str, allowed_signers: bytes | None, endpoint: str, region: str, output: str) -> None:
+    """List each drill with the age of its data, its recovery time and its result.
+
+    STORE is a URL or a directory. Without --allowed-signers, no signature is checked.
+    """
+    audited = in_store(Place(store_of(store), endpoint, region), Policy(allowed_signers))
+    show({"evidence": [one.document() for one in audited]}, table(audited), output)

@@ -1,0 +1,54 @@
+"""Verify the signed statements of drills."""
+
+from __future__ import annotations
+
+import click
+
+from runbook.cli.evidence.options import SIGNERS
+from runbook.cli.explained import explain
+from runbook.cli.snapshot.options import ENDPOINT, OUTPUT, REGION
+from runbook.cli.snapshot.output import show
+from runbook.drill.evidence.audit import Policy, in_store, table
+from runbook.drill.plan import store_of
+from runbook.model.drill_plan import LEVELS
+from runbook.model.durations import parse_age
+from runbook.model.plan import Place
+
+
+@click.command(epilog="Example: runbook evidence verify *.drill.json --allowed-signers signers --max-age 24h")
+@click.argument("files", metavar="FILE|URL...", nargs=-1, required=True)
+@SIGNERS(required=True)
+@click.option("--cluster", default="", metavar="NAME", help="Refuse evidence about any other cluster.")
+@click.option(
+    "--max-age", type=parse_age, default="168h", show_default=True, metavar="TIME", help="Refuse older evidence."
+)
+@click.option("--level", type=click.Choice(LEVELS), default=LEVELS[0], help="Refuse drills below this level.")
+@ENDPOINT
+@REGION
+@OUTPUT
+def verify(
+    files: tuple[str, ...],
+    allowed_signers: bytes,
+    level: str,
+    cluster: str,
+    max_age: float,
+    endpoint: str,
+    region: str,
+    output: str,
+) -> None:
+    """Check that an allowed key signed each statement, and that its drill passed recently. Exit code 3 if not.
+
+    The signature is FILE.sig. A statement under another name than its own is refused as a replay.
+    """
+    policy, audited = Policy(allowed_signers, cluster, max_age, level), []
+    for file in files:
+        folder, slash, name = file.rstrip("/").rpartition("/")
+        audited += in_store(Place(store_of(folder + slash), endpoint, region), policy, name or ".")
+    error = next((one.refusal for one in audited if one.refusal), None)
+    if error:
+        explain(error, "runbook evidence verify --help")
+        error.told = True
+    ended = error.document() if error else {"exit_code": 0}
+    show({"evidence": [one.document() for one in audited], **ended}, table(audited), output)
+    if error:
+        raise error

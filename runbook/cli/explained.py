@@ -1,0 +1,38 @@
+"""A group of verbs that never change a cluster."""
+
+from __future__ import annotations
+
+import signal
+from typing import Any
+
+import click
+
+from runbook.base.errors import Interrupted, NextStep, RunbookError
+from runbook.base.process import USUAL, polite_end
+from runbook.base.references import ERRORS
+from runbook.cli.verbs import Verbs
+
+UNCHANGED = "no cluster and no snapshot was changed"
+
+
+def explain(error: RunbookError, command: str) -> None:
+    """Give an error the cause and the remedy of its reference, and the next command."""
+    cause, remedy = ERRORS[error.reference]
+    error.true, error.means, error.next = UNCHANGED, f"{cause}\n{remedy}", (NextStep(command),)
+
+
+class Explained(Verbs):
+    """Completes errors that have only a message. SIGTERM and SIGHUP act like Ctrl-C, so that cleanup runs."""
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Run the verb."""
+        try:
+            with polite_end((*USUAL, signal.SIGHUP)):
+                return super().invoke(ctx)
+        except KeyboardInterrupt:
+            means = "the command has no result, and its temporary files are removed"
+            raise Interrupted("interrupted", reference="interrupted", true=UNCHANGED, means=means) from None
+        except RunbookError as error:
+            if not error.true:
+                explain(error, f"{ctx.command_path} {ctx.invoked_subcommand} --help")
+            raise

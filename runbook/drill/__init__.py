@@ -1,0 +1,1 @@
+"""Drills: restore a real snapshot into something throwaway, time it, and keep signed evidence."""

@@ -1,0 +1,101 @@
+"""List every kind of a snapshot through an API server, which decodes and decrypts each object."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from urllib.parse import quote
+
+from runbook.drill.record import Json, Record
+from runbook.lab.guest.jsonhttp import Client
+
+PAGE = 25
+"""Objects per request. One object may have 1.5 MiB."""
+INTERNAL = frozenset(["other", "masterleases", "peerserverleases", "ranges"])
+"""Keys that the API does not offer as objects."""
+CHANGING = frozenset(
+    [
+        "events",
+        "leases",
+        "ipaddresses",
+        "flowschemas",
+        "prioritylevelconfigurations",
+        "apiservices.apiregistration.k8s.io",
+    ]
+)
+"""Kinds that expire, or that a starting API server removes itself."""
+BLOCKED = "/dev/null/blocked"
+"""The socket to which the API server sends its connections to the real cluster. It cannot exist."""
+STORED_AS = {"replicationcontrollers": "controllers", "ingresses": "ingress"}
+DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+
+
+class Unlisted(Exception):
+    """The API server refused a list. Only its status is kept: its message may quote a value."""
+
+    def __init__(self, status: int, answer: Json) -> None:
+        super().__init__(status)
+        self.blocked = BLOCKED in str(answer.get("message"))
+        """The list needs a webhook, which a drill does not call."""
+
+
+def list_all(client: Client, in_file: Mapping[str, int], record: Record) -> None:
+    """Record whether the API lists at least the file's objects of each kind. The API server adds its own."""
+    custom = _custom(client)
+    paths = _built_in(client, set(custom)) | custom
+    kinds = sorted(set(in_file) - INTERNAL)
+    unread = [kind for kind in kinds if kind not in paths]
+    wrong, read = [], {}
+    for kind in (kind for kind in kinds if kind in paths):
+        try:
+            read[kind] = sum(1 for _ in _items(client, paths[kind]))
+        except Unlisted as error:
+            if error.blocked:
+                unread.append(kind)
+            else:
+                wrong.append(f"{kind}: HTTP {error}")
+        else:
+            if read[kind] < in_file[kind] and kind not in CHANGING:
+                wrong.append(f"{kind}: {read[kind]} listed, {in_file[kind]} in the file")
+    saw = "; ".join(wrong) or f"the API lists {sum(read.values())} objects of {len(read)} kinds"
+    record.judge("kinds", bool(read) and not wrong, saw)
+    if unread:
+        why = "this API server does not serve them, or needs a webhook for them"
+        record.note("kinds-not-read", "warned", f"not read, because {why}: {', '.join(unread)}")
+
+
+def _items(client: Client, path: str) -> Iterator[Json]:
+    token = ""
+    while True:
+        status, page = client.request("GET", f"{path}?limit={PAGE}&continue={quote(token)}")
+        if status != 200:
+            raise Unlisted(status, page)
+        yield from page.get("items") or ()
+        if not (token := page["metadata"].get("continue", "")):
+            return
+
+
+def _custom(client: Client) -> dict[str, str]:
+    """Return the path of each custom kind, preferably in its stored version."""
+    paths = {}
+    try:
+        for definition in _items(client, DEFINITIONS):
+            name, spec = definition["metadata"]["name"], definition["spec"]
+            for version in sorted((v for v in spec["versions"] if v["served"]), key=lambda v: v["storage"]):
+                paths[name] = f"/apis/{spec['group']}/{version['name']}/{spec['names']['plural']}"
+    except Unlisted:
+        pass  # the definitions are a kind too, and fail there
+    return paths
+
+
+def _built_in(client: Client, custom: set[str]) -> dict[str, str]:
+    """Return the path of each kind that discovery names, by the names that it may have in etcd."""
+    groups = client.request("GET", "/apis")[1].get("groups", [])
+    versions = [(group["name"], f"/apis/{v['groupVersion']}") for group in groups for v in group["versions"]]
+    paths: dict[str, str] = {}
+    for group, base in [("", "/api/v1"), *versions]:
+        for resource in client.request("GET", base)[1].get("resources", []):
+            name = resource["name"]
+            if "list" in resource["verbs"] and f"{name}.{group}" not in custom:
+                for kind in (STORED_AS.get(name, name), f"{name}.{group}"):
+                    paths.setdefault(kind, f"{base}/{name}")
+    return paths

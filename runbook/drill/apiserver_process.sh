@@ -1,0 +1,10 @@
+# Read-only. Prints the process ID of the running API server.
+
+set -eu
+for id in $(crictl ps -q --label io.kubernetes.pod.namespace=kube-system \
+  --label io.kubernetes.container.name=kube-apiserver); do
+  crictl inspect -o go-template --template '{{.info.pid}}' "$id"
+  exit
+done
+echo "no API server is running" >&2
+exit 1

@@ -1,0 +1,1 @@
+"""The evidence of a drill: its statement, signatures and pages, and their verification."""

@@ -1,0 +1,50 @@
+"""The files of a drill's evidence, and how they reach the store."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+
+from runbook.base import sshsig
+from runbook.drill.evidence import pages, signatures
+from runbook.drill.record import Json
+from runbook.model.drill_plan import Drill
+from runbook.runs.directory import state_dir
+from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.snapshots.stores.files import Files
+from runbook.snapshots.stores.registry import open_store
+
+
+def files(statement: Json, key: sshsig.Key) -> dict[str, bytes]:
+    """Return the content by name. The statement comes last, so a visible statement always has its signature."""
+    result = statement["predicate"]
+    name, data = result["file"], json.dumps(statement, indent=2).encode() + b"\n"
+    stem = name.removesuffix(".json")
+    return {
+        f"{stem}.html": pages.html(result).encode("ascii", "xmlcharrefreplace"),
+        f"{stem}.md": pages.markdown(result).encode(errors="replace"),
+        f"{stem}.dsse": signatures.dsse(data, key),
+        f"{name}.sig": sshsig.sign(data, key, signatures.NAMESPACE),
+        name: data,
+    }
+
+
+def keep(drill: Drill, made: Mapping[str, bytes], tell: Callable[[str], None]) -> tuple[str, str]:
+    """Write the files to the store, or else to this machine. Return the statement's URL, and what went wrong."""
+    try:
+        return _write(open_store(replace(drill.store, url=drill.evidence or drill.store.url), None, tell), made), ""
+    except StoreTrouble as error:
+        trouble = f"the evidence is not in the store: {error}"
+    try:
+        folder = state_dir() / "evidence"
+        folder.mkdir(exist_ok=True)
+        return _write(Files(folder), made), trouble
+    except (StoreTrouble, OSError) as error:
+        return "", f"{trouble}; and not on this machine: {error}"
+
+
+def _write(store: Store, made: Mapping[str, bytes]) -> str:
+    for name, content in made.items():
+        store.write(name, [content])
+    return f"{store.url}/{[*made][-1]}"

@@ -1,0 +1,151 @@
+"""``runbook evidence``: verify statements against the auditor's own list of keys, and list those in a store."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from runbook.base.errors import Refused, Unavailable
+from runbook.base.sshsig import signer
+from runbook.base.text import columns, duration, printable
+from runbook.base.untrusted import load
+from runbook.drill.evidence.pages import RESULTS, seconds
+from runbook.drill.evidence.signatures import NAMESPACE
+from runbook.drill.evidence.statement import PREDICATE, SUFFIX, TYPE
+from runbook.drill.record import Json
+from runbook.model.drill_plan import LEVELS
+from runbook.model.plan import Place
+from runbook.snapshots.catalogue import AHEAD
+from runbook.snapshots.stores.base import NotThere, Store, StoreTrouble
+from runbook.snapshots.stores.registry import open_store
+
+MAX_BYTES = 1 << 20
+TEXTS, FIGURES = ("file", "cluster", "level", "result", "finished"), ("rpo_seconds", "rto_seconds")
+
+
+@dataclass(frozen=True)
+class Policy:
+    """What an auditor accepts. Without ``allowed_signers`` no signature is checked. ``max_age``: seconds, 0 for any."""
+
+    allowed_signers: bytes | None
+    cluster: str = ""
+    max_age: float = 0.0
+    level: str = LEVELS[0]
+
+
+@dataclass(frozen=True)
+class Audited:
+    """One statement. ``facts`` is empty if it is unreadable or its signature is wrong."""
+
+    name: str
+    facts: Json
+    refusal: Refused | None = None
+
+    def document(self) -> Json:
+        """Return the result for programs. ``proven``: an allowed key signed that the drill passed."""
+        error = {"reference": self.refusal.reference, "error": self.refusal.message} if self.refusal else {}
+        return {**self.facts, "file": self.name, "proven": not error and bool(self.facts["signer"]), **error}
+
+
+def audit(name: str, data: bytes, signature: bytes, policy: Policy) -> Audited:
+    """Judge the statement in the file of this name. Raises Unavailable."""
+    facts: Json = {}
+    try:
+        principal = (
+            signer(data, signature, policy.allowed_signers, NAMESPACE) if policy.allowed_signers is not None else None
+        )
+        if principal == "":
+            raise Refused(f"{name} has no valid signature by an allowed signer", reference="evidence-not-signed")
+        facts = _facts(name, data) | {"signer": principal}
+        _accept(name, facts, policy)
+    except Refused as refusal:
+        return Audited(name, facts, refusal)
+    return Audited(name, facts)
+
+
+def _facts(name: str, data: bytes) -> Json:
+    try:
+        statement = load(data)
+        facts = {key: statement["predicate"][key] for key in (*TEXTS, *FIGURES)}
+        facts["missed"] = [name for name in ("rto", "rpo") if name in statement["predicate"]["warnedTests"]]
+        valid = (
+            (statement["_type"], statement["predicateType"]) == (TYPE, PREDICATE)
+            and all(isinstance(facts[key], str) for key in TEXTS)
+            and all(facts[key] is None or 0 <= facts[key] < 1e12 for key in FIGURES)
+            and facts["level"] in LEVELS
+            and facts["result"] in RESULTS
+            and datetime.fromisoformat(facts["finished"]).tzinfo is UTC
+        )
+    except (ValueError, KeyError, TypeError):
+        valid = False
+    if not valid:
+        raise Refused(f"{name} is not the statement of a drill", reference="evidence-invalid")
+    return facts
+
+
+def _accept(name: str, facts: Json, policy: Policy) -> None:
+    age = datetime.now(UTC) - datetime.fromisoformat(facts["finished"])
+    if facts["file"] != name:
+        raise Refused(f"{name} is a copy of {facts['file']}", reference="evidence-replayed")
+    if policy.cluster not in ("", facts["cluster"]):
+        raise Refused(f"{name} is not about {policy.cluster}", reference="evidence-other-cluster")
+    if age < -AHEAD:
+        raise Refused(f"{name} is dated in the future", reference="evidence-stale")
+    if policy.max_age and age.total_seconds() > policy.max_age:
+        raise Refused(f"{name} is older than {duration(policy.max_age)}", reference="evidence-stale")
+    if facts["result"] == "FAILED":
+        raise Refused(f"{name} says that the drill failed", reference="evidence-of-failure")
+    if facts["missed"]:
+        raise Refused(f"{name} says that the drill missed a target", reference="drill-target-missed")
+    if LEVELS.index(facts["level"]) < LEVELS.index(policy.level):
+        raise Refused(f"{name} is only of the level {facts['level']}", reference="evidence-level-too-low")
+
+
+def in_store(place: Place, policy: Policy, name: str = "") -> list[Audited]:
+    """Judge the statement of this name, or all statements, by cluster and time. Raises Unavailable."""
+    try:
+        store = open_store(place, None)
+        names = [name] if name else sorted(entry.name for entry in store.entries() if entry.name.endswith(SUFFIX))
+        with ThreadPoolExecutor(max(2, store.at_once)) as pool:
+            return list(pool.map(lambda one: _stored(store, one, policy), names))
+    except StoreTrouble as error:
+        raise Unavailable(str(error), reference="store-failed") from error
+
+
+def _stored(store: Store, name: str, policy: Policy) -> Audited:
+    try:
+        data, signature = _read(store, name), _read(store, f"{name}.sig") if policy.allowed_signers else b""
+    except StoreTrouble as error:
+        if error.reason in ("unreachable", "server-error"):
+            raise
+        return Audited(name, {}, Refused(str(error), reference="store-failed"))
+    if not data:
+        return Audited(name, {}, Refused(f"{name} is missing, empty or too large", reference="evidence-invalid"))
+    return audit(name, data, signature, policy)
+
+
+def _read(store: Store, name: str) -> bytes:
+    """Return b"" for a missing or oversized file: one such file must not hide the other evidence."""
+    data = b""
+    try:
+        for piece in store.read(name):
+            if len(data := data + piece) > MAX_BYTES:
+                return b""
+    except NotThere:
+        return b""
+    return data
+
+
+def table(audited: Sequence[Audited]) -> str:
+    """Return one line for each statement."""
+    rows = [["EVIDENCE", "LEVEL", "DATA AGE", "RECOVERY", "SIGNED BY", "RESULT"]]
+    for one in audited:
+        facts = one.facts
+        known = (
+            [facts["level"], *(seconds(facts[k]) for k in FIGURES), facts["signer"] or "NOT CHECKED"] if facts else []
+        )
+        result = f"NOT PROVEN [{one.refusal.reference}]" if one.refusal else RESULTS[facts["result"]]
+        rows.append([printable(cell) for cell in (one.name, *(known or "----"), result)])
+    return "\n".join(columns(rows)) if audited else "there is no evidence of a drill"

@@ -1,0 +1,67 @@
+"""A statement's predicate for people, as Markdown and as one HTML page."""
+
+from __future__ import annotations
+
+import re
+from importlib import resources
+
+from runbook.base.text import duration, printable
+from runbook.drill.record import PHASES, Json
+from runbook.view.report.html import environment
+
+RESULTS = {"PASSED": "passed", "WARNED": "passed with warnings", "FAILED": "failed"}
+Table = tuple[str, tuple[str, ...], list[tuple[str, ...]]]
+
+
+def seconds(value: float | None) -> str:
+    """Format a figure that may not have been measured."""
+    return "unknown" if value is None else duration(value)
+
+
+def title(result: Json) -> str:
+    """Return the result in one line."""
+    return f"Drill of {result['cluster']} at the level {result['level']}: {RESULTS[result['result']]}"
+
+
+def _tables(result: Json) -> list[Table]:
+    snapshot, failure, run = result["snapshot"], result["failure"], result["run"] or {}
+    facts = {
+        "Failure": failure and f"{failure['error']} [{failure['reference']}]",
+        "Finished": result["finished"],
+        "Age of the data (RPO)": seconds(result["rpo_seconds"]),
+        "Recovery time (RTO)": seconds(result["rto_seconds"]),
+        "Store": result["store"],
+        "Snapshot": snapshot.get("name"),
+        "Taken": snapshot.get("taken"),
+        "SHA-256": snapshot.get("sha256"),
+        "Run by": f"{result['operator']}@{result['host']}",
+        "Versions": ", ".join(f"{name} {version}" for name, version in result["versions"].items()),
+        "Journal head": run.get("journal_head"),
+        "Signed statement": f"{result['file']} (this page is not signed)",
+    }
+    tables: list[Table] = [
+        ("Result", ("fact", "value"), [(name, value) for name, value in facts.items() if value]),
+        ("Checks", ("check", "verdict", "finding"), [(c["check"], c["verdict"], c["saw"]) for c in result["checks"]]),
+        ("Phases", ("phase", "time"), [(PHASES[name], duration(took)) for name, took in result["phases"].items()]),
+        ("Steps", ("step", "time"), [(name, duration(took)) for name, took in run.get("steps", {}).items()]),
+        ("Objects", ("kind", "count"), [(kind, str(count)) for kind, count in snapshot.get("kinds", {}).items()]),
+    ]
+    return [table for table in tables if table[2]]
+
+
+def markdown(result: Json) -> str:
+    """Return the page as Markdown. Text from a snapshot or a store stays text."""
+    lines = [f"# {title(result)}"]
+    for heading, head, rows in _tables(result):
+        lines += ["", f"## {heading}", ""]
+        for row in (head, ("---",) * len(head), *rows):
+            cells = (re.sub(r"[\\`*_<>\[\]|&]", r"\\\g<0>", printable(cell)) for cell in row)
+            lines.append(f"| {' | '.join(cells)} |")
+    return "\n".join([*lines, ""])
+
+
+def html(result: Json) -> str:
+    """Return a page that needs no other file."""
+    templates = resources.files("runbook.drill") / "templates"
+    page = environment(lambda name: (templates / name).read_text("utf-8")).get_template("evidence.html")
+    return page.render(title=title(result), result=result["result"], tables=_tables(result))

@@ -1,0 +1,56 @@
+"""The key that signs evidence, and the DSSE envelope."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import json
+import os
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+from runbook.base.errors import UsageError
+from runbook.base.sshsig import Key, fingerprint
+from runbook.lab.pki import ssh_key
+from runbook.runs.directory import holder, state_dir
+from runbook.snapshots.signing_key import load_key
+
+NAMESPACE = "runbook-drill"
+PAYLOAD = "application/vnd.in-toto+json"
+
+
+def signing_key(file: Path | None, tell: Callable[[str], None]) -> Key:
+    """Load the key in ``file``, or else this machine's key, which is created once. Raises UsageError."""
+    try:
+        return load_key(file or _own_key(tell))
+    except OSError as error:
+        raise UsageError(f"cannot create a signing key: {error}", reference="signing-key-invalid") from error
+
+
+def own_signers() -> Path:
+    """Return the allowed-signers file for this machine's key."""
+    return state_dir() / "drill-key" / "allowed_signers"
+
+
+def _own_key(tell: Callable[[str], None]) -> Path:
+    signers = own_signers()
+    if not signers.parent.exists():
+        private, public = ssh_key(NAMESPACE)
+        with tempfile.TemporaryDirectory(dir=state_dir()) as folder:
+            Path(folder, "key").touch(0o600)
+            Path(folder, "key").write_bytes(private)
+            Path(folder, signers.name).write_bytes(f'{holder()} namespaces="{NAMESPACE}" '.encode() + public)
+            with contextlib.suppress(OSError):  # another drill was faster
+                os.rename(folder, signers.parent)
+                tell(f"created a signing key for this machine; an auditor needs a copy of {signers}")
+    return signers.with_name("key")
+
+
+def dsse(data: bytes, key: Key) -> bytes:
+    """Return the envelope for in-toto's tools. The key's ID is its SSH fingerprint."""
+    signature = key.sign(f"DSSEv1 {len(PAYLOAD)} {PAYLOAD} {len(data)} ".encode() + data)
+    signed = [{"keyid": fingerprint(key), "sig": base64.b64encode(signature).decode()}]
+    return json.dumps(
+        {"payloadType": PAYLOAD, "payload": base64.b64encode(data).decode(), "signatures": signed}
+    ).encode()

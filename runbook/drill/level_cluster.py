@@ -1,0 +1,143 @@
+"""The level *cluster*: `runbook run` restores the snapshot on a lab, is killed in the outage, and is resumed.
+
+The lab has real sshd and etcd. Its kubelets and API servers are stand-ins, which cannot decode real objects.
+So the level *api* checks the objects, and this level checks the procedure and the data of each member.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import time
+from pathlib import Path
+
+import yaml
+
+from runbook.base.clock import between
+from runbook.base.errors import Refused, Unavailable
+from runbook.base.text import duration
+from runbook.drill.level_data import QUOTA, RESTORE, differences, kinds
+from runbook.drill.record import Json, Record
+from runbook.drill.sandbox import RUNBOOK, Sandbox
+from runbook.drill.snapshot import Verified
+from runbook.lab import Lab
+from runbook.lab.errors import LabError
+from runbook.lab.fill import etcd_of
+from runbook.model.drill_plan import Drill
+from runbook.model.plan import Cluster
+from runbook.planfile.load import load
+from runbook.procedures.registry import for_plan
+from runbook.procedures.replay import replay
+from runbook.runs import journal
+from runbook.runs.run_state import at
+
+LARGE = 1 << 30
+"""Bytes: half of etcd's default quota."""
+KEYS = "/etc/kubernetes/pki/encryption.yaml"
+
+
+def prove(box: Sandbox, drill: Drill, programs: Path, snapshot: Verified, record: Record) -> None:
+    """Boot a lab with the etcd in the directory ``programs``, and restore. Raises Refused and Unavailable."""
+    nodes = drill.nodes or len(snapshot.content.members) or 1
+    disk = str((6 << 30) + 3 * snapshot.path.stat().st_size)
+    try:
+        with record.phase("lab"):
+            lab = Lab.up(box.lab_name(), nodes=nodes, etcd=str(programs), disk=disk, wait=180)
+            _configure(lab, drill.encryption_config, snapshot.path.stat().st_size)
+    except LabError as error:
+        raise Unavailable(str(error), reference="drill-machine-failed") from error
+    plan = box.directory / "plan.yaml"
+    plan.write_text(json.dumps(_plan(lab, snapshot)))
+    with record.phase("procedure"):
+        _kill_and_resume(box, plan)
+    record.run = {"nodes": nodes, **_figures(next(box.directory.glob("state/runs/*/journal.jsonl")))}
+    outage = duration(record.run["outage_seconds"])
+    record.note("procedure", "passed", f"the restore was killed and resumed on {nodes} nodes; outage {outage}")
+    lab.in_operator(lambda: _compare(lab, snapshot, record))
+
+
+def _plan(lab: Lab, snapshot: Verified) -> Json:
+    spec = {
+        "snapshot": {"from": snapshot.path.as_uri()},
+        "nodes": [{"name": h.name, "host": h.ip, "peerURLs": [f"https://{h.ip}:2380"]} for h in lab.nodes],
+        "ssh": {"identityFile": str(lab.identity), "knownHostsFile": str(lab.known_hosts)},
+        "verify": {"nodesReady": False, "pods": False},
+    }
+    return {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "drill"}, "spec": spec}
+
+
+def _configure(lab: Lab, keys: Path | None, size: int) -> None:
+    """The procedure refuses a snapshot that the hosts have no keys for, or that exceeds etcd's quota."""
+    for host in lab.nodes:
+        if keys:
+            _install(lab, host.name, KEYS, keys.read_text("utf-8"))
+            _add_flag(lab, host.name, "kube-apiserver", f"--encryption-provider-config={KEYS}")
+        if size > LARGE:
+            _add_flag(lab, host.name, "etcd", f"--quota-backend-bytes={QUOTA}")
+    lab.wait_healthy(180)
+
+
+def _add_flag(lab: Lab, host: str, component: str, flag: str) -> None:
+    manifest = f"/etc/kubernetes/manifests/{component}.yaml"
+    pod = yaml.safe_load(lab.exec(host, ["cat", manifest], check=True).stdout)
+    pod["spec"]["containers"][0]["command"].append(flag)
+    old = lab.exec(host, ["crictl", "ps", "-q", "--name", component], check=True).stdout.split()
+    _install(lab, host, manifest, json.dumps(pod))
+    lab.exec(host, ["crictl", "stop", *old])  # open watches would keep it for 30 s
+
+
+def _install(lab: Lab, host: str, path: str, text: str) -> None:
+    lab.exec(host, ["install", "-m", "600", "/dev/stdin", path], text, check=True)
+
+
+def _kill_and_resume(box: Sandbox, plan: Path) -> None:
+    """Kill `run` once the first host has the restored data in place."""
+    env = {"RUNBOOK_STATE_DIR": str(box.directory / "state")}
+    swapped = {"event": "end", "step": for_plan(load(plan)).roles.swap}.items()
+    process = box.start("runbook", [*RUNBOOK, "run", plan, "--yes", "--output=json"], env)
+    limit = time.monotonic() + RESTORE
+    while not any(swapped <= event.items() for event in _events(box)):
+        if box.wait(process, 0.1) is not None or time.monotonic() > limit:
+            raise _failure(box)
+    if process.poll() is not None:
+        raise _failure(box)
+    process.kill()
+    process.wait()
+    if box.wait(box.start("runbook", [*RUNBOOK, "resume", "--output=json"], env), RESTORE) != 0:
+        raise _failure(box)
+
+
+def _events(box: Sandbox) -> list[Json]:
+    events = []
+    for line in box.log("runbook").read_bytes().splitlines():
+        with contextlib.suppress(ValueError):  # a message for people, or a line that is still being written
+            events += [json.loads(line)] if line.startswith(b"{") else []
+    return events
+
+
+def _failure(box: Sandbox) -> Refused:
+    last = (_events(box) or [{}])[-1]
+    said = last.get("error") or last.get("message") or "no output"
+    return Refused(f"the restore on the lab failed: {said}", reference="drill-procedure-failed")
+
+
+def _figures(file: Path) -> Json:
+    """Return the outage and each step in seconds, and the head of the journal's chain."""
+    past = replay(journal.read(file)[0])
+    changes = [line for line in past.lines if line["event"] == "step"]
+    began = {line["step"]: at(line) for line in reversed(changes)}
+    return {
+        "id": past.run,
+        "outage_seconds": round(sum(between(down, up) for down, up in past.outages if up), 3),
+        "steps": {line["step"]: round(between(began[line["step"]], at(line)), 3) for line in changes},
+        "journal_head": journal.head(past.lines),
+    }
+
+
+def _compare(lab: Lab, snapshot: Verified, record: Record) -> None:
+    """Ask each member itself, at the revision that the restore gave the snapshot."""
+    revision = snapshot.content.revision + Cluster().bump_revision
+    for host in lab.nodes:
+        with contextlib.closing(etcd_of(lab, host)) as etcd:
+            wrong = differences(snapshot.content.kinds, kinds(etcd, revision))
+        record.judge(f"member/{host.name}", not wrong, wrong or f"{host.name} serves all {snapshot.content.keys} keys")

@@ -1,0 +1,101 @@
+"""The level *data*: a throwaway etcd serves the restored snapshot on loopback, and must agree with the file."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import ssl
+from collections import Counter
+from collections.abc import Mapping
+from pathlib import Path
+
+from runbook.base.errors import Refused
+from runbook.drill.record import Record
+from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
+from runbook.drill.snapshot import Verified
+from runbook.lab.guest.etcdkv import Etcd, EtcdError, b64, end_of
+from runbook.lab.guest.jsonhttp import Client
+from runbook.snapshots.format.content import named
+from runbook.snapshots.format.hashkv import hashkv
+from runbook.snapshots.format.tally import place_of, plain
+
+RESTORE, REQUEST = 1800.0, 120.0
+"""Time limits in seconds."""
+QUOTA = 16 << 30
+REGISTRY = b"/registry/"
+_TLS = ("cert-file=tls.crt", "key-file=tls.key", "trusted-ca-file=ca.crt", "client-cert-auth")
+
+
+def prove(box: Sandbox, tls: ssl.SSLContext, program: Path, snapshot: Verified, record: Record) -> str:
+    """Restore, serve and compare. Return the URL of etcd, which keeps running. Raises Refused and Unavailable."""
+    member = ["--data-dir=data", "--name=default"]
+    try:
+        with record.phase("restore"):
+            box.run("etcdutl", [program.with_name("etcdutl"), "snapshot", "restore", snapshot.path, *member], RESTORE)
+        url, peer = (f"https://{LOOPBACK}:{port}" for port in free_ports(2))
+        with record.phase("etcd"), contextlib.closing(Client(url, tls, 1.0)) as client:
+            flags = [f"--listen-client-urls={url}", f"--advertise-client-urls={url}", f"--listen-peer-urls={peer}"]
+            flags += [f"--{side}{flag}" for side in ("", "peer-") for flag in _TLS]
+            # A single member need not wait a second for its election. The quota of the real cluster is unknown.
+            flags += ["--heartbeat-interval=20", "--election-timeout=100", f"--quota-backend-bytes={QUOTA}"]
+            box.serve("etcd", [program, *member, *flags], lambda: client.request("GET", "/version")[0] == 200)
+            _unblock(box, program.with_name("etcdctl"), url, snapshot, record)
+        with record.phase("compare"), contextlib.closing(Etcd(Client(url, tls, REQUEST))) as etcd:
+            _compare(etcd, snapshot, record)
+    except (ProgramFailed, EtcdError) as error:
+        raise Refused(str(error), reference="drill-restore-failed") from error
+    return url
+
+
+def _unblock(box: Sandbox, etcdctl: Path, url: str, snapshot: Verified, record: Record) -> None:
+    """Do in the copy what a responder must do by hand in a real restore, and warn about it."""
+    access = [f"--endpoints={url}", "--cacert=ca.crt", "--cert=tls.crt", "--key=tls.key"]
+    content = snapshot.content
+    for needed, words in ((content.asks_for_a_login, ("auth", "disable")), (content.has_alarms, ("alarm", "disarm"))):
+        if not needed:
+            continue
+        box.run("etcdctl", [etcdctl, *access, *words], REQUEST)
+        if b"alarm:CORRUPT" in box.log("etcdctl").read_bytes():
+            record.note("alarm", "failed", "the cluster had a CORRUPT alarm: its members had different data")
+        else:
+            record.note(words[0], "warned", f"a real restore halts until you type `etcdctl {' '.join(words)}`")
+
+
+def _compare(etcd: Etcd, snapshot: Verified, record: Record) -> None:
+    """Everything is read at the snapshot's revision, because etcd soon deletes the keys of expired leases."""
+    try:
+        served = etcd.call("/v3/maintenance/hashkv", {"revision": snapshot.revision})
+    except EtcdError:  # some versions refuse the revision of the compaction
+        served = etcd.call("/v3/maintenance/hashkv", {})
+    own = record.snapshot["hashkv"] = hashkv(snapshot.path, int(served.get("compact_revision", 0)))
+    record.judge("hash", served.get("hash", 0) == own, f"etcd's hash is {served.get('hash', 0)}, the file's is {own}")
+    wrong = differences(snapshot.content.kinds, kinds(etcd, snapshot.revision))
+    record.judge("counts", not wrong, wrong or f"etcd serves all {snapshot.content.keys} keys, counted by kind")
+
+
+def kinds(etcd: Etcd, revision: int) -> dict[str, int]:
+    """Count the keys by kind, with two requests for each kind. Raises OSError."""
+
+    def count(key: bytes, end: bytes) -> int:
+        asked = {"key": b64(key), "range_end": b64(end), "revision": revision, "count_only": True}
+        return int(etcd.call("/v3/kv/range", asked).get("count", 0))
+
+    found: Counter[str] = Counter()
+    first = {"range_end": b64(end_of(REGISTRY)), "revision": revision, "limit": 1, "keys_only": True}
+    start = REGISTRY
+    while pairs := etcd.call("/v3/kv/range", {"key": b64(start), **first}).get("kvs"):
+        key = base64.b64decode(pairs[0]["key"])
+        start = key + b"\0"
+        if place := place_of(key):
+            start = end_of(REGISTRY + place + b"/")
+            found[named(plain(place))] += count(key, start)
+    found["other"] += count(b"\0", b"\0") - found.total()
+    return dict(+found)
+
+
+def differences(in_file: Mapping[str, int], served: Mapping[str, int]) -> str:
+    """Describe the kinds with different counts; "" if there are none."""
+    pairs = {kind: (served.get(kind, 0), in_file.get(kind, 0)) for kind in sorted({*in_file, *served})}
+    return "; ".join(
+        f"{kind}: {one} served, {other} in the file" for kind, (one, other) in pairs.items() if one != other
+    )

@@ -1,0 +1,79 @@
+"""A drill's settings from the command line, and the plan that `init --kind drill` writes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+from runbook.base.errors import UsageError
+from runbook.base.redaction.typed import masked
+from runbook.model.drill_plan import Drill
+from runbook.model.plan import Place
+from runbook.model.snapshot_url import SEALED, parse_reference
+from runbook.planfile.drill import NO_HOSTS
+from runbook.planfile.load import load_drill
+from runbook.planfile.locations import store_url
+from runbook.planfile.schema import DRILL, path_of
+from runbook.planfile.writer import scalar
+from runbook.snapshots.sidecar import cluster_of
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.registry import open_store
+from runbook.view.manifests import fill
+
+
+def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
+    """Return the drill for a plan file, a snapshot file or a URL. Raises UsageError and PlanErrors."""
+    if "://" in word:
+        try:
+            reference = parse_reference(word)
+        except ValueError as error:
+            raise _invalid(word, str(error)) from error
+        return Drill(Place(store_of(reference.place_url)), snapshot=reference.name, at=reference.at)
+    path = Path(word)
+    if path.name.endswith((".db", *SEALED)) and not path.exists():
+        raise UsageError(f"there is no file {path}", reference="file-unreadable")
+    if path.suffix in (".yaml", ".yml", ".json") or not path.exists():
+        drill, warnings = load_drill(path)
+        for warning in warnings:
+            tell(str(warning))
+        return drill
+    path = path.resolve()
+    return Drill(Place(path.as_uri())) if path.is_dir() else Drill(Place(path.parent.as_uri()), snapshot=path.name)
+
+
+def store_of(word: str) -> str:
+    """Return the URL of a store, given as a URL or a directory. Raises UsageError."""
+    url = word.rstrip("/") if "://" in word else Path(word).resolve().as_uri()
+    if fault := f"is on a node, but {NO_HOSTS}" if url.startswith("host://") else store_url(url):
+        raise _invalid(word, fault)
+    return url
+
+
+def _invalid(word: str, fault: str) -> UsageError:
+    return UsageError(f"{masked(word)} {masked(fault)}", reference="store-url-invalid")
+
+
+def _cluster_in(url: str) -> str:
+    """Return the only cluster with snapshots in this store; "" if that is unclear."""
+    try:
+        names = {cluster_of(entry.name) for entry in open_store(Place(url), None).entries()} - {""}
+    except StoreTrouble:
+        return ""
+    return names.pop() if len(names) == 1 else ""
+
+
+def written(source: str, out: Path | None, etcd: Path | None) -> str:
+    """Return the text of a plan for a store, or for the store of a snapshot. Raises UsageError."""
+    url = store_of(source.partition("?")[0])
+    parent, _, last = url.rpartition("/")
+    one = bool(cluster_of(last)) or last.endswith(".db")
+    values = {
+        "schema": path_of(DRILL).as_uri(),
+        "file": out or "drill.yaml",
+        "name": (cluster_of(last) if one else _cluster_in(url)) or "my-cluster",
+        "store": parent if one else url,
+        "snapshot": last if one and not cluster_of(last) else None,
+        "choose": None if one and not cluster_of(last) else "latest-verified",
+        "etcd": str(etcd or ""),
+    }
+    return fill(__package__, "plan.yaml", values, lambda value, _: scalar(value))

@@ -1,0 +1,81 @@
+"""Find the programs that a drill starts."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+from runbook.base.errors import Unavailable
+from runbook.drill.sandbox import environment
+from runbook.lab import etcdbuild, toolchain
+from runbook.lab.errors import Missing
+from runbook.lab.programs import cache_dir, on_path, says
+
+APISERVER = "kube-apiserver"
+IN_THE_IMAGE = Path("/opt/etcd")
+"""The Containerfile puts each series into a directory below this one."""
+
+
+@dataclass(frozen=True)
+class Program:
+    """An executable, and its version without a "v"."""
+
+    path: Path
+    version: str
+
+
+def version_of(path: Path) -> str:
+    """Return the version that a program prints; "" if it does not run."""
+    found = re.search(
+        r"^(?:etcd Version: |Kubernetes v)(\d+\.\d+\.\d+)", says([str(path), "--version"], environment()), re.MULTILINE
+    )
+    return found[1] if found else ""
+
+
+def series_of(version: str) -> str:
+    """Return the major and minor version."""
+    return ".".join(version.removeprefix("v").split(".")[:2])
+
+
+def etcd(directory: Path | None, series: str) -> Program:
+    """Return an etcd of this series, with etcdctl and etcdutl next to it. Raises Unavailable.
+
+    Without ``directory``, PATH comes first, then the lab's programs, which are downloaded or built once.
+    """
+    own = on_path("etcd")
+    places = [directory] if directory else [*([own.parent] if own else []), IN_THE_IMAGE / series]
+    why = ""
+    for place in places:
+        if found := _of_series(place, series):
+            return found
+    if not directory and series in ("3.5", etcdbuild.SERIES):
+        try:
+            if found := _of_series(toolchain.cached_etcd(series), series):
+                return found
+        except Missing as error:
+            why = f" ({error})"
+    raise Unavailable(
+        f"this snapshot needs etcd, etcdctl and etcdutl {series}, which are not in {directory or 'PATH'}{why}",
+        reference="drill-etcd-missing",
+    )
+
+
+def _of_series(directory: Path, series: str) -> Program | None:
+    whole = all((directory / name).is_file() for name in toolchain.ETCD)
+    version = version_of(directory.absolute() / "etcd") if whole else ""
+    return Program(directory.absolute() / "etcd", version) if version and series_of(version) == series else None
+
+
+def cached_apiserver() -> Path:
+    """Return where `drill fetch-apiserver` and `make kube-apiserver` put the program."""
+    return cache_dir() / "drill" / APISERVER
+
+
+def apiserver(given: Path | None) -> Program:
+    """Return the given kube-apiserver, or else the cached one or the one on PATH. Raises Unavailable."""
+    for path in [given] if given else [cached_apiserver(), on_path(APISERVER)]:
+        if path and (version := version_of(path.absolute())):
+            return Program(path.absolute(), version)
+    saw = f"{given} does not run as one" if given else "this machine has none"
+    raise Unavailable(f"this level needs a real {APISERVER}, and {saw}", reference="drill-apiserver-missing")

@@ -1,0 +1,99 @@
+"""``runbook drill``: carry out the levels, judge the result, and store the evidence of a success or a failure."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import subprocess
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from runbook.base.errors import Refused, RunbookError, Unavailable, Unverified, UsageError
+from runbook.drill import level_api, level_cluster, level_data, metrics, programs, snapshot
+from runbook.drill.evidence import archive, signatures
+from runbook.drill.evidence.statement import statement
+from runbook.drill.record import RECOVERY, Json, Record
+from runbook.drill.sandbox import sandbox
+from runbook.lab.guest.jsonhttp import Client
+from runbook.model.drill_plan import Drill
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.registry import open_store
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """``evidence`` is the URL of the statement; "" if it could not be kept. ``error`` is None if all is well."""
+
+    statement: Json
+    evidence: str
+    error: RunbookError | None
+
+
+def run(drill: Drill, emit: Callable[[Json], None], tell: Callable[[str], None]) -> Outcome:
+    """Run a drill. Raises UsageError before it starts; any later failure is part of the outcome."""
+    if drill.includes("cluster") and os.geteuid() != 0:
+        raise UsageError("the level cluster boots a lab, which needs root", reference="drill-needs-root")
+    if drill.encryption_config:
+        level_api.kms_sockets(drill.encryption_config)
+    identities, key = snapshot.identities(drill), signatures.signing_key(drill.sign, tell)
+    record = Record(emit, drill.name)
+    if drill.metrics:
+        metrics.begin(drill.metrics, drill.name, tell)
+    error = _attempt(drill, identities, record, tell)
+    made = statement(drill, record, error)
+    url, trouble = archive.keep(drill, archive.files(made, key), tell)
+    if trouble and not error:
+        error = Unavailable(f"the drill passed, but {trouble}", reference="evidence-not-stored")
+    elif trouble:
+        tell(f"warning: {trouble}")
+    if drill.metrics:
+        metrics.write(drill.metrics, made["predicate"], tell, stored=not trouble)
+    return Outcome(made, url, error)
+
+
+def _attempt(drill: Drill, identities: list[Any], record: Record, tell: Callable[[str], None]) -> RunbookError | None:
+    try:
+        _levels(drill, identities, record, tell)
+    except (Refused, Unavailable) as error:
+        return error
+    except StoreTrouble as error:
+        return Unavailable(str(error), reference="store-failed")
+    except (OSError, subprocess.TimeoutExpired) as error:
+        return Unavailable(str(error), reference="drill-machine-failed")
+    if failed := record.named("failed"):
+        return Refused(f"these checks failed: {', '.join(failed)}", reference="drill-check-failed")
+    record.rto = round(sum(record.phases[name] for name in RECOVERY[drill.level]), 3)
+    targets = (("rto", record.rto, drill.rto), ("rpo", record.rpo, drill.rpo))
+    if missed := [target[0].upper() for target in targets if not record.target(*target)]:
+        return Unverified(f"the drill missed its target for {' and '.join(missed)}", reference="drill-target-missed")
+    return None
+
+
+def _levels(drill: Drill, identities: list[Any], record: Record, tell: Callable[[str], None]) -> None:
+    apiserver = programs.apiserver(drill.apiserver) if drill.includes("api") else None
+    with sandbox() as box:
+        verified = snapshot.obtain(drill, open_store(drill.store, None, tell), identities, box.directory, record)
+        etcd = programs.etcd(drill.etcd, programs.series_of(verified.content.cluster_version))
+        record.versions["etcd"] = etcd.version
+        tls = box.credentials()
+        url = level_data.prove(box, tls, etcd.path, verified, record)
+        if apiserver:
+            _note_version(apiserver, record)
+            with record.phase("apiserver"):
+                encrypted = bool(verified.content.encrypted)
+                url = level_api.start(box, tls, apiserver.path, url, drill.encryption_config, locked=encrypted)
+            with record.phase("read"), contextlib.closing(Client(url, tls, level_data.REQUEST)) as client:
+                level_api.prove(box, client, drill, verified, record)
+        elif drill.secrets or drill.rbac or drill.checks:
+            record.note("verify", "warned", "spec.verify was not checked: the level data has no API server")
+        if drill.includes("cluster") and not record.named("failed"):
+            box.stop()
+            level_cluster.prove(box, drill, etcd.path.parent, verified, record)
+
+
+def _note_version(apiserver: programs.Program, record: Record) -> None:
+    record.versions[programs.APISERVER] = apiserver.version
+    own = record.snapshot.get("kubernetes")
+    if own and programs.series_of(own) != programs.series_of(apiserver.version):
+        record.note("version", "warned", f"the cluster runs Kubernetes {own}, and this drill {apiserver.version}")

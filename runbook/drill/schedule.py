@@ -1,0 +1,92 @@
+"""``runbook drill schedule``: render a CronJob or a systemd timer for a drill plan, and alerts for either."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from urllib.parse import unquote
+
+from runbook import __version__
+from runbook.base.errors import UsageError
+from runbook.model.cron import longest_gap, parse_cron, shortest_gap
+from runbook.model.drill_plan import Drill
+from runbook.planfile.writer import scalar
+from runbook.view import units
+from runbook.view.manifests import fill
+
+KEYS = Path("/etc/runbook/keys")
+"""Where the CronJob mounts the Secret ``spec.schedule.keys``."""
+
+
+def render(drill: Drill, kind: str, program: Path) -> str:
+    """Return the text of ``kind``: cronjob, rules, kubernetes (both) or systemd. Raises UsageError with all faults."""
+    if faults := [*_timing(drill), *(_pod(drill) if kind in ("cronjob", "kubernetes") else ())]:
+        raise UsageError("\n".join(f"{drill.file}: {fault}" for fault in faults), reference="schedule-invalid")
+    schedule = drill.schedule
+    values: dict[str, object] = {
+        "version": __version__,
+        "cluster": drill.name,
+        "name": f"etcd-drill-{drill.name}",
+        "deadline": max(1, int(schedule.deadline)),
+    }
+    if kind == "systemd":
+        return fill(__package__, "units.txt", values | _service(drill, program), units.quote)
+    values |= {
+        "namespace": schedule.namespace,
+        "cron": schedule.cron,
+        "image": schedule.image,
+        "secret": schedule.secret or None,
+        "keys": schedule.keys,
+        "plan": drill.text.decode("utf-8-sig"),
+        "overdue": int(schedule.overdue),
+        "rto": drill.rto or "+Inf",
+        "rpo": drill.rpo or "+Inf",
+    }
+    parts = ("cronjob", "rules") if kind == "kubernetes" else (kind,)
+    return "---\n".join(fill(__package__, f"{part}.yaml", values, lambda value, _: scalar(value)) for part in parts)
+
+
+def _service(drill: Drill, program: Path) -> dict[str, object]:
+    evidence, lab = drill.evidence or drill.store.url, drill.includes("cluster")
+    directory = unquote(evidence.removeprefix("file://")) if evidence.startswith("file://") else None
+    return {
+        "program": program,
+        "plan_file": drill.file and drill.file.absolute(),
+        "calendar": units.calendar(parse_cron(drill.schedule.cron)),
+        # A lab needs root, its own mounts, and sudo on its hosts.
+        "user": None if lab else "runbook",
+        "yes": None if lab else "yes",
+        "strict": None if lab else "strict",
+        "writable": [path for path in (directory, drill.metrics) if path and not lab],
+    }
+
+
+def _timing(drill: Drill) -> Iterator[str]:
+    schedule = drill.schedule
+    if schedule.deadline >= shortest_gap(schedule.cron):
+        yield "spec.schedule.deadline: a drill could last until the next one starts; set a shorter time"
+    if schedule.overdue <= longest_gap(schedule.cron):
+        yield "spec.schedule.overdue: the alert would fire between two good drills; set a longer time"
+
+
+def _pod(drill: Drill) -> Iterator[str]:
+    """Yield the settings that cannot work in a pod."""
+    if not drill.schedule.image:
+        yield "spec.schedule.image: a CronJob needs an image with runbook; set it, or use --systemd"
+    if drill.includes("cluster"):
+        yield "spec.level: the level cluster needs root on a machine; use --systemd"
+    for key, url in (("store", drill.store.url), ("evidence", drill.evidence)):
+        if url.startswith("file://"):
+            yield f"spec.{key}.url: a pod cannot reach this directory; use an object store, or --systemd"
+    if drill.metrics:
+        yield "spec.metrics: a pod has no textfile collector; remove the key, or use --systemd"
+    if not drill.schedule.keys:
+        yield f"spec.schedule.keys: name the Secret with the signing key; the pod mounts it at {KEYS}"
+    files = {
+        "evidence.sign": drill.sign or Path(),
+        "snapshot.identityFile": drill.identity_file,
+        "verify.encryptionConfig": drill.encryption_config,
+    }
+    for key, path in files.items():
+        if path and path.parent != KEYS:
+            yield f"spec.{key}: set it to {KEYS}/NAME, where NAME is a key of the Secret in spec.schedule.keys"

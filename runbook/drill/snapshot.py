@@ -1,0 +1,165 @@
+"""Choose, download and verify the snapshot of a drill. Each kind of bad backup has its own reference."""
+
+from __future__ import annotations
+
+import os
+import secrets
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+from runbook.base.age_keys import IDENTITY, NoKey, identities_of
+from runbook.base.errors import Refused, UsageError
+from runbook.base.text import duration, size, utc
+from runbook.drill.record import Record
+from runbook.model.drill_plan import Drill
+from runbook.model.snapshot_url import Reference
+from runbook.snapshots import catalogue, scratch
+from runbook.snapshots.download import Coming, bring
+from runbook.snapshots.format import content
+from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_file
+from runbook.snapshots.provenance import is_signed
+from runbook.snapshots.sealing import Locked, Unsealable
+from runbook.snapshots.selection import Found, NoneFits, find
+from runbook.snapshots.sidecar import Sidecar, cluster_of
+from runbook.snapshots.stores.base import Store
+from runbook.snapshots.upload import rfc3339
+
+IDLE = 3600.0
+"""Seconds. A working cluster renews its Leases every few seconds."""
+
+
+@dataclass(frozen=True)
+class Verified:
+    """A plain, intact snapshot on this machine."""
+
+    path: Path
+    content: content.Content
+
+    @property
+    def revision(self) -> int:
+        """The revision that etcd starts at. A compaction removes the last entry if that is a deletion."""
+        return max(self.content.revision, self.content.compacted)
+
+
+def identities(drill: Drill) -> list[Any]:
+    """Return the keys that decrypt snapshots. Raises UsageError."""
+    file = drill.identity_file or os.environ.get(IDENTITY)
+    try:
+        return identities_of(Path(file).expanduser()) if file else []
+    except (NoKey, OSError) as error:
+        raise UsageError(f"cannot use the private keys in {file}: {error}", reference="identity-invalid") from error
+
+
+def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Verified:
+    """Put the plain snapshot into ``directory``. Raises Refused for a bad backup, StoreTrouble, and OSError."""
+    with record.phase("select"):
+        found, newest = _chosen(drill, store, record)
+    scratch.require_room(str(directory.parent), 2 * found.plain_size + scratch.RESERVE)  # file, data directory, WAL
+    path = directory / "snapshot.db"
+    with record.phase("fetch"), open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+        try:
+            bring(store, found, keys, file, str(directory), Coming(found.name, found.size))
+        except Locked as error:
+            raise Refused(f"{found.name}: {error}", reference="snapshot-locked") from error
+        except Unsealable as error:
+            raise Refused(f"{found.name}: {error}", reference="snapshot-altered") from error
+    with record.phase("verify"):
+        verified = _verified(drill, path, found, record)
+    # A file without a sidecar has only the time of its last copy, which says nothing about its data.
+    renewed = verified.content.renewed
+    taken = found.taken if found.sidecar else datetime.fromtimestamp(renewed, UTC) if renewed else None
+    if taken:
+        _not_ahead(found.name, taken)
+        if renewed and (idle := taken.timestamp() - renewed) > IDLE:
+            record.note(
+                "leases",
+                "warned",
+                f"the newest Lease is {duration(idle)} older than the snapshot: was this etcd in use?",
+            )
+        record.snapshot["taken"] = rfc3339(taken)
+        record.rpo = max(0, round((record.began - (newest or taken)).total_seconds()))
+    return verified
+
+
+def _chosen(drill: Drill, store: Store, record: Record) -> tuple[Found, datetime | None]:
+    """Return the snapshot, and after a random choice the time of the newest snapshot."""
+    recent = [] if drill.snapshot or drill.at else _recent(drill, store, record)
+    # The newest snapshot decides the RPO, so it must be acceptable even if another one is restored.
+    found = _accepted(drill, store, recent[0].name if recent else drill.snapshot, record)
+    newest = None
+    if drill.random_within and not drill.snapshot:
+        young = [one.name for one in recent if (record.began - one.taken).total_seconds() <= drill.random_within]
+        if not young:
+            raise Refused(f"the newest snapshot, {found.name}, is older than the window", reference="drill-no-snapshot")
+        newest, found = found, _accepted(drill, store, secrets.choice(young), record)
+        record.snapshot["newest"] = newest.name
+    if drill.signed_by:
+        record.note("signed", "passed", "a key in signedBy has signed the sidecar")
+    return found, newest.taken if newest else None
+
+
+def _accepted(drill: Drill, store: Store, name: str, record: Record) -> Found:
+    """Find a snapshot, and check all that its sidecar and the store's list can show."""
+    try:
+        found = find(store, Reference(store.url, name, at=drill.at), record.began, drill.name)
+    except NoneFits as error:
+        raise Refused(str(error), reference="drill-no-snapshot") from error
+    record.snapshot = {"name": found.name, "bytes": found.plain_size, "sha256": found.sha256}
+    if drill.signed_by and not is_signed(found.sidecar, drill.signed_by):
+        raise Refused(f"{found.name} is not signed by a key in signedBy", reference="snapshot-not-signed")
+    if sidecar := found.sidecar:
+        record.cluster = drill.name or sidecar.cluster
+        record.snapshot |= {"etcd": sidecar.etcd, "kubernetes": sidecar.kubernetes}
+        if sidecar.cluster != record.cluster:
+            raise Refused(f"{found.name} is not a snapshot of {drill.name}", reference="snapshot-foreign")
+        _not_ahead(found.name, sidecar.taken)
+        stored = next((entry.size for entry in store.entries() if entry.name == found.name), 0)
+        if stored < found.size:
+            raise Refused(f"{found.name} has {stored} of {found.size} bytes", reference="snapshot-truncated")
+        if sidecar.damaged:
+            raise Refused(f"{found.name} is marked as damaged: {sidecar.damaged}", reference="snapshot-invalid")
+    return found
+
+
+def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
+    """Return the cluster's completed backups, the newest first; none if the cluster is unclear.
+
+    A restore skips those that are damaged, truncated or missing. A drill must report them.
+    """
+    listed = catalogue.read(store, record.began)
+    every = [*(item.sidecar for item in listed.items if item.sidecar), *listed.orphans]
+    own = [one for one in every if (one.verified or one.damaged) and drill.name in ("", one.cluster)]
+    if len({one.cluster for one in own}) != 1:
+        return []
+    own.sort(key=lambda one: (one.taken, one.name), reverse=True)
+    if newer := [i.name for i in listed.items if cluster_of(i.name) == own[0].cluster and i.name > own[0].name]:
+        record.note("newer", "warned", f"{max(newer)} is newer, but it is not verified or has no valid sidecar")
+    return own
+
+
+def _not_ahead(name: str, taken: datetime) -> None:
+    if taken > datetime.now(UTC) + catalogue.AHEAD:
+        raise Refused(f"{name} is dated {utc(taken)}, in the future", reference="snapshot-from-future")
+
+
+def _verified(drill: Drill, path: Path, found: Found, record: Record) -> Verified:
+    try:
+        facts = inspect_file(path, sha256=found.sha256 or None, shown=found.name)
+        record.snapshot["sha256"] = facts.sha256
+        verified = Verified(path, content.read(path, drill.wanted.values()))
+    except NotBolt as error:
+        raise Refused(f"{found.name} {error}", reference="snapshot-invalid") from error
+    except SnapshotDamaged as error:
+        if error.reason == "empty":
+            raise Refused(error.message, reference="snapshot-empty") from error
+        if error.reason == "truncated":
+            raise Refused(error.message, reference="snapshot-truncated") from error
+        raise
+    if not (objects := verified.content.objects):
+        raise Refused(f"{found.name} contains no Kubernetes objects", reference="snapshot-empty")
+    record.snapshot |= {"revision": verified.revision, "kinds": dict(verified.content.kinds)}
+    record.note("intact", "passed", f"{found.name} is intact: {size(facts.size)}, {objects} objects")
+    return verified

@@ -1,0 +1,73 @@
+"""Drill plans (``kind: EtcdDrill``): checks beyond the schema, and conversion to dataclasses."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from runbook.model.drill_plan import Drill, DrillSchedule, OwnCheck
+from runbook.model.durations import parse_age
+from runbook.model.plan import Place
+from runbook.planfile.builder import Values, local
+from runbook.planfile.rules import SPEC, Complaint, View
+
+NO_HOSTS = "a drill never logs in to a host; use file://, s3://, gs:// or az://"
+
+
+def errors(view: View) -> Iterator[Complaint]:
+    """Yield the errors of a drill plan that its schema cannot express."""
+    for where in ((*SPEC, "store", "url"), (*SPEC, "evidence", "url")):
+        if str(view.get(where)).startswith("host://"):
+            yield where, f"found host://, but {NO_HOSTS}"
+    name = view.get((*SPEC, "snapshot", "name"), "")
+    if name and view.get((*SPEC, "snapshot", "choose"), ""):
+        yield (*SPEC, "snapshot", "choose"), "name and choose exclude each other; remove one of them"
+    if "/" in str(name):
+        yield (*SPEC, "snapshot", "name"), "found a path; give only the name, and the rest in spec.store.url"
+
+
+def warnings(view: View) -> Iterator[Complaint]:
+    """Yield warnings about settings that are allowed but rarely intended."""
+    for key in ("secrets", "rbac", "checks"):
+        if view.get((*SPEC, "level"), "data") == "data" and view.get((*SPEC, "verify", key), []):
+            yield (*SPEC, "verify", key), "the level data has no API server to check this; set spec.level to api"
+
+
+def build(data: Values, file: Path, text: bytes) -> Drill:
+    """Build the plan from checked values; this cannot fail. Relative paths start from the plan's directory."""
+    spec = data["spec"]
+    store, snapshot, tools, verify, targets, evidence = (
+        spec.get(key, {}) for key in ("store", "snapshot", "tools", "verify", "targets", "evidence")
+    )
+
+    def path(values: Values, key: str) -> Path | None:
+        return local(values[key], file.parent.absolute()) if values.get(key) else None
+
+    return Drill(
+        store=Place(store["url"], store.get("endpoint", ""), store.get("region", "")),
+        name=data["metadata"]["name"],
+        snapshot=snapshot.get("name", ""),
+        random_within=parse_age(snapshot.get("within", "168h")) if snapshot.get("choose") == "random" else 0.0,
+        identity_file=path(snapshot, "identityFile"),
+        signed_by=tuple(snapshot.get("signedBy", ())),
+        level=spec.get("level", "data"),
+        nodes=spec.get("nodes", 0),
+        etcd=path(tools, "etcd"),
+        apiserver=path(tools, "apiserver"),
+        encryption_config=path(verify, "encryptionConfig"),
+        secrets=tuple(verify.get("secrets", ())),
+        rbac=tuple(verify.get("rbac", ())),
+        checks=tuple(OwnCheck(**_seconds(check, "within")) for check in verify.get("checks", ())),
+        **_seconds(targets, "rto", "rpo"),
+        evidence=evidence.get("url", ""),
+        sign=path(evidence, "sign"),
+        metrics=path(spec, "metrics"),
+        schedule=DrillSchedule(**_seconds(spec.get("schedule", {}), "deadline", "overdue")),
+        file=file,
+        text=text,
+    )
+
+
+def _seconds(values: Values, *durations: str) -> dict[str, Any]:
+    return {key: parse_age(value) if key in durations else value for key, value in values.items() if value}

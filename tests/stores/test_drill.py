@@ -1,0 +1,24 @@
+"""A drill from each kind of object store, with its evidence in the same place."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+
+import pytest
+
+from runbook.snapshots.upload import Facts, ship
+from tests.stores.conftest import Site
+from tests.support.drills import DATA, Drills
+from tests.support.store import REVISION
+from tests.unit.drill.conftest import drills as drills
+
+pytestmark = pytest.mark.stores
+
+
+def test_the_evidence_is_next_to_the_snapshot(bucket: Site, drills: Drills) -> None:
+    ship(bucket.open(), [DATA], Facts("prod", datetime.now(UTC), REVISION))
+    place = bucket.place()
+    access = ("--endpoint", place.endpoint, "--region", place.region)
+    ended = drills.run(f"{place.url}?latest=verified", *access)
+    (listed,) = drills.json("evidence", "list", place.url, *access)["evidence"]
+    assert (f"{place.url}/{listed['file']}", listed["result"]) == (ended["evidence"], "PASSED")

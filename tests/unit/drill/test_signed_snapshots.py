@@ -1,0 +1,69 @@
+"""A backup plan signs its sidecars; restores and drills that require a signature refuse all other snapshots."""
+
+from __future__ import annotations
+
+import io
+import json
+import shutil
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.model.plan import Plan
+from runbook.planfile.load import PlanErrors, read
+from runbook.restore.snapshot_supply import located
+from runbook.snapshots import provenance
+from tests.bench.tampering import Signed
+from tests.support.backup_plan import NODES, backup
+from tests.support.drills import Drills
+from tests.support.store import SAMPLE
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="needs ssh-keygen")]
+
+
+def restore(**snapshot: object) -> Plan:
+    head = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "prod"}}
+    spec = {"snapshot": snapshot, "nodes": NODES, "restore": {"strategy": "swap"}}
+    return read(json.dumps({**head, "spec": spec}).encode(), Path("plan.yaml"))[0]
+
+
+def public(signed: Signed) -> list[str]:
+    return [(signed.folder / "key.pub").read_text().strip()]
+
+
+def test_a_newer_snapshot_without_a_signature_is_refused(drills: Drills) -> None:
+    required = {"require": "signed", "signedBy": public(Signed(drills.home))}
+    plan = backup(drills.home, name="prod", store={"url": drills.shelf.url}, sign="key", encrypt={})
+    drills.type("snapshot", "push", SAMPLE, plan.file)
+    newest = f"{drills.shelf.url}?latest=verified"
+    drills.type("snapshot", "verify", newest)  # rewrites the sidecar
+    restoring = restore(**{"from": newest}, **required)
+    genuine = located(restoring, "again", io.StringIO()).snapshot.name
+    assert "signed" in drills.run(snapshot=required)["drill"]["passedTests"]
+    forged = drills.put(hours=-0.01)
+    with pytest.raises(Refused, match=f"{forged.name}.*{genuine}"):
+        located(restoring, "again", io.StringIO())
+    for choose in ("latest-verified", "random"):
+        assert drills.run(code=3, snapshot={**required, "choose": choose})["reference"] == "snapshot-not-signed"
+
+
+def test_the_signature_binds_the_key_the_content_and_the_time(drills: Drills) -> None:
+    ours, theirs = Signed(drills.home / "ours"), Signed(drills.home / "theirs")
+    sidecar = provenance.signed(drills.shelf.put(), ours.key)
+    assert provenance.is_signed(replace(sidecar, verified=""), [*public(theirs), *public(ours)])
+    assert not provenance.is_signed(sidecar, public(theirs))
+    for field in ("sha256", "at", "name", "cluster", "signature"):
+        change: dict[str, Any] = {field: "other"}
+        assert not provenance.is_signed(replace(sidecar, **change), public(ours))
+
+
+def test_a_requirement_is_never_ignored(drills: Drills) -> None:
+    keys, store = public(Signed(drills.home)), {"from": "s3://backups/prod?latest=verified"}
+    both = {"require": "signed", "signedBy": keys}
+    for snapshot in ({**store, "require": "signed"}, {**store, "signedBy": keys}, {"from": "etcd.db", **both}):
+        with pytest.raises(PlanErrors):
+            restore(**snapshot)
+    assert restore(**store).digest() != restore(**store, **both).digest()
