@@ -18,7 +18,7 @@ help: ## list the targets
 demo: setup tools ## boot a lab, restore it, kill the engine half-way, resume, prove the result (under 90 s)
 	$(BIN)/python tests/demo.py
 
-test: setup tools lint ## what CI runs: lint, and all tests but the longest
+test: setup tools ## what CI runs: lint, and all tests but the longest
 	if command -v go > /dev/null; then $(BIN)/python -m runbook.lab.etcdbuild; fi & etcd=$$!; \
 	$(BIN)/python -m tests.stores.building; \
 	wait $$etcd

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 import sys
@@ -34,6 +35,11 @@ def pytest_configure(config: pytest.Config) -> None:
     args = config.invocation_params.args
     if any("::" in arg for arg in args) and not any(arg.startswith("-m") for arg in args):
         config.option.markexpr = ""
+
+
+def pytest_collection_finish() -> None:
+    """Keep the garbage collector from scanning thousands of collected tests again and again."""
+    gc.freeze()
 
 
 @pytest.fixture(autouse=True)

@@ -152,5 +152,6 @@ FIRST = (
     *("test_restore", "test_other_hosts_pods", "test_checks_lab", "test_refusals", "test_ways_out"),
     *("test_procedure_hosts", "test_snapshot_save", "test_proof", "test_lab_watch", "test_wal_etcd"),
     *("test_other_hosts_env", "test_rollback_watch", "test_hosts_pipe", "test_hosts_connect", "test_lab_kubelet"),
+    *("test_checks_lab_around", "test_etcd_versions"),
 )
 """The longest files. They start first, so that the workers end together."""

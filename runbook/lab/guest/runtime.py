@@ -214,6 +214,8 @@ def become_container(pod: Json, container: Json, ident: str, log: str) -> None:
         env = {"PATH": PATH, "HOSTNAME": os.uname().nodename, "GOMAXPROCS": "1"}
         env.update({e["name"]: str(e.get("value", "")) for e in container.get("env") or []})
         argv = argv or ["sleep", "infinity"]
+        if "heartbeat-interval" not in str(argv):  # halves the cost of an idle etcd; elections take as long as ever
+            env.setdefault("ETCD_HEARTBEAT_INTERVAL", "200")
         argv += bootstrap_args(container["name"])
         give_up_root(pod, container)
         os.execvpe(argv[0], argv, env)  # noqa: S606 - no shell is needed
