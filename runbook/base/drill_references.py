@@ -51,7 +51,7 @@ DRILL: Mapping[str, tuple[str, str]] = {
     ),
     "evidence-invalid": (
         "The file is not the statement of a drill.",
-        "Give a file with a name that ends in .drill.json.",
+        "Give a file with a name that ends in .drill.json. For a store, use `runbook evidence list`.",
     ),
     "evidence-level-too-low": (
         "The drill did not go as far as `--level` requires.",
@@ -102,7 +102,7 @@ DRILL: Mapping[str, tuple[str, str]] = {
         "Check `spec.sign` in the backup plan, and find out who wrote the snapshot.",
     ),
     "snapshot-truncated": (
-        "Only a part of the snapshot is in the store.",
+        "The snapshot is missing from the store, or only a part of it is there.",
         "Take a new snapshot, and find out what cut this one short.",
     ),
     "ssh-keygen-missing": (

@@ -319,7 +319,7 @@ ERRORS: Mapping[str, tuple[str, str]] = {
         "`runbook runs` lists the runs of this machine and user.",
     ),
     "schedule-invalid": (
-        "The backup plan lacks settings that the schedule needs.",
+        "The plan lacks settings that the schedule needs.",
         "Correct each line in the message.",
     ),
     "several-clusters": (

@@ -15,10 +15,10 @@ from runbook.cli.verbs import Verbs
 UNCHANGED = "no cluster and no snapshot was changed"
 
 
-def explain(error: RunbookError, command: str) -> None:
+def explain(error: RunbookError, command: str, note: str = "") -> None:
     """Give an error the cause and the remedy of its reference, and the next command."""
     cause, remedy = ERRORS[error.reference]
-    error.true, error.means, error.next = UNCHANGED, f"{cause}\n{remedy}", (NextStep(command),)
+    error.true, error.means, error.next = UNCHANGED, f"{cause}\n{remedy}", (NextStep(command, note),)
 
 
 class Explained(Verbs):

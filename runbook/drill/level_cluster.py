@@ -52,7 +52,7 @@ def prove(box: Sandbox, drill: Drill, programs: Path, snapshot: Verified, record
         _kill_and_resume(box, plan)
     record.run = {"nodes": nodes, **_figures(next(box.directory.glob("state/runs/*/journal.jsonl")))}
     outage = duration(record.run["outage_seconds"])
-    record.note("procedure", "passed", f"the restore was killed and resumed on {nodes} nodes; outage {outage}")
+    record.note("procedure", "passed", f"the restore was killed and resumed on a {nodes}-node lab; outage {outage}")
     lab.in_operator(lambda: _compare(lab, snapshot, record))
 
 

@@ -23,6 +23,9 @@ from runbook.view.manifests import fill
 
 def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
     """Return the drill for a plan file, a snapshot file or a URL. Raises UsageError and PlanErrors."""
+    if "?" in word and "://" not in word and not Path(word).exists():
+        directory, _, choice = word.partition("?")
+        word = f"{store_of(directory)}?{choice}"
     if "://" in word:
         try:
             reference = parse_reference(word)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import secrets
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +27,8 @@ from runbook.snapshots.sidecar import Sidecar, cluster_of
 from runbook.snapshots.stores.base import Store
 from runbook.snapshots.upload import rfc3339
 
+UPLOAD = timedelta(minutes=30)
+"""A younger snapshot without a sidecar may belong to a backup that still runs."""
 IDLE = 3600.0
 """Seconds. A working cluster renews its Leases every few seconds."""
 
@@ -63,7 +65,7 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
         try:
             bring(store, found, keys, file, str(directory), Coming(found.name, found.size))
         except Locked as error:
-            raise Refused(f"{found.name}: {error}", reference="snapshot-locked") from error
+            raise Refused(str(error), reference="snapshot-locked") from error
         except Unsealable as error:
             raise Refused(f"{found.name}: {error}", reference="snapshot-altered") from error
     with record.phase("verify"):
@@ -112,9 +114,15 @@ def _accepted(drill: Drill, store: Store, name: str, record: Record) -> Found:
         raise Refused(f"{found.name} is not signed by a key in signedBy", reference="snapshot-not-signed")
     if sidecar := found.sidecar:
         record.cluster = drill.name or sidecar.cluster
-        record.snapshot |= {"etcd": sidecar.etcd, "kubernetes": sidecar.kubernetes}
+        record.snapshot |= {
+            "etcd": sidecar.etcd,
+            "kubernetes": sidecar.kubernetes,
+            "stored_sha256": sidecar.stored.sha256,
+        }
         if sidecar.cluster != record.cluster:
-            raise Refused(f"{found.name} is not a snapshot of {drill.name}", reference="snapshot-foreign")
+            raise Refused(
+                f"{found.name} is a snapshot of {sidecar.cluster}, not of {drill.name}", reference="snapshot-foreign"
+            )
         _not_ahead(found.name, sidecar.taken)
         stored = next((entry.size for entry in store.entries() if entry.name == found.name), 0)
         if stored < found.size:
@@ -135,8 +143,11 @@ def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
     if len({one.cluster for one in own}) != 1:
         return []
     own.sort(key=lambda one: (one.taken, one.name), reverse=True)
-    if newer := [i.name for i in listed.items if cluster_of(i.name) == own[0].cluster and i.name > own[0].name]:
-        record.note("newer", "warned", f"{max(newer)} is newer, but it is not verified or has no valid sidecar")
+    newer = [item for item in listed.items if cluster_of(item.name) == own[0].cluster and item.name > own[0].name]
+    if newer:
+        item = max(newer, key=lambda item: item.name)
+        broken = item.why and record.began - item.entry.at > UPLOAD
+        record.note("newer", "failed" if broken else "warned", f"{item.name} is newer: {item.why or 'not verified'}")
     return own
 
 

@@ -62,7 +62,7 @@ def run(ctx: click.Context, /, what: str, endpoint: str, region: str, output: st
     outcome = drills.run(drill, emit, tell)
     result, error = outcome.statement["predicate"], outcome.error
     if error:
-        explain(error, shlex.join(["runbook", *ctx.meta["words"]]))
+        explain(error, shlex.join(["runbook", *ctx.meta["words"]]), "after fixing the cause")
         error.told = True
     if output == "json":
         ended = error.document() if error else {"exit_code": 0, "error": None}

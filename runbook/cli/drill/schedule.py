@@ -28,6 +28,8 @@ def schedule(plan: Path, systemd: bool, only: str | None, output: str) -> None:
     drill, warnings = load_drill(plan)
     for warning in warnings:
         tell(str(warning))
+    if systemd and not drill.metrics:
+        tell("warning: without spec.metrics, no alert can watch this timer")
     kind = "systemd" if systemd else only or "kubernetes"
     text = render(drill, kind, program_for_a_service(plan, warn=systemd and not drill.includes("cluster")))
     show({"kind": kind, "text": text}, text.rstrip("\n"), output)

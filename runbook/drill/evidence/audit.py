@@ -69,7 +69,8 @@ def _facts(name: str, data: bytes) -> Json:
     try:
         statement = load(data)
         facts = {key: statement["predicate"][key] for key in (*TEXTS, *FIGURES)}
-        facts["missed"] = [name for name in ("rto", "rpo") if name in statement["predicate"]["warnedTests"]]
+        facts["missed"] = list(map(str, statement["predicate"]["missed_targets"]))
+        facts["failed"] = list(map(str, statement["predicate"]["failedTests"]))
         valid = (
             (statement["_type"], statement["predicateType"]) == (TYPE, PREDICATE)
             and all(isinstance(facts[key], str) for key in TEXTS)
@@ -115,6 +116,8 @@ def in_store(place: Place, policy: Policy, name: str = "") -> list[Audited]:
 
 
 def _stored(store: Store, name: str, policy: Policy) -> Audited:
+    if not name.endswith(SUFFIX):
+        return Audited(name, {}, Refused(f"{name} does not end in {SUFFIX}", reference="evidence-invalid"))
     try:
         data, signature = _read(store, name), _read(store, f"{name}.sig") if policy.allowed_signers else b""
     except StoreTrouble as error:
@@ -138,6 +141,12 @@ def _read(store: Store, name: str) -> bytes:
     return data
 
 
+def _verdict(one: Audited) -> str:
+    if one.refusal:
+        return " ".join([f"NOT PROVEN [{one.refusal.reference}]", *one.facts.get("failed", ())])
+    return RESULTS[one.facts["result"]] if one.facts["signer"] else "unknown without --allowed-signers"
+
+
 def table(audited: Sequence[Audited]) -> str:
     """Return one line for each statement."""
     rows = [["EVIDENCE", "LEVEL", "DATA AGE", "RECOVERY", "SIGNED BY", "RESULT"]]
@@ -146,6 +155,5 @@ def table(audited: Sequence[Audited]) -> str:
         known = (
             [facts["level"], *(seconds(facts[k]) for k in FIGURES), facts["signer"] or "NOT CHECKED"] if facts else []
         )
-        result = f"NOT PROVEN [{one.refusal.reference}]" if one.refusal else RESULTS[facts["result"]]
-        rows.append([printable(cell) for cell in (one.name, *(known or "----"), result)])
+        rows.append([printable(cell) for cell in (one.name, *(known or "----"), _verdict(one))])
     return "\n".join(columns(rows)) if audited else "there is no evidence of a drill"

@@ -39,6 +39,7 @@ def statement(drill: Drill, record: Record, error: RunbookError | None) -> Json:
         "rpo_seconds": record.rpo,
         "rto_seconds": record.rto,
         "targets": {"rpo_seconds": drill.rpo or None, "rto_seconds": drill.rto or None},
+        "missed_targets": [name for name in ("rto", "rpo") if name in warned],
         "failure": failure and {"reference": failure.reference, "exit_code": failure.code, "error": failure.message},
         "store": drill.store.url,
         "snapshot": record.snapshot,

@@ -47,7 +47,7 @@ def test_the_envelope_signs_the_same_bytes(signed: Signed) -> None:
         ({"cluster": "staging"}, "evidence-other-cluster"),
         ({"finished": "2020-01-01T00:00:00Z"}, "evidence-stale"),
         ({"finished": "2999-01-01T00:00:00Z"}, "evidence-stale"),
-        ({"warnedTests": ["rpo"]}, "drill-target-missed"),
+        ({"missed_targets": ["rpo"]}, "drill-target-missed"),
         ({"result": "FAILED"}, "evidence-of-failure"),
         ({"finished": "yesterday"}, "evidence-invalid"),
     ],
@@ -65,6 +65,11 @@ def test_a_copy_under_a_new_name_is_a_replay(drills: Drills, signed: Signed) -> 
     for end in ("", ".sig"):
         shutil.copy(f"{file}{end}", f"{copy}{end}")
     assert refusal(drills, signed, copy) == "evidence-replayed"
+
+
+def test_a_public_key_file_is_enough(drills: Drills, signed: Signed) -> None:
+    drills.type("evidence", "verify", signed.write(), "--allowed-signers", signed.folder / "key.pub")
+    assert refusal(drills, signed, signed.write().with_suffix(".md")) == "evidence-invalid"
 
 
 def test_only_the_auditors_keys_count(drills: Drills, signed: Signed) -> None:

@@ -79,8 +79,11 @@ def test_the_newest_backup_is_marked_as_damaged_or_is_gone(drills: Drills, choos
 
 def test_old_data_under_a_new_date_and_a_newer_upload_are_warnings(drills: Drills) -> None:
     drills.put(SAMPLE.read_bytes(), hours=2)
-    Path(f"{drills.put()}.json").unlink()
+    newer = drills.put()
+    Path(f"{newer}.json").unlink()
     assert drills.run()["drill"]["warnedTests"] == ["newer", "leases"]
+    os.utime(newer, (0, 0))  # no backup runs that long
+    assert drills.run(f"{drills.shelf.path}?latest=verified", code=3)["drill"]["failedTests"] == ["newer"]
 
 
 @pytest.mark.parametrize(("alarm", "code", "verdict"), [("NOSPACE", 0, "warnedTests"), ("CORRUPT", 3, "failedTests")])
@@ -112,7 +115,7 @@ def test_no_snapshot_and_a_foreign_one(drills: Drills) -> None:
 def test_a_missed_target_and_a_later_failure_in_the_metrics(drills: Drills) -> None:
     drills.put(hours=30)
     ended = drills.run(code=7, targets={"rpo": "24h"}, metrics=".")
-    assert (ended["reference"], ended["drill"]["warnedTests"]) == ("drill-target-missed", ["rpo"])
+    assert (ended["reference"], ended["drill"]["missed_targets"]) == ("drill-target-missed", ["rpo"])
     before = METRICS.read(METRICS.file(drills.home, "prod"))
     drills.run(code=3, snapshot={"choose": "random", "within": "24h"}, metrics=".")
     after = METRICS.read(METRICS.file(drills.home, "prod"))
