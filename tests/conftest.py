@@ -39,7 +39,8 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_collection_finish() -> None:
     """Keep the garbage collector from scanning thousands of collected tests again and again."""
-    gc.freeze()
+    if sys.version_info < (3, 14):  # from then on, Hypothesis looks for referrers, and misses frozen ones
+        gc.freeze()
 
 
 @pytest.fixture(autouse=True)

@@ -204,7 +204,7 @@ class WhatIsLost(OfContent):
             saw = f"{taken_at}; changes since then: {found.words()}; Leases and events are not counted"
             yield self.warns("", saw, do, data)
         else:
-            yield self.ok("", f"{taken_at}; since then, only Leases and events were written", data)
+            yield self.ok("", f"{taken_at}; since then, Kubernetes wrote only Leases and events", data)
         yield from self._namespaces(found.namespaces)
         yield from self._volumes(found)
 
