@@ -111,7 +111,8 @@ def test_without_the_egress_block_the_webhook_would_be_called(
     """The control for the test above. Without keys, Secrets are reported as not read."""
     monkeypatch.setitem(level_api.EGRESS, "egressSelections", [])
     drills.put(cluster.snapshot)
-    result = drills.run(level="api", verify={"secrets": ["kube-system/known"]})["drill"]
+    result = drills.run(code=3, level="api", verify={"secrets": ["kube-system/known"]})["drill"]
+    assert result["failedTests"] == ["kinds"], "only a blocked webhook excuses a kind"
     assert {"encrypted", "secret/kube-system/known"} <= set(result["warnedTests"])
     assert select.select([cluster.webhook], [], [], 0)[0]
     while select.select([cluster.webhook], [], [], 0)[0]:
