@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 import tempfile
 from pathlib import Path
@@ -23,7 +24,7 @@ def main(mib: int) -> None:
             desk.write_plan()
             desk.take_snapshot()
             with typed_run(desk) as terminal:
-                terminal.until(waiting.CLEAR)
+                terminal.until(re.escape(waiting.CLEAR))
                 first, terminal.silence = terminal.silence, 0
                 terminal.until(QUESTION)
                 print(f"{mib} MiB: first output after {first:.2f} s, then silent for at most {terminal.silence:.2f} s")

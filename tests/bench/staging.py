@@ -71,7 +71,7 @@ def by_us(lab: Lab, user: str, path: Path, sha256: str, number: int) -> float:
     took = time.monotonic() - begun
     hosts.close()
     for name, result in results.items():
-        if not result.ok or "proven" not in result.err:
+        if not result.ok or "sha256" not in result.err:
             raise SystemExit(f"{name}: {result}")
     for t in there:
         lab.exec(t.name, ["rm", f"{t.run_dir}/big.db"], check=True)
