@@ -20,7 +20,8 @@ from runbook.drill.record import Record
 from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
 from runbook.drill.snapshot import Verified
 from runbook.lab.guest.jsonhttp import Client
-from runbook.model.drill_plan import Drill, OwnCheck
+from runbook.model.drill_plan import Drill
+from runbook.model.plan import OwnCheck
 
 FLAGS = (
     *("--etcd-cafile=ca.crt", "--etcd-certfile=tls.crt", "--etcd-keyfile=tls.key", "--etcd-compaction-interval=0"),

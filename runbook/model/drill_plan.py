@@ -5,20 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from runbook.model.plan import Place
+from runbook.model.plan import OwnCheck, Place
 
 LEVELS = ("data", "api", "cluster")
 """Each level includes the levels before it."""
 WEEK = 7 * 86400.0
-
-
-@dataclass(frozen=True)
-class OwnCheck:
-    """A shell command that must exit with 0 within so many seconds."""
-
-    name: str
-    run: str
-    within: float = 60.0
 
 
 @dataclass(frozen=True)

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from runbook.model.drill_plan import Drill, DrillSchedule, OwnCheck
+from runbook.model.drill_plan import Drill, DrillSchedule
 from runbook.model.durations import parse_age
-from runbook.model.plan import Place
+from runbook.model.plan import OwnCheck, Place
 from runbook.planfile.builder import Values, local
 from runbook.planfile.rules import SPEC, Complaint, View
 
@@ -58,7 +58,7 @@ def build(data: Values, file: Path, text: bytes) -> Drill:
         encryption_config=path(verify, "encryptionConfig"),
         secrets=tuple(verify.get("secrets", ())),
         rbac=tuple(verify.get("rbac", ())),
-        checks=tuple(OwnCheck(**_seconds(check, "within")) for check in verify.get("checks", ())),
+        checks=tuple(OwnCheck(on="local", **_seconds(check, "within")) for check in verify.get("checks", ())),
         **_seconds(targets, "rto", "rpo"),
         evidence=evidence.get("url", ""),
         sign=path(evidence, "sign"),
