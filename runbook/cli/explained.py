@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import signal
 from typing import Any
 
@@ -30,8 +31,11 @@ class Explained(Verbs):
             with polite_end((*USUAL, signal.SIGHUP)):
                 return super().invoke(ctx)
         except KeyboardInterrupt:
+            again = NextStep(shlex.join(["runbook", *ctx.meta["words"]]), "starts again")
             means = "the command has no result, and its temporary files are removed"
-            raise Interrupted("interrupted", reference="interrupted", true=UNCHANGED, means=means) from None
+            raise Interrupted(
+                "interrupted", reference="interrupted", true=UNCHANGED, means=means, next=(again,)
+            ) from None
         except RunbookError as error:
             if not error.true:
                 explain(error, f"{ctx.command_path} {ctx.invoked_subcommand} --help")

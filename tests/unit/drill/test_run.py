@@ -152,7 +152,7 @@ def test_an_etcd_with_other_data_fails_both_comparisons(drills: Drills) -> None:
 @pytest.mark.parametrize("series", ["3.5", "3.6"])
 def test_snapshots_after_compactions_a_bump_and_with_authentication(drills: Drills, series: str) -> None:
     if series == "3.6" and not etcdbuild.built(cache_dir()):
-        pytest.skip("make etcd-3.6")
+        pytest.skip("needs etcd 3.6: make etcd-3.6")
     taken = []
     with source(series) as etcd:
         etcd.etcdctl("del", "--prefix", "/registry/leases/")
@@ -178,6 +178,13 @@ def test_a_missing_program_is_no_verdict_on_the_backup(drills: Drills) -> None:
     drills.put()
     assert drills.run(code=8, tools={"etcd": "/nowhere"})["reference"] == "drill-etcd-missing"
     assert drills.run(code=8, level="api", tools={"apiserver": "/bin/true"})["reference"] == "drill-apiserver-missing"
+
+
+def test_an_interrupted_drill_names_the_next_command(drills: Drills, monkeypatch: pytest.MonkeyPatch) -> None:
+    drills.put()
+    monkeypatch.setattr(level_data, "prove", lambda *_: signal.raise_signal(signal.SIGINT))
+    (again,) = drills.run(code=130)["next"]
+    assert again.startswith("runbook drill ")
 
 
 def test_no_room(drills: Drills) -> None:
@@ -210,7 +217,11 @@ def test_a_drill_takes_nothing_that_names_a_host(drills: Drills) -> None:
 def test_etcd_uses_only_loopback_and_wants_a_certificate(drills: Drills) -> None:
     with source() as etcd:
         (process,) = drills.processes()
-        inodes = set(re.findall(r"socket:\[(\d+)", subprocess.getoutput(f"ls -l {process}/fd")))  # noqa: S605
+        inodes = set(
+            re.findall(
+                r"socket:\[(\d+)", subprocess.run(["ls", "-l", process / "fd"], capture_output=True, text=True).stdout
+            )
+        )
         tables = [table for name in ("tcp", "tcp6", "udp") if (table := process / "net" / name).exists()]
         rows = [line.split() for table in tables for line in table.read_text().splitlines()[1:]]
         assert {row[1].partition(":")[0] for row in rows if row[9] in inodes} == {"0100007F"}
