@@ -23,12 +23,12 @@ def main(mib: int) -> None:
             lab.fill(mb=mib)
             desk.write_plan()
             desk.take_snapshot()
-            with typed_run(desk) as terminal:
+            with typed_run(desk, code=2) as terminal:
                 terminal.until(re.escape(waiting.CLEAR))
                 first, terminal.silence = terminal.silence, 0
                 terminal.until(QUESTION)
                 print(f"{mib} MiB: first output after {first:.2f} s, then silent for at most {terminal.silence:.2f} s")
-                os.write(terminal.fd, b"test\n")
+                os.write(terminal.fd, b"no\n")
     finally:
         lab.down()
 

@@ -48,7 +48,8 @@ def accepted(signed: Signed, count: int) -> int:
         return not audit(file.name, changed[:cut], changed[cut:], Policy(signed.allowed.read_bytes())).refusal
 
     assert passes(0)
-    return sum(passes(1 << bit) for bit in random.Random(1).sample(range(8 * len(both)), count))  # noqa: S311
+    bits = random.Random(1).sample(range(8 * len(both)), count)  # noqa: S311 - a sample
+    return sum(passes(1 << bit) for bit in bits)
 
 
 if __name__ == "__main__":

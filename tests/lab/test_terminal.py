@@ -57,7 +57,7 @@ class Terminal:
 
 
 @contextlib.contextmanager
-def typed_run(desk: Desk) -> Iterator[Terminal]:
+def typed_run(desk: Desk, code: int = 0) -> Iterator[Terminal]:
     ours, theirs = os.openpty()
     termios.tcsetwinsize(theirs, (40, 160))
     env = {**os.environ, "RUNBOOK_STATE_DIR": str(desk.home / "state"), "TERM": "xterm"}
@@ -73,7 +73,7 @@ def typed_run(desk: Desk) -> Iterator[Terminal]:
             process.kill()
             os.close(ours)
             os.close(theirs)
-    assert process.returncode == 0
+    assert process.returncode == code
 
 
 def test_the_rate_to_the_nodes_is_measured(desk: Desk) -> None:

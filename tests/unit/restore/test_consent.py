@@ -136,6 +136,13 @@ def test_room_bytes_and_a_time_that_was_measured(desk: Desk, questions: list[str
     assert said in desk.type("preview", "--check", str(desk.plan_path)).out
 
 
+def test_a_measured_rate_is_used_unless_an_earlier_run_is_similar() -> None:
+    octets, rate = 800 << 20, 20 << 20
+    assert "40 s" in estimate.words(None, octets, rate)
+    earlier = estimate.Measured("earlier", octets, 9, 12)
+    assert estimate.words(earlier, octets, rate) == estimate.words(earlier, octets)
+
+
 def test_a_finding_that_blocks_comes_before_any_question(desk: Desk, questions: list[str]) -> None:
     desk.findings["preflight"] = [LOST, Finding("DiskSpace", "m3", Severity.BLOCKS, "1 MiB free", "free disk space")]
     typed = desk.type("run", str(desk.plan_path), code=3)
