@@ -28,6 +28,8 @@ MNT_DETACH = 2
 
 IN_CLOSE_WRITE, IN_MOVED_FROM, IN_MOVED_TO, IN_CREATE, IN_DELETE = 0x8, 0x40, 0x80, 0x100, 0x200
 PR_SET_NAME = 15
+PIDFD_OPEN, PIDFD_SEND_SIGNAL = 434, 424
+"""System calls. Portable builds of Python have no functions for them."""
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -142,13 +144,13 @@ def started_at(pid: int) -> str | None:
 def kill_exactly(pid: int, start: str, number: int = signal.SIGKILL) -> bool:
     """Send a signal to the process that had `pid` and `start`; return False if it is gone."""
     try:
-        handle = os.pidfd_open(pid)
+        handle = _check(_libc.syscall(ctypes.c_long(PIDFD_OPEN), pid, 0), f"open process {pid}")
     except ProcessLookupError:
         return False
     try:
         if started_at(pid) != start:
             return False
-        signal.pidfd_send_signal(handle, number)
+        _check(_libc.syscall(ctypes.c_long(PIDFD_SEND_SIGNAL), handle, number, None, 0), f"signal process {pid}")
     except ProcessLookupError:
         return False
     finally:
