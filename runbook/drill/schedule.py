@@ -75,18 +75,18 @@ def _pod(drill: Drill) -> Iterator[str]:
         yield "spec.schedule.image: a CronJob needs an image with runbook; set it, or use --systemd"
     if drill.includes("cluster"):
         yield "spec.level: the level cluster needs root on a machine; use --systemd"
-    for key, url in (("store", drill.store.url), ("evidence", drill.evidence)):
+    for key, url in (("spec.store.url", drill.store.url), ("spec.evidence.url", drill.evidence)):
         if url.startswith("file://"):
-            yield f"spec.{key}.url: a pod cannot reach this directory; use an object store, or --systemd"
+            yield f"{key}: a pod cannot reach this directory; use an object store, or --systemd"
     if drill.metrics:
         yield "spec.metrics: a pod has no textfile collector; remove the key, or use --systemd"
     if not drill.schedule.keys:
         yield f"spec.schedule.keys: name the Secret with the signing key; the pod mounts it at {KEYS}"
     files = {
-        "evidence.sign": drill.sign or Path(),
-        "snapshot.identityFile": drill.identity_file,
-        "verify.encryptionConfig": drill.encryption_config,
+        "spec.evidence.sign": drill.sign or Path(),
+        "spec.snapshot.identityFile": drill.identity_file,
+        "spec.verify.encryptionConfig": drill.encryption_config,
     }
     for key, path in files.items():
         if path and path.parent != KEYS:
-            yield f"spec.{key}: set it to {KEYS}/NAME, where NAME is a key of the Secret in spec.schedule.keys"
+            yield f"{key}: set it to {KEYS}/NAME, where NAME is a key of the Secret in spec.schedule.keys"
