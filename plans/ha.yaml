@@ -80,7 +80,7 @@ spec:
     workspace: /var/lib/etcd-runbook           # directories of the runs; must survive a reboot
 
   restore:
-    strategy: swap              # by renaming, within the data directory
+    strategy: swap              # by renaming, within the data directory; or new-directory
     owner: keep                 # keep (owner, mode and security label of the old directory) | user:group
 
   timeouts: {stop: 120s, quorum: 120s, apiServer: 180s, nodesReady: 300s, command: 60s, restore: 30m}

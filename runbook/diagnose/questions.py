@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from runbook.cluster.clients import kubectl_words, staged
 from runbook.diagnose import scripts
+from runbook.model import data_places
 from runbook.model.plan import Node
 from runbook.model.step import Command, Target
 from runbook.model.transport import LOCK
@@ -66,7 +67,8 @@ def _run(n: Target) -> str:
 
 def _host(n: Target) -> Sequence[Topic]:
     restore = (n.place.paths.workspace, LOCK, _run(n))
-    dirs = (n.node.paths.data_dir, n.node.paths.wal_dir) if _is_node(n) else ()
+    dirs: tuple[str, ...] = (n.node.paths.data_dir, n.node.paths.wal_dir) if _is_node(n) else ()
+    dirs += (data_places.new_directory(n),) if dirs and n.plan.moves and _run(n) else ()
     tools = ("kubelet", "kubeadm", "kubectl", "crictl", "containerd", "crio")
     mine = (staged(n, "etcdctl"), staged(n, "etcdutl")) if _is_node(n) else ()
     run = f"the run {_run(n)}" if _run(n) else "the newest runs"

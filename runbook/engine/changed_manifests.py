@@ -10,7 +10,7 @@ import base64
 import difflib
 import hashlib
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
@@ -23,6 +23,7 @@ from runbook.engine.executor import Executor
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.guidance import next_steps, run_commands
+from runbook.model import data_places
 from runbook.model.finding import Severity
 from runbook.model.plan import Plan
 from runbook.model.states import FINISHED, Verdict, Views
@@ -215,7 +216,12 @@ def blocked(plan: Plan, n: Target, manifests: Sequence[Manifest]) -> list[str]:
         if text is not None:
             lines.append(f"file {base64.b64encode(m.name.encode()).decode()} {base64.b64encode(text).decode()}\n")
     answers = {n.name: (Result(0, "".join(lines)),), LOCAL: ()}
-    found = [f for c in all_checks("preflight") if _on_manifests(c, n) for f in c.judge(plan, n.bound, answers)]
+    moved = data_places.new_directory(n)
+    if plan.moves and any(moved.encode() in (m.saved or b"") for m in manifests):  # the swap has edited the hostPath
+        node = replace(n.node, paths=replace(n.node.paths, data_dir=moved))
+        plan = replace(plan, nodes=tuple(node if other.name == n.name else other for other in plan.nodes))
+    checks = [c for c in all_checks("preflight") if c.applies(plan) and _on_manifests(c, n)]
+    found = [f for c in checks for f in c.judge(plan, n.bound, answers)]
     return [f.saw for f in found if f.severity is Severity.BLOCKS and f.host == n.name]
 
 

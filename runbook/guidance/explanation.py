@@ -137,7 +137,7 @@ def _returned(past: Replay) -> list[str]:
     if past.closed or past.finishing:
         return said if past.closed else [*said, REMOVING]
     kept = f", and as discarded.db in the run's directory on {past.discarded_on}" if past.discarded_on else ""
-    where = f".{past.run}.back-{past.back.number}.old in etcd's data directory{kept}"
+    where = f".{past.run}.back-{past.back.number}.old next to etcd's data{kept}"
     return [*said, f"the data of the restored cluster is kept until `runbook finish`, as {where}"]
 
 

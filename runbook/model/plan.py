@@ -209,6 +209,12 @@ class Plan:
     notify: tuple[Webhook, ...] = ()
     file: Path = field(default=Path("plan.yaml"), compare=False)
     text: bytes = field(default=b"", compare=False, repr=False)
+    strategy: Literal["swap", "new-directory"] = "swap"
+
+    @property
+    def moves(self) -> bool:
+        """True if the restored data gets a new directory; see ``runbook.model.data_places``."""
+        return self.strategy == "new-directory"
 
     @property
     def initial_cluster(self) -> str:
@@ -254,6 +260,8 @@ class Plan:
         del plain["file"], plain["text"]
         if not self.notify:  # the same digest as before plans had this key
             del plain["notify"]
+        if not self.moves:
+            del plain["strategy"]
         if not self.snapshot.signed_by:
             del plain["snapshot"]["signed_by"]
         return hashlib.sha256(json.dumps(plain, sort_keys=True).encode()).hexdigest()

@@ -66,7 +66,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
         nodes=tuple(built_node(node, ssh, paths, base) for node in spec["nodes"]),
         workers=tuple(_worker(worker, ssh, paths, base) for worker in spec.get("workers", [])),
         tools=built_tools(spec.get("tools", {}), base),
-        owner=spec.get("restore", {}).get("owner", "keep"),
+        **spec.get("restore", {}),
         timeouts=Timeouts(**{k: parse_duration(v) for k, v in _fields(spec.get("timeouts", {})).items()}),
         verify=_verify(spec.get("verify", {})),
         notify=tuple(built_webhook(entry, base) for entry in spec.get("notify", [])),

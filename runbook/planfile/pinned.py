@@ -9,7 +9,12 @@ from runbook.model.plan import Plan
 from runbook.planfile.builder import FIELDS
 
 _KEYS = {field: key for key, field in FIELDS.items()}
-_PLACES = {"name": "metadata.name", "ticket": "metadata.ticket", "owner": "spec.restore.owner"}
+_PLACES = {
+    "name": "metadata.name",
+    "ticket": "metadata.ticket",
+    "owner": "spec.restore.owner",
+    "strategy": "spec.restore.strategy",
+}
 
 
 def pinned_differences(old: Plan, new: Plan) -> list[str]:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base import untrusted
 from runbook.cluster import etcd
+from runbook.model import data_places
 from runbook.model.generation import HIGHEST
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots.wal.remote_reader import LogPlace
@@ -32,18 +33,18 @@ def log_place(n: Target) -> LogPlace:
     tag, _ = n.base
     if n.node.paths.wal_dir:
         return LogPlace(f"{n.node.paths.wal_dir}/.{tag}.old")
-    return LogPlace(f"{n.node.paths.data_dir}/.{tag}.old/member/wal")
+    return LogPlace(f"{data_place(n)}/member/wal")
 
 
 def place_in_use(n: Target) -> LogPlace:
     """The location of the log of the data in place."""
-    return LogPlace(n.node.paths.wal_dir or f"{n.node.paths.data_dir}/member/wal")
+    return LogPlace(n.node.paths.wal_dir or f"{data_places.before_swap(n)}/member/wal")
 
 
 def data_place(n: Target) -> str:
     """The directory with the data (``member``) that was set aside for the data in place."""
     tag, _ = n.base
-    return f"{n.node.paths.data_dir}/.{tag}.old"
+    return f"{data_places.hidden(n)}/.{tag}.old"
 
 
 def cut_of(log: Log, series: str, *, gently: bool) -> dict[str, Any]:

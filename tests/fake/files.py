@@ -426,6 +426,8 @@ class Files:
         return int(self._true(words[1:] if negate else words) == negate)
 
     def _true(self, words: list[str]) -> bool:
+        if words[0] == "-f":
+            return self.read(words[1]) is not None
         if len(words) == 3:
             if words[1] == "-nt":
                 a, b = self.nodes.get(words[0]), self.nodes.get(words[2])

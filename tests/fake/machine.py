@@ -59,7 +59,7 @@ class FakeHost(Files):
         self.own_programs: dict[str, Program] = {
             name.removeprefix("_run_"): getattr(self, name) for name in dir(self) if name.startswith("_run_")
         }
-        self.member = f"{paths.data_dir}/member"
+        self.hidden = paths.data_dir
         self.make_dirs("/var/lib")
         for name in STATIC_PODS:
             self.put(f"{paths.manifests}/{name}", MANIFEST.format(name=name))
@@ -74,6 +74,15 @@ class FakeHost(Files):
             self.own(path, OWNER)
         self.settled()
         self.reconcile()
+
+    @property
+    def member(self) -> str:
+        """Where the living data is."""
+        return f"{self.node.paths.data_dir}/member"
+
+    def bare(self, manifest: str) -> str:
+        """A manifest without the line that a run may edit."""
+        return manifest
 
     def wal(self) -> str:
         """Where the living WAL is."""
@@ -90,7 +99,10 @@ class FakeHost(Files):
         """Start what has a manifest and does not run."""
         for path in self.manifests():
             name = path.rpartition("/")[2]
-            if self.read(path) not in (MANIFEST.format(name=name), self.world.edited.get((self.name, name))):
+            if self.bare(self.read(path) or "") not in (
+                MANIFEST.format(name=name),
+                self.world.edited.get((self.name, name)),
+            ):
                 self.world.violation(f"{self.name}: the kubelet read half a manifest, {name}")
             container = name.removesuffix(".yaml")
             self.pods.add(container)

@@ -24,6 +24,7 @@ from runbook.procedures.replay import replay
 from runbook.runs.journal import ZEROS, Journal, Line, now
 from tests.fake.hosts import EngineKilled, FakeHosts, Fuse
 from tests.fake.leftovers import created, leftovers
+from tests.fake.moving_host import MovingHost
 from tests.fake.world import OWNER, FakeHost, World
 
 RUN = "fake-20260409t140000z-0001"
@@ -39,14 +40,20 @@ def after(step: str) -> str:
     return "; ".join(part for part in said if part)
 
 
-def plan(nodes: int = 3, *, wal: bool = False) -> Plan:
-    """A plan for the fake's hosts."""
-    paths = Paths(wal_dir="/var/lib/etcd-wal" if wal else "")
+def plan(nodes: int = 3, *, wal: bool = False, moves: str = "") -> Plan:
+    """A plan for the fake's hosts. ``moves``: the data directory, for ``strategy: new-directory``."""
+    paths = Paths(data_dir=moves or Paths.data_dir, wal_dir="/var/lib/etcd-wal" if wal else "")
     members = []
     for index in range(nodes):
         urls = (f"https://10.0.1.{10 + index}:2380",)
         members.append(Node(f"m{index + 1}", f"10.0.1.{10 + index}", urls, default_client_urls(urls), paths=paths))
-    return Plan("fake", Snapshot("file:///s.db", Path("/s.db")), tuple(members), text=b"the plan")
+    return Plan(
+        "fake",
+        Snapshot("file:///s.db", Path("/s.db")),
+        tuple(members),
+        text=b"the plan",
+        strategy="new-directory" if moves else "swap",
+    )
 
 
 def encoded(line: Line) -> bytes:
@@ -238,10 +245,11 @@ class Life:
             manifests = {p.rpartition("/")[2] for p in host.children(host.node.paths.manifests)}
             if manifests != set(STATIC_PODS):
                 found.append(f"{host.name}: in the kubelet's directory are {sorted(manifests)}")
+            found += host.misplaced(restored=restored) if isinstance(host, MovingHost) else []
             if tidy:
                 found += [f"{host.name}: left {path}" for path in self._left(host)]
             if self.wanted:
-                aside = host.glob(f"{host.node.paths.data_dir}/.{RUN}*.old")
+                aside = host.glob(f"{host.hidden}/.{RUN}*.old")
                 kept = [host.read(f"{path}/member/snap/db") for path in aside]
                 found += [] if f"old {host.name}" in kept else [f"{host.name}: kept is {kept}, not the old data"]
         return found + [v for v in self.world.violations if v not in found]
@@ -258,6 +266,7 @@ class Life:
         """The files that should not be on the host, by how the run ended."""
         paths, generation = host.node.paths, replay(self.lines).back.number if self.wanted else -1
         new = created(host.nodes, self.before[host.name], paths)
+        new = host.as_after_swap(new) if isinstance(host, MovingHost) else new
         return new if finished else list(leftovers(new, paths, RUN, generation))
 
 

@@ -56,6 +56,8 @@ class Case:
     meddle: str = ""
     broken: bool = False
     what: str = "forward"
+    moves: str = ""
+    """The data directory, for ``strategy: new-directory``."""
 
     @property
     def forgetful(self) -> bool:
@@ -63,13 +65,13 @@ class Case:
         return not {self.kind, self.second_kind}.isdisjoint({"blackout", "brownout"})
 
     @property
-    def prefix(self) -> tuple[int, bool, int, bool, str]:
+    def prefix(self) -> tuple[int, bool, int, bool, str, str]:
         """What the case has in common with others until its accident."""
-        return self.nodes, self.wal, self.pace, self.broken, self.what
+        return self.nodes, self.wal, self.pace, self.broken, self.what, self.moves
 
     def life(self) -> Life:
         """A new life for it, up to the session that has the accident."""
-        life = Life(plan(self.nodes, wal=self.wal), broken=self.broken)
+        life = Life(plan(self.nodes, wal=self.wal, moves=self.moves), broken=self.broken)
         for session in {"forward": (), "backward": ("forward",), "restored": ("forward", "backward")}[self.what]:
             ended = life.session(session)
             if ended not in ("complete", "rolled-back"):
@@ -290,7 +292,7 @@ def _work(ranges: Sequence[Sequence[Case]], pipe: int) -> None:
 
 def _ranges(cases: Iterable[Case], parts: int) -> list[list[Case]]:
     """The cases of one prefix in their order, cut into about so many parts."""
-    groups: dict[tuple[int, bool, int, bool, str], list[Case]] = defaultdict(list)
+    groups: dict[tuple[int, bool, int, bool, str, str], list[Case]] = defaultdict(list)
     for case in cases:
         groups[case.prefix].append(case)
     found = []

@@ -10,6 +10,7 @@ from runbook.cluster import etcd
 from runbook.model.plan import Node, Plan
 from runbook.procedures.kubeadm.vocabulary import STATIC_PODS
 from tests.fake.machine import ENTRIES, MANIFEST, OWNER, SNAPSHOT_REVISION, FakeHost
+from tests.fake.moving_host import MovingHost
 
 __all__ = ["MANIFEST", "OWNER", "FakeHost", "World"]
 
@@ -68,7 +69,7 @@ class World:
             "alarm list": lambda host, argv: json.dumps({"header": self._header(host, host.name)}),
         }
         for node in plan.nodes:
-            self.hosts[node.name] = FakeHost(self, node)
+            self.hosts[node.name] = (MovingHost if plan.moves else FakeHost)(self, node)
 
     def sha(self, text: str) -> str:
         """A stand-in for the SHA-256 of a text."""
@@ -223,7 +224,7 @@ class World:
         for lineage in host.ran:
             if not any(content == lineage and p.endswith("/db") for p, content in contents):
                 self.violation(f"{host.name}: gone is {lineage}, on which etcd ran")
-        whole = {content for p, content in contents if p.endswith(".yaml")}
+        whole = {host.bare(content) for p, content in contents if p.endswith(".yaml")}
         wanted = MANIFESTS | {text for (name, _), text in self.edited.items() if name == host.name}
         if not whole >= wanted:
             self.violation(f"{host.name}: gone is {wanted - whole}")

@@ -40,6 +40,7 @@ from runbook.checks.preflight import (
     kubelets,
     listeners,
     manifests,
+    new_directory,
     ownership,
     peer_network,
     rollback_requirements,
@@ -276,7 +277,7 @@ def healthy(n: Target, command: Command) -> Result:
 
 def _script(n: Target, text: str) -> str:
     silent = (
-        *(etcd_tools.MISSING, etcd_tools.OPTIONS, host_locks.READ, kubelets.OWNER),
+        *(etcd_tools.MISSING, etcd_tools.OPTIONS, host_locks.READ, kubelets.OWNER, new_directory.CONTENT),
         *(
             api_servers.ADDRESSES,
             connectivity.RESOLVE,

@@ -11,6 +11,7 @@ from runbook.base.text import listed, size
 from runbook.checks.base import Answers, Check, heard
 from runbook.checks.scripts import shell
 from runbook.checks.words import ask, on, script
+from runbook.model import data_places
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
@@ -57,8 +58,8 @@ class DiskSpace(Check):
         if n.name == _discards(n.plan, n.bound):
             address = host_and_port(next(iter(n.node.client_urls), ""), 2379)
             port = str(address[1] if address else 2379)
-            there.append(script(DISCARDED, f"{n.node.paths.data_dir}/member/snap/db", port))
-        return [script(ROOM, *(path for path, _ in _needs(n.node, 0))), *there]
+            there.append(script(DISCARDED, f"{data_places.before_swap(n)}/member/snap/db", port))
+        return [script(ROOM, *(path for path, _ in _needs(n, 0))), *there]
 
     def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
         """The size of a snapshot on this machine."""
@@ -78,7 +79,7 @@ class DiskSpace(Check):
             lines = [line.split() for line in room.out.splitlines()]
             kept = more[-1].out.strip() if node.name == _discards(plan, bound) else ""
             staged = bound.back.number and plan.snapshot.node == node.name  # a rollback has created it there
-            needs = _needs(node, octets)
+            needs = _needs(Target(plan, bound, node), octets)
             needs[0] = (needs[0][0], (0 if staged else octets) + (int(kept) if _whole([kept]) else 0))
             if not room.ok or len(lines) != len(needs) or not all(len(w) == 6 and _whole(w) for w in lines):
                 saw = f"cannot read the free disk space: {room.tail()}"
@@ -114,10 +115,11 @@ class DiskSpace(Check):
             yield self.ok(node.name, "; ".join(rooms))
 
 
-def _needs(node: Node, octets: int) -> list[tuple[str, int]]:
+def _needs(n: Target, octets: int) -> list[tuple[str, int]]:
     """Return paths and bytes for the staged snapshot, the restored data, and the WAL if it has a separate directory."""
-    paths = node.paths
-    needs = [(paths.workspace, octets), (paths.data_dir, octets + (0 if paths.wal_dir else WAL))]
+    paths = n.node.paths
+    data = paths.data_dir if data_places.after_swap(n) == paths.data_dir else data_places.hidden(n)
+    needs = [(paths.workspace, octets), (data, octets + (0 if paths.wal_dir else WAL))]
     return [*needs, (paths.wal_dir, WAL)] if paths.wal_dir else needs
 
 

@@ -22,6 +22,7 @@ from runbook.checks.words import is_node, script
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
 from runbook.cluster import member_database, static_pods
+from runbook.model import data_places
 from runbook.model.finding import Finding
 from runbook.model.network_address import Address, host_and_port, loops_back
 from runbook.model.plan import Node, Plan
@@ -160,7 +161,7 @@ class Peers(Check):
         """The manifests, the member's status and member list, and the members that its data names."""
         if not is_node(n):
             return ()
-        db = f"{n.node.paths.data_dir}/member/snap/db"
+        db = f"{data_places.before_swap(n)}/member/snap/db"
         return [
             read_all(n),
             own_status(n),

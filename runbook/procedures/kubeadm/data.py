@@ -8,9 +8,10 @@ from dataclasses import replace
 from runbook.base import untrusted
 from runbook.cluster import etcd
 from runbook.cluster.clients import etcdctl
+from runbook.model import data_places
 from runbook.model.plan import Node
 from runbook.model.step import Command, Probe, Result, Target, probe
-from runbook.procedures.kubeadm import scripts
+from runbook.procedures.kubeadm import new_directory, scripts
 from runbook.procedures.kubeadm.vocabulary import (
     data_words,
     in_generation,
@@ -84,8 +85,11 @@ def restored(n: Target) -> Probe:
 def swapped(n: Target) -> Probe:
     """The restored data is in the place that etcd reads."""
     return look(
-        "etcd's data directory has the restored data", scripts.SWAPPED, *swap_words(n), timeout=n.plan.timeouts.command
-    )
+        "etcd's data directory has the restored data",
+        scripts.SWAPPED,
+        *swap_words(n, data_places.after_swap(n)),
+        timeout=n.plan.timeouts.command,
+    ) & new_directory.moved(n)
 
 
 def unrestore(n: Target) -> Command:
@@ -121,53 +125,67 @@ def unswapped(n: Target) -> Probe:
 
 def mine(n: Target) -> Probe:
     """The data in place does not come from a later run."""
-    return _no_later(n, n.data_tag, n.generation_dir)
+    return _no_later(n, data_places.after_swap(n), n.data_tag, n.generation_dir)
 
 
 def replaceable(n: Target) -> Probe:
     """The same for a generation that has not swapped yet: the data that this run put in place before is still there."""
-    return _no_later(n, *n.base)
+    return _no_later(n, data_places.before_swap(n), *n.base)
 
 
-def _no_later(n: Target, tag: str, directory: str) -> Probe:
-    says, words = "no later run has replaced this run's data", (n.node.paths.data_dir, tag, directory)
-    return look(says, scripts.LATER, *words, timeout=n.plan.timeouts.command, judge=silent)
+def _no_later(n: Target, data_dir: str, tag: str, directory: str) -> Probe:
+    says, words = "no later run has replaced this run's data", (data_dir, tag, directory)
+    text = scripts.LATER_IF_MOVED if n.plan.moves else scripts.LATER
+    return look(says, text, *words, timeout=n.plan.timeouts.command, judge=silent)
 
 
 def kept(n: Target) -> Probe:
     """The old data is still in the directory to which this run moved it."""
     return look(
         "the old data is still on the host", scripts.KEPT, *swap_words(n), timeout=n.plan.timeouts.command, judge=silent
-    )
+    ) & new_directory.kept(n)
 
 
 def ours(n: Target) -> Probe:
     """The data in place is the directory that this run put there."""
     return look(
-        "etcd's data directory has this run's data", scripts.OURS, *swap_words(n), timeout=n.plan.timeouts.command
+        "etcd's data directory has this run's data",
+        scripts.OURS,
+        *swap_words(n, data_places.after_swap(n)),
+        timeout=n.plan.timeouts.command,
     )
 
 
 def old(n: Target) -> Probe:
     """The data in place is older than the run."""
     says = "etcd's data directory has the data from before the run"
-    return look(says, scripts.OLD, *swap_words(n), timeout=n.plan.timeouts.command)
+    return look(says, scripts.OLD, *swap_words(n, data_places.before_swap(n)), timeout=n.plan.timeouts.command)
 
 
 def swept(n: Target) -> Probe:
     """Nothing of the run is left on the host: no run directory, no hidden data directory."""
-    words = (n.run_dir, n.node.paths.data_dir, n.node.paths.wal_dir, n.bound.run)
-    return look("no files of the run are left", scripts.SWEPT, *words, timeout=n.plan.timeouts.command)
+    return _swept(n, "no files of the run are left", n.run_dir)
 
 
 def emptied(n: Target) -> Probe:
     """The run has no copy of the data left on the host; its directory may still exist."""
-    words = ("", n.node.paths.data_dir, n.node.paths.wal_dir, n.bound.run)
-    return look("no copy of the data is left", scripts.SWEPT, *words, timeout=n.plan.timeouts.command)
+    return _swept(n, "no copy of the data is left", "")
+
+
+def _swept(n: Target, says: str, run_dir: str) -> Probe:
+    words = (run_dir, n.node.paths.data_dir, n.node.paths.wal_dir, n.bound.run, *_parent(n))
+    text = scripts.SWEPT_WITH_PARENT if _parent(n) else scripts.SWEPT
+    return look(says, text, *words, timeout=n.plan.timeouts.command)
+
+
+def _parent(n: Target) -> tuple[str, ...]:
+    """The parent of the data directory, if the run has hidden directories there."""
+    return (data_places.hidden(n),) if n.plan.moves and isinstance(n.place, Node) else ()
 
 
 def sweep(n: Target) -> Sequence[Command]:
     """The commands of `finish`: remove the run's directory and its hidden data directories, and nothing else."""
     places = (n.node.paths.data_dir, n.node.paths.wal_dir) if isinstance(n.place, Node) else ("", "")
-    words = (*places, n.bound.run, n.run_dir)
-    return [Command(("sh", "-c", scripts.SWEEP, "runbook", *words), n.plan.timeouts.restore, bare=True)]
+    words = (*places, n.bound.run, n.run_dir, *_parent(n))
+    text = scripts.SWEEP_WITH_PARENT if _parent(n) else scripts.SWEEP
+    return [Command(("sh", "-c", text, "runbook", *words), n.plan.timeouts.restore, bare=True)]

@@ -9,7 +9,10 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
+from runbook.model import data_places
 from runbook.model.step import Target
+from runbook.procedures.kubeadm import new_directory
+from runbook.procedures.kubeadm.data import swap_back
 
 
 def by_hand(n: Target) -> Sequence[str]:
@@ -18,6 +21,7 @@ def by_hand(n: Target) -> Sequence[str]:
     manifests, run_dir = shlex.quote(paths.manifests), shlex.quote(n.run_dir)
     marks = shlex.quote(n.generation_dir)
     saved = f"{run_dir}/manifests/etcd.yaml {run_dir}/manifests/kube-apiserver.yaml"
+    swapped = f"[ -e {marks}/moving ]" if n.plan.moves else f"[ -e {marks}/old-aside ] && [ ! -e {marks}/new-away ]"
     one = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync {manifests}/".${{f##*/}}"'
     return [
         f"if ls {saved}; then mkdir -p {run_dir}/by-hand",
@@ -25,13 +29,22 @@ def by_hand(n: Target) -> Sequence[str]:
         "else echo 'the saved manifests are missing: STOP, and change nothing on this host'; fi",
         "crictl ps --name '^(etcd|kube-apiserver)$'   # must list nothing; else: crictl stop ID",
         "crictl pods --state ready --name '^(etcd|kube-apiserver)-'   # must list nothing; else: crictl stopp ID",
-        *_data_back(n),
-        f"if [ -e {marks}/old-aside ] && [ ! -e {marks}/new-away ]; then",
+        *(_directory_back(n) if n.plan.moves else _data_back(n)),
+        f"if {swapped}; then",
         f"  echo 'the data directory of etcd still has the {n.bound.back.data[0]} data: STOP'",
         f"else for f in {run_dir}/manifests/*.yaml; do {one} &&",
         f'  mv -T {manifests}/".${{f##*/}}" {manifests}/"${{f##*/}}"; done',
         f"fi   # last, once every host has its old data back; run {run} is then undone here",
     ]
+
+
+def _directory_back(n: Target) -> Sequence[str]:
+    """The undo's own scripts: the directories have too many states for a few lines."""
+    commands = [command.words() for command in new_directory.around_swap_back(n, swap_back(n))]
+    names = {text: f"undo{number}" for number, text in enumerate(dict.fromkeys(words[2] for words in commands))}
+    lines = [line for text, name in names.items() for line in f"{name}={shlex.quote(text)}".splitlines()]
+    calls = [f'  sh -c "${names[words[2]]}" {shlex.join(words[3:])} &&' for words in commands]
+    return [*lines, f"[ -e {shlex.quote(n.generation_dir)}/moving ] &&", *calls, "  sync"]
 
 
 def _data_back(n: Target) -> Sequence[str]:
@@ -62,8 +75,8 @@ def _data_back(n: Target) -> Sequence[str]:
 
 def put_back(n: Target) -> Sequence[str]:
     """Lines that put old data back after somebody has moved it; the rollback does the rest."""
-    data, run = shlex.quote(n.node.paths.data_dir), n.data_tag
-    old, here = f"{data}/.{run}.old", f"{data}/member is the {n.bound.back.data[0]} data"
+    data, run = shlex.quote(data_places.after_swap(n)), n.data_tag
+    old, here = f"{shlex.quote(data_places.hidden(n))}/.{run}.old", f"{data}/member is the {n.bound.back.data[0]} data"
     return [
         f"find / {data} -xdev -type d -path '*/member/snap'   # finds the old data, but {here}",
         f"mkdir -p -m 700 {old}",

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from runbook.cluster import kept_server
 from runbook.cluster.clients import etcdctl
+from runbook.model import data_places
 from runbook.model.step import NOTHING, Action, Command, Probe, Target
 from runbook.procedures.kept_data import SERIES, data_place
 from runbook.procedures.kubeadm import scripts, source
@@ -52,7 +53,7 @@ def source_at(n: Target) -> Source:
     return Source(
         data=data_place(n),
         wal=f"{paths.wal_dir}/.{tag}.old" if paths.wal_dir else "",
-        work=f"{paths.data_dir}/.{n.data_tag}.source",
+        work=f"{data_places.hidden(n)}/.{n.data_tag}.source",
         out=in_generation(n, "snapshot.db"),
         server=kept_server.server(n),
         index=int(cut["index"]),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from runbook.model import data_places
 from runbook.model.step import Command, Probe, Result, Target, probe
 
 COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
@@ -44,8 +45,8 @@ def in_generation(n: Target, name: str) -> str:
 
 
 def data_words(n: Target) -> tuple[str, str, str]:
-    """Data directory, WAL directory or "", and the tag of this generation's hidden directories."""
-    return n.node.paths.data_dir, n.node.paths.wal_dir, n.data_tag
+    """Staging directory, WAL directory or "", and the tag of this generation's hidden directories."""
+    return data_places.staging(n), n.node.paths.wal_dir, n.data_tag
 
 
 def restore_words(n: Target) -> tuple[str, ...]:
@@ -53,6 +54,7 @@ def restore_words(n: Target) -> tuple[str, ...]:
     return n.generation_dir, *data_words(n)
 
 
-def swap_words(n: Target) -> tuple[str, ...]:
-    """Data directory, WAL directory or "", tag of the hidden directories, generation directory."""
-    return *data_words(n), n.generation_dir
+def swap_words(n: Target, data_dir: str = "") -> tuple[str, ...]:
+    """Data or else staging directory, WAL directory or "", tag of the hidden names, generation directory."""
+    staging, *others = data_words(n)
+    return data_dir or staging, *others, n.generation_dir

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
 from runbook.cluster.clients import etcdctl
+from runbook.model import data_places
 from runbook.model.step import Action, Binding, Command, Irreversible, Probe, Target, Upload
 from runbook.view.preview import collect as outlook
 from runbook.view.preview.quoting import Scripts, quote
@@ -85,7 +86,13 @@ def follow_up(plan: Plan, bound: Binding) -> list[dict[str, str]]:
     )
     syncing = f"{kubectl} get deployments,statefulsets -A -l 'app.kubernetes.io/part-of in (argocd,flux)'"
     moved = "only if the address of an API server changed since the snapshot"
+    directory = data_places.after_swap(first)
+    upgrade = (
+        f"set etcd.local.dataDir to {directory}, or etcd will not start after `kubeadm upgrade`; update your plans too"
+    )
+    edit = {"why": upgrade, "on": first.name, "command": f"{kubectl} edit configmap kubeadm-config", "when": ""}
     return [
+        *([edit] if directory != first.node.paths.data_dir else []),
         {"why": proxies, "on": first.name, "command": f"{kubectl} rollout restart daemonset kube-proxy", "when": ""},
         {"why": cni, "on": first.name, "command": f"{kubectl} get daemonsets", "when": ""},
         {"why": gitops, "on": first.name, "command": syncing, "when": ""},

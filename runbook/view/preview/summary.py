@@ -9,7 +9,8 @@ from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from runbook.base.text import columns, listed, printable, visible
-from runbook.model.step import Phase
+from runbook.model import data_places
+from runbook.model.step import Phase, Target
 from runbook.view.preview import collect
 from runbook.view.preview.document import NEVER_RESTORED, OUTAGE_COVERS
 from runbook.view.preview.estimate import UNKNOWN
@@ -75,7 +76,9 @@ def _hosts(whole: RunOutline) -> list[str]:
     missing = (
         [f"  without {', '.join(absent)}: once back, type `runbook resume` to run the steps there"] if absent else []
     )
-    return [*columns([tuple(map(printable, row)) for row in rows], "  "), *missing]
+    new = listed(sorted({data_places.new_directory(Target(whole.plan, whole.bound, n)) for n in whole.plan.nodes}))
+    moves = [f"  the data moves to {new}; etcd.yaml is edited; a file blocks the old path"] if whole.plan.moves else []
+    return [*columns([tuple(map(printable, row)) for row in rows], "  "), *missing, *moves]
 
 
 def _steps(whole: RunOutline) -> Iterator[str]:

@@ -34,7 +34,7 @@ def to_do(past: Replay, plan: Plan | None) -> list[dict[str, str]]:
     """
     if not _restored(past):
         return []
-    always = follow_up(plan, Binding(past.run, absent=tuple(past.absent))) if plan else []
+    always = follow_up(plan, Binding(past.run, absent=tuple(past.absent), back=past.back)) if plan else []
     return [*always, *_from_checks(past)]
 
 

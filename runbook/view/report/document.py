@@ -7,8 +7,10 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base.clock import between
 from runbook.guidance import explanation, host_facts, run_commands
+from runbook.model import data_places
 from runbook.model.generation import tag
 from runbook.model.states import FINISHED
+from runbook.model.step import Binding, Target
 from runbook.procedures.registry import by_name
 from runbook.runs.journal import head
 from runbook.runs.signing import MECHANICS, PUBLIC
@@ -133,7 +135,9 @@ def remains(past: Replay, plan: Plan | None) -> list[str]:
     if not past.begun(past.roles.lock):
         return []
     run = past.run
-    places = sorted({d for n in plan.nodes for d in (n.paths.data_dir, n.paths.wal_dir) if d}) if plan else []
+    nodes = [Target(plan, Binding(run), node) for node in plan.nodes] if plan else []
+    places = sorted({d for n in nodes for d in (data_places.hidden(n), n.node.paths.wal_dir) if d})
+    discarded, restored = ("new", "new") if plan and plan.moves else ("discarded", "restored")
     spaces = sorted({n.paths.workspace for n in plan.nodes}) if plan else []
     data_dirs = " and ".join(places) or "the data directory (and the WAL directory)"
     of_run = f"{' and '.join(spaces) or '<workspace>'}/{run}"
@@ -148,7 +152,7 @@ def remains(past: Replay, plan: Plan | None) -> list[str]:
         return [*left, *_of_generations(past, data_dirs, of_run), *_absent(past)]
     swapped = past.steps.get(past.roles.swap, "PENDING")
     if swapped == "UNDONE":
-        left.append(f".{run}.discarded in {data_dirs}: the restored data, with all later writes")
+        left.append(f".{run}.{discarded} in {data_dirs}: the restored data, with all later writes")
         if past.discarded_on:
             left.append(
                 f"{of_run}/discarded.db on {past.discarded_on}: a snapshot of the restored data, if etcd still answered"
@@ -156,7 +160,7 @@ def remains(past: Replay, plan: Plan | None) -> list[str]:
     elif past.begun(past.roles.swap):
         left.append(f".{run}.old in {data_dirs}: the old data, complete")
     elif past.begun(past.roles.restore) and past.steps[past.roles.restore] != "UNDONE":
-        left.append(f".{run}.restored in {data_dirs}: the restored data, not used by etcd yet")
+        left.append(f".{run}.{restored} in {data_dirs}: the restored data, not used by etcd yet")
     return [*left, *_absent(past)]
 
 

@@ -24,6 +24,7 @@ AWAIT = load(__file__, "AWAIT")
 BOTH = load(__file__, "BOTH")
 DIGEST = file_digest.DIGEST
 DROP_DISCARDED = load(__file__, "DROP_DISCARDED")
+EDIT_HOST_PATH = load(__file__, "EDIT_HOST_PATH")
 FIGURES = load(__file__, "FIGURES")
 IF_OPEN = load(__file__, "IF_OPEN")
 IN_PLACE = load(__file__, "IN_PLACE")
@@ -36,6 +37,8 @@ LATER = load(__file__, "LATER")
 LEADER_LAST = load(__file__, "LEADER_LAST")
 LOCK = load(__file__, "LOCK")
 MAKE_DIR = load(__file__, "MAKE_DIR")
+MOVED_DIRECTORY = load(__file__, "MOVED_DIRECTORY")
+MOVE_DIRECTORY = load(__file__, "MOVE_DIRECTORY")
 OLD = load(__file__, "OLD")
 OURS = load(__file__, "OURS")
 PROVEN = load(__file__, "PROVEN")
@@ -70,6 +73,9 @@ WHILE_OPEN = load(__file__, "WHILE_OPEN")
 WAKE_KUBELET = load(__file__, "WAKE_KUBELET")
 
 COMPACTED = Script("COMPACTED", SNAPSHOT_REVISION.replace('"$@" --rev "$at"', '"$@" --rev "$(( at - 1 ))"'))
+LATER_IF_MOVED = Script("LATER_IF_MOVED", LATER.replace('"$3/swapped" ]', '"$3/entered" ]'))
+SWEEP_WITH_PARENT = Script("SWEEP_WITH_PARENT", SWEEP.replace('in "$1" "$2";', 'in "$5" "$1" "$2";'))
+SWEPT_WITH_PARENT = Script("SWEPT_WITH_PARENT", SWEPT.replace('in "$2" "$3";', 'in "$2" "$3" "$5";'))
 
 if not TYPE_CHECKING:  # mypy would accept any name
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.model.step import Action, Phase, Probe, Step, Target
-from runbook.procedures.kubeadm import cluster, data, host, pods
+from runbook.procedures.kubeadm import cluster, data, host, new_directory, pods
 from runbook.procedures.kubeadm.proof import bump_enough, same_data_everywhere
 from runbook.procedures.kubeadm.vocabulary import COMPONENTS
 
@@ -94,6 +94,9 @@ class SwapData(Step):
     states: old data in place, in between, new data in place. The complete old data is kept until `finish`. Undo: rename
     the data in place to `discarded`, and never remove it. If a person or a tool has put the manifest of etcd or the API
     server back, it is parked again first: data never moves while either may run.
+
+    With `strategy: new-directory`, the whole old directory is set aside, and a file blocks its path. The restored data
+    goes to a new directory, and the hostPath in the saved etcd.yaml is edited. Undo reverses all three.
     """
 
     short = "Swap the data"
@@ -112,16 +115,16 @@ class SwapData(Step):
         return pods.stopped(n, "etcd") & pods.closed(n, *pods.etcd_ports(n))
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [pods.stop(n, "etcd", "kube-apiserver"), data.swap(n)]
+        return [pods.stop(n, "etcd", "kube-apiserver"), *new_directory.around_swap(n, data.swap(n))]
 
     def done(self, n: Target) -> Probe:
         return data.swapped(n)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [pods.stop(n, "etcd", "kube-apiserver"), data.swap_back(n)]
+        return [pods.stop(n, "etcd", "kube-apiserver"), *new_directory.around_swap_back(n, data.swap_back(n))]
 
     def undone(self, n: Target) -> Probe:
-        return data.unswapped(n)
+        return data.unswapped(n) & new_directory.moved_back(n)
 
 
 class StartEtcd(Step):

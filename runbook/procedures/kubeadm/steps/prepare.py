@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from runbook.cluster import kept_server
 from runbook.model.step import NOTHING, Action, Phase, Probe, Step, Target, Upload
-from runbook.procedures.kubeadm import data, host, old_data, pods, source
+from runbook.procedures.kubeadm import data, host, new_directory, old_data, pods, source
 from runbook.procedures.kubeadm.vocabulary import COMPONENTS, STATIC_PODS, in_run
 
 STAGED = ("snapshot.db", "snapshot.db.proven", "snapshot.json", "living.json", "tools", *kept_server.KEPT)
@@ -179,6 +179,7 @@ class RestoreAside(Step):
 
     It is a child of the data directory, with the owner, mode and SELinux label of the old data. The restore runs with
     low priority. The marker is written last, after a sync: an interrupted restore has none, and is never put in place.
+    With `strategy: new-directory`, the hidden directory is in the parent of the data directory.
     """
 
     short = "Restore next to the current data"
@@ -193,16 +194,16 @@ class RestoreAside(Step):
         return host.proven_file(n, "snapshot.db", n.bound.sha256)
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [data.restore(n)]
+        return new_directory.around_restore(n, data.restore(n))
 
     def done(self, n: Target) -> Probe:
         return data.restored(n)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [data.unrestore(n)]
+        return new_directory.around_unrestore(n, data.unrestore(n))
 
     def undone(self, n: Target) -> Probe:
-        return data.unrestored(n)
+        return data.unrestored(n) & new_directory.unstaged(n)
 
 
 class CheckPrepared(Step):

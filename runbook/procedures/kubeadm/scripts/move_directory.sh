@@ -1,0 +1,128 @@
+# Arguments: action, the plan's data directory, the new directory, the one of them that etcd is to use, tag, generation
+# directory. For ``strategy: new-directory``. The actions, each with its undo:
+#
+# - ``stage`` / ``unstage``: create ``.TAG.new``, in which ``RESTORE`` and ``SWAP`` work.
+# - ``retire`` / ``unretire``: rename the directory in use to ``.TAG.old``, and block the plan's path with a file. The
+#   host decides which directory is in use, because an absent node may have missed a generation.
+# - ``enter`` / ``leave``: move the restored data to the directory that etcd is to use.
+#
+# A mount point or a symbolic link stays where it is. Its ``member`` is renamed and blocked instead. The hidden
+# directories are then inside it, so that no data changes its file system, and their usual names are links.
+
+set -eu
+umask 077
+action=$1
+planned=$2
+new=$3
+target=$4
+tag=$5
+dir=$6
+parent=${planned%/*}
+staging=$parent/.$tag.new
+aside=$parent/.$tag.old
+fixed=
+blocker=$planned
+if [ -L "$planned" ] || mountpoint -q "$planned"; then
+  fixed=$planned
+  blocker=$planned/member
+fi
+real_staging=$staging
+if [ "$target" = "$fixed" ]; then real_staging=$fixed/.$tag.new; fi
+if [ "$action" = retire ]; then
+  [ ! -e "$dir/retired" ] || exit 0
+  touch -- "$dir/moving"
+  if [ -d "$new" ]; then touch -- "$dir/from-new"; fi
+fi
+from=$planned
+if [ -e "$dir/from-new" ]; then from=$new; fi
+old=$from
+kept=$aside
+if [ "$from" = "$fixed" ]; then
+  old=$fixed/member
+  kept=$fixed/.$tag.old/member
+fi
+created=
+like=
+block=
+
+case $action in
+  stage)
+    [ -e "$planned" ] || mkdir -p -- "$planned"
+    mkdir -p -- "$real_staging"
+    if [ "$target" = "$fixed" ] && [ ! -L "$staging" ]; then ln -sT -- "$real_staging" "$staging"; fi
+    created=$real_staging
+    for place in "$planned" "$parent"/.*.old/member "$planned/member" "$new/member"; do
+      if [ -d "$place" ]; then like=$place; fi
+    done ;;
+  unstage)
+    if [ ! -e "$real_staging/.$tag.discarded" ]; then
+      if [ -d "$real_staging" ]; then rmdir -- "$real_staging"; fi
+      rm -f -- "$staging"
+    fi ;;
+  retire)
+    if [ -d "$from/member" ]; then touch -- "$dir/had-data"; fi
+    sync -- "$dir"
+    if [ "$from" = "$fixed" ]; then
+      mkdir -p -- "$fixed/.$tag.old"
+      [ -L "$aside" ] || ln -sT -- "$fixed/.$tag.old" "$aside"
+    fi
+    if [ -d "$old" ] && [ ! -e "$kept" ]; then mv -T -- "$old" "$kept"; fi
+    block=yes ;;
+  unretire)
+    [ -e "$dir/moving" ] || exit 0
+    rm -f -- "$dir/retired"
+    sync -- "$dir"
+    if [ -f "$old" ]; then rm -f -- "$old"; fi
+    if [ -e "$kept" ]; then mv -T -- "$kept" "$old"; fi
+    if [ "$from" = "$fixed" ]; then
+      if [ -d "$fixed/.$tag.old" ]; then rmdir -- "$fixed/.$tag.old"; fi
+      rm -f -- "$aside"
+    fi
+    if [ -e "$dir/had-data" ] && [ ! -d "$from/member" ]; then
+      echo "the old data that was at $aside/member is missing: there is no data to put back" >&2
+      exit 1
+    fi ;;
+  enter)
+    touch -- "$dir/entering"
+    sync -- "$dir"
+    if [ "$target" = "$planned" ] && [ -f "$blocker" ]; then rm -f -- "$blocker"; fi
+    if [ "$target" != "$fixed" ]; then
+      mkdir -p -- "$target"
+      created=$target
+      like=$target/member
+    fi
+    if [ -e "$real_staging/member" ]; then mv -T -- "$real_staging/member" "$target/member"; fi
+    test -d "$target/member/snap" ;;
+  leave)
+    if [ -e "$dir/retired" ] && [ -e "$dir/had-data" ] && [ ! -d "$aside/member" ]; then
+      echo "the old data that was at $aside/member is missing: the new data was not moved away" >&2
+      exit 1
+    fi
+    [ -e "$dir/entering" ] || exit 0
+    rm -f -- "$dir/entered"
+    sync -- "$dir"
+    if [ -d "$target/member" ]; then mv -T -- "$target/member" "$real_staging/member"; fi
+    if [ "$target" != "$fixed" ] && [ -d "$target" ]; then mv -T -- "$target" "$real_staging/directory"; fi
+    block=yes ;;
+esac
+
+if [ -n "$like" ]; then
+  chown -h --reference="$like" -- "$created"
+  if command -v selinuxenabled > /dev/null; then
+    if selinuxenabled; then chcon -h --reference="$like" -- "$created"; fi
+  fi
+fi
+if [ -n "$block" ]; then
+  echo "runbook moved etcd's data to $new. This file keeps an empty or old cluster from starting here." \
+    "Before kubeadm upgrade, set etcd.local.dataDir in the ConfigMap kubeadm-config to that path." > "$dir/blocker"
+  cp -T --remove-destination -- "$dir/blocker" "$blocker"
+fi
+for place in "$created" "$real_staging" "$aside" "$blocker" "$fixed" "$parent/"; do
+  if [ -e "$place" ]; then sync -- "$place"; fi
+done
+case $action in
+  retire) touch -- "$dir/retired" ;;
+  enter) touch -- "$dir/entered" ;;
+  leave) rm -f -- "$dir/entering" ;;
+esac
+sync -- "$dir"

@@ -1,0 +1,74 @@
+"""The crash sweep with ``strategy: new-directory``. ``make test`` plays a sample, ``make sweep`` every moment."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator
+from dataclasses import replace
+
+import pytest
+
+from tests.fake.moving_host import MOUNTED, PLAIN
+from tests.fake.sessions import Life, plan
+from tests.fake.sweep import BACK_WAYS, KINDS, WAYS, Case, play
+from tests.support.patching import everywhere
+
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("directory", [PLAIN, MOUNTED])]
+
+
+@pytest.fixture(autouse=True)
+def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
+    everywhere(monkeypatch, "runbook.engine.executor.inspect", lambda *_args, **_kwargs: [])
+
+
+def cases(directory: str, what: str, nodes: int) -> Iterator[Case]:
+    case = Case(0, "", "", wal=directory == MOUNTED, nodes=nodes, what=what, moves=directory)
+    life = case.life()
+    assert life.session(what) in ("complete", "rolled-back")
+    assert not life.faults(restored=what != "backward")
+    for at, kind, then in itertools.product(range(life.moments), KINDS, WAYS if what == "forward" else BACK_WAYS):
+        yield replace(case, at=at, kind=kind, then=then)
+
+
+def test_a_sample_of_accidents(directory: str) -> None:
+    every = itertools.chain(cases(directory, "forward", 1), cases(directory, "backward", 1))
+    assert play(itertools.islice(every, 0, None, 307))[1] == []
+
+
+@pytest.mark.sweep
+@pytest.mark.timeout(14400)
+@pytest.mark.parametrize(("what", "nodes"), [("forward", 3), ("backward", 1), ("restored", 1)])
+def test_every_accident_at_every_moment(directory: str, what: str, nodes: int) -> None:
+    number, failed = play(cases(directory, what, nodes))
+    print(f"{number} different cases")
+    assert not failed, "\n".join(failed[:10])
+
+
+@pytest.mark.sweep
+@pytest.mark.timeout(14400)
+def test_every_accident_at_every_moment_of_the_undo(directory: str) -> None:
+    life = Life(plan(1, wal=True, moves=directory))
+    life.until("StartEtcd")
+    case = Case(life.moments - 1, "engine", "backward", wal=True, nodes=1, moves=directory)
+    life.session("backward")
+    _, failed = play(replace(case, second=at, second_kind=kind) for at in range(life.moments) for kind in KINDS[2:])
+    assert not failed, "\n".join(failed[:10])
+
+
+def test_an_undone_swap_leaves_every_file_as_it_was(directory: str) -> None:
+    life = Life(plan(wal=True, moves=directory))
+    before = life.tree()
+    life.until("StartEtcd")
+    assert life.session("backward") == "rolled-back"
+    assert not life.after_finish()
+    assert life.tree() == before
+
+
+@pytest.mark.parametrize("missed", [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3)], ids=str)
+def test_an_absent_node_catches_up_with_any_generation(directory: str, missed: tuple[int, int]) -> None:
+    life, (first, end) = Life(plan(moves=directory)), missed
+    for number, what in enumerate(("forward", "backward", "restored")[:end]):
+        away = ["m3"] if number >= first else []
+        assert life.session(what, silent=away, without=away) in ("complete", "rolled-back")
+    assert life.session("forward") in ("complete", "rolled-back")
+    assert not life.faults(restored=end != 2)
