@@ -87,6 +87,8 @@ bench: setup tools ## measure the figures of docs/figures.md on this machine
 	$(BIN)/python -m tests.bench.verifying
 	$(BIN)/python -m tests.bench.objectstores
 	$(BIN)/python -m tests.bench.drills
+	$(BIN)/python -m tests.bench.fleet report
+	$(BIN)/python -m tests.bench.fleet drill
 	$(BIN)/python -m tests.bench.tampering
 
 real: setup tools ## run the scenarios on a real kubeadm cluster (needs Go, root and 10 GB); S=plain runs one

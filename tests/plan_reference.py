@@ -40,7 +40,8 @@ def keys(kind: str) -> list[Key]:
         for name, short in part.get("properties", {}).items():
             path = f"{where}.{name}".lstrip(".")
             real = {**resolved(short, kind), **short}
-            common = f"the keys of `spec.{name}`" if name in ("ssh", "paths") and where != "spec" else ""
+            overrides = name in ("ssh", "paths") or (where == "spec.clusters[]" and "properties" in real)
+            common = f"the keys of `spec.{name}`" if overrides and where != "spec" else ""
             yield _key(path, real, common or _form(real, kind), name in part.get("required", ()))
             if not common:
                 yield from below(real, path)

@@ -81,6 +81,18 @@ DRILL: Mapping[str, tuple[str, str]] = {
         "The drill is older than `--max-age`, or dated in the future.",
         "Run a new drill, or give a longer `--max-age`.",
     ),
+    "fleet-no-cluster": (
+        "No cluster of the inventory has that index or those labels.",
+        "Compare the option with `spec.clusters`. The first cluster has the index 0.",
+    ),
+    "fleet-not-proven": (
+        "Not every cluster has recent, signed evidence of a drill that passed.",
+        "Read the first rows of the report. Without `--allowed-signers`, nothing is proven.",
+    ),
+    "fleet-timeout": (
+        "The work on a cluster was stopped at its time limit. The snapshot may be good.",
+        "Check the cluster's store, use fewer `--jobs`, or raise `spec.timeout`.",
+    ),
     "signing-key-invalid": (
         "Evidence and sidecars are signed with an Ed25519 key without a passphrase.",
         "Create one: `ssh-keygen -t ed25519 -N '' -f FILE`.",
@@ -100,6 +112,10 @@ DRILL: Mapping[str, tuple[str, str]] = {
     "snapshot-not-signed": (
         "The plan requires a signature, and the sidecar has no valid one. The snapshot may be forged.",
         "Check `spec.sign` in the backup plan, and find out who wrote the snapshot.",
+    ),
+    "snapshot-too-old": (
+        "The newest snapshot is older than `targets.rpo`.",
+        "Check that backups still run: `runbook snapshot list STORE`.",
     ),
     "snapshot-truncated": (
         "The snapshot is missing from the store, or only a part of it is there.",

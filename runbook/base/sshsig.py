@@ -23,17 +23,24 @@ _MAGIC, _VERSION, _ALGORITHM = b"SSHSIG", (1).to_bytes(4, "big"), b"ssh-ed25519"
 
 def sign(data: bytes, key: Key, namespace: str) -> bytes:
     """Return what `ssh-keygen -Y sign` writes."""
-    scope = _strings(namespace.encode(), b"", b"sha512")
-    signature = key.sign(_MAGIC + scope + _strings(hashlib.sha512(data).digest()))
-    return _armored(_MAGIC + _VERSION + _strings(_public(key)) + scope + _strings(_strings(_ALGORITHM, signature)))
+    return _file(key.public_key().public_bytes_raw(), key.sign(message(data, namespace)), namespace)
+
+
+def message(data: bytes, namespace: str) -> bytes:
+    """Return the bytes that the key signs."""
+    return _MAGIC + _strings(namespace.encode(), b"", b"sha512", hashlib.sha512(data).digest())
+
+
+def parts(signature: bytes, namespace: str) -> tuple[bytes, bytes]:
+    """Return the raw public key and signature. Both are empty unless the file has exactly the form of :func:`sign`."""
+    blob = _unarmored(signature)
+    public, raw = blob.partition(_ALGORITHM)[2][4:36], blob[-64:]
+    return (public, raw) if signature == _file(public, raw, namespace) else (b"", b"")
 
 
 def signer(data: bytes, signature: bytes, allowed: bytes, namespace: str) -> str:
     """Return the principal in this allowed-signers text who signed the data, or "". Raises Unavailable."""
-    try:
-        blob = base64.b64decode(b"".join(signature.splitlines()[1:-1]))
-    except ValueError:
-        return ""
+    blob = _unarmored(signature)
     # OpenSSH ignores text after the signature, and accepts the version 0.
     if signature != _armored(blob) or not blob.startswith(_MAGIC + _VERSION):
         return ""
@@ -68,6 +75,18 @@ def _public(key: Key) -> bytes:
 
 def _strings(*values: bytes) -> bytes:
     return b"".join(len(value).to_bytes(4, "big") + value for value in values)
+
+
+def _file(public: bytes, raw: bytes, namespace: str) -> bytes:
+    fields = (_strings(_ALGORITHM, public), namespace.encode(), b"", b"sha512", _strings(_ALGORITHM, raw))
+    return _armored(_MAGIC + _VERSION + _strings(*fields))
+
+
+def _unarmored(signature: bytes) -> bytes:
+    try:
+        return base64.b64decode(b"".join(signature.splitlines()[1:-1]))
+    except ValueError:
+        return b""
 
 
 def _armored(blob: bytes) -> bytes:

@@ -24,7 +24,7 @@ class _Verbs(Verbs):
         "Restore": ("run", "status", "serve", "resume", "rollback", "adopt"),
         "After": ("report", "finish", "runs", "diagnose"),
         "Snapshots": ("snapshot",),
-        "Practice": ("drill", "evidence", "lab"),
+        "Practice": ("drill", "evidence", "fleet", "lab"),
         "For programs": ("schema", "completion"),
     }
     meant: ClassVar = {

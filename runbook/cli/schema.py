@@ -5,9 +5,15 @@ from __future__ import annotations
 import click
 
 from runbook.cli.options import OUTPUT
-from runbook.planfile.schema import BACKUP, DRILL, KINDS, RESTORE, path_of
+from runbook.planfile.schema import BACKUP, DRILL, FLEET, KINDS, RESTORE, path_of
 
-FILES = {"restore": KINDS[RESTORE], "backup": KINDS[BACKUP], "drill": KINDS[DRILL], "events": "events.schema.json"}
+FILES = {
+    "restore": KINDS[RESTORE],
+    "backup": KINDS[BACKUP],
+    "drill": KINDS[DRILL],
+    "fleet": KINDS[FLEET],
+    "events": "events.schema.json",
+}
 
 
 @click.command(epilog="Example: runbook schema restore > plan.schema.json")

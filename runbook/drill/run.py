@@ -52,9 +52,10 @@ def run(drill: Drill, emit: Callable[[Json], None], tell: Callable[[str], None])
     return Outcome(made, url, error)
 
 
-def _attempt(drill: Drill, identities: list[Any], record: Record, tell: Callable[[str], None]) -> RunbookError | None:
+def failure_of(work: Callable[[], object], record: Record) -> RunbookError | None:
+    """Do the work. Return its error or that of a failed check: Refused for a bad backup, else Unavailable."""
     try:
-        _levels(drill, identities, record, tell)
+        work()
     except (Refused, Unavailable) as error:
         return error
     except StoreTrouble as error:
@@ -63,6 +64,12 @@ def _attempt(drill: Drill, identities: list[Any], record: Record, tell: Callable
         return Unavailable(str(error), reference="drill-machine-failed")
     if failed := record.named("failed"):
         return Refused(f"these checks failed: {', '.join(failed)}", reference="drill-check-failed")
+    return None
+
+
+def _attempt(drill: Drill, identities: list[Any], record: Record, tell: Callable[[str], None]) -> RunbookError | None:
+    if error := failure_of(lambda: _levels(drill, identities, record, tell), record):
+        return error
     record.rto = round(sum(record.phases[name] for name in RECOVERY[drill.level]), 3)
     targets = (("rto", record.rto, drill.rto), ("rpo", record.rpo, drill.rpo))
     if missed := [target[0].upper() for target in targets if not record.target(*target)]:

@@ -9,7 +9,7 @@ from urllib.parse import unquote
 from runbook import __version__
 from runbook.base.errors import UsageError
 from runbook.model.cron import longest_gap, parse_cron, shortest_gap
-from runbook.model.drill_plan import Drill
+from runbook.model.drill_plan import Drill, DrillSchedule
 from runbook.planfile.writer import scalar
 from runbook.view import units
 from runbook.view.manifests import fill
@@ -20,7 +20,7 @@ KEYS = Path("/etc/runbook/keys")
 
 def render(drill: Drill, kind: str, program: Path) -> str:
     """Return the text of ``kind``: cronjob, rules, kubernetes (both) or systemd. Raises UsageError with all faults."""
-    if faults := [*_timing(drill), *(_pod(drill) if kind in ("cronjob", "kubernetes") else ())]:
+    if faults := [*timing_faults(drill.schedule), *(_pod(drill) if kind in ("cronjob", "kubernetes") else ())]:
         raise UsageError("\n".join(f"{drill.file}: {fault}" for fault in faults), reference="schedule-invalid")
     schedule = drill.schedule
     values: dict[str, object] = {
@@ -61,8 +61,8 @@ def _service(drill: Drill, program: Path) -> dict[str, object]:
     }
 
 
-def _timing(drill: Drill) -> Iterator[str]:
-    schedule = drill.schedule
+def timing_faults(schedule: DrillSchedule) -> Iterator[str]:
+    """Yield the time limits that do not fit the cron schedule."""
     if schedule.deadline >= shortest_gap(schedule.cron):
         yield "spec.schedule.deadline: a drill could last until the next one starts; set a shorter time"
     if schedule.overdue <= longest_gap(schedule.cron):

@@ -51,6 +51,8 @@ class Drill:
     rto: float = 0.0
     rpo: float = 0.0
     evidence: str = ""
+    evidence_store: Place | None = None
+    """Instead of ``evidence``: a store with its own endpoint and region."""
     sign: Path | None = None
     metrics: Path | None = None
     schedule: DrillSchedule = DrillSchedule()

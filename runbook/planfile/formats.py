@@ -6,6 +6,7 @@ in command lines, URLs, file names and etcd's ``--initial-cluster``.
 
 from __future__ import annotations
 
+import ipaddress
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -208,6 +209,21 @@ _NAME = "letters, digits, . _ - (starting with a letter or digit)"
 _PATH = "an absolute path without .., //, trailing / or special characters, such as /var/lib/etcd"
 _LOCAL = "a path: absolute, ~/…, or relative to the plan file, without .."
 
+
+def quantity(text: str) -> str:
+    """Check an amount of CPU, memory or disk for Kubernetes."""
+    return "" if re.fullmatch(r"[0-9]{1,12}(\.[0-9]{1,3})?(m|[MGT]i?)?", text) else "is not a quantity"
+
+
+def network(text: str) -> str:
+    """Check a network in CIDR notation."""
+    try:
+        usual = str(ipaddress.ip_network(text.partition("%")[0]))
+    except ValueError:
+        return "is not a network"
+    return "" if usual == text else f"must be written as {usual}"
+
+
 FORMATS: dict[str, Format] = {
     "plan-name": Format("at most 40 characters: a-z, 0-9 and -, but no - at the start or end", plan_name),
     "line": Format("one line of text, at most 500 characters", line),
@@ -234,6 +250,8 @@ FORMATS: dict[str, Format] = {
     "namespace": Format("a DNS label: a-z, 0-9 and -, but no - at the start or end, at most 63 characters", namespace),
     "object-name-or-empty": Format('a DNS subdomain: a-z, 0-9, . and -; "" for none', or_empty(object_name)),
     "image-or-empty": Format('a container image: REGISTRY/NAME:TAG; "" for none', or_empty(image)),
+    "quantity": Format("a Kubernetes quantity, such as 500m or 2Gi", quantity),
+    "network": Format("a network, such as 10.0.8.0/24", network),
     "sha256": Format("64 hexadecimal digits, as sha256sum prints them", sha256),
     "token": Format(f"{_NAME}, at most 128 characters; $RUN stands for the run ID", token),
     "member-name": Format(f"{_NAME}", member_name),

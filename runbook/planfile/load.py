@@ -13,13 +13,14 @@ from typing import Any
 from runbook.model.backup_plan import Backup
 from runbook.model.drill_plan import Drill
 from runbook.model.durations import format_duration, parse_duration
+from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import Plan
-from runbook.planfile import backup, drill, signers, webhooks
+from runbook.planfile import backup, drill, fleet, signers, webhooks
 from runbook.planfile.builder import build
 from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.problems import PlanErrors, Problem, Where, file_name, in_order, written
 from runbook.planfile.rules import View, errors, warnings
-from runbook.planfile.schema import BACKUP, DRILL, KINDS, RESTORE, faults
+from runbook.planfile.schema import BACKUP, DRILL, FLEET, KINDS, RESTORE, faults
 from runbook.planfile.yaml_tree import MAX_BYTES, Fault, Mapping, Spot, Unreadable, look_up, parse, position
 
 __all__ = [
@@ -29,6 +30,7 @@ __all__ = [
     "load",
     "load_backup",
     "load_drill",
+    "load_fleet",
     "load_with_warnings",
     "parse_duration",
     "pinned_differences",
@@ -74,6 +76,13 @@ def load_drill(path: Path) -> tuple[Drill, tuple[Problem, ...]]:
     return drill.build(values, path, data), hints
 
 
+def load_fleet(path: Path) -> tuple[Inventory, tuple[Problem, ...]]:
+    """Load the inventory in a file, and return its warnings too. Raises PlanErrors like ``load``."""
+    data = _bytes(path)
+    values, hints = _checked(data, path, FLEET)
+    return fleet.build(values, path, data), hints
+
+
 def validate(path: Path, *, here: bool = False) -> tuple[Problem, ...]:
     """Return errors and warnings of a plan file of any kind, in file order. A valid plan has only warnings.
 
@@ -112,11 +121,15 @@ def _checked(data: bytes, file: Path, wanted: str) -> tuple[dict[str, Any], tupl
     values, shapeless = faults(tree, kind)
     found = broken + shapeless
     view = View(values, [f.where for f in found if f.where])
-    others = {BACKUP: (backup.errors, backup.warnings), DRILL: (drill.errors, drill.warnings)}
+    others = {
+        BACKUP: (backup.errors, backup.warnings),
+        DRILL: (drill.errors, drill.warnings),
+        FLEET: (fleet.errors, fleet.warnings),
+    }
     judges = others.get(kind, (errors, warnings))
     wrong, odd = ([Fault(position(tree, where), where, says) for where, says in judge(view)] for judge in judges)
     found += wrong
-    if kind != BACKUP:
+    if kind in (RESTORE, DRILL):
         found += [Fault(position(tree, where), where, says) for where, says in signers.errors(view)]
     hints = in_order(_problem(file, hint, warning=True) for hint in odd)
     if found:
@@ -150,6 +163,7 @@ def _other_kind(tree: Mapping, kind: str, wanted: str) -> Fault:
         RESTORE: "`runbook preview` and `runbook run`",
         BACKUP: "`runbook snapshot save`",
         DRILL: "`runbook drill`",
+        FLEET: "`runbook fleet`",
     }
     message = f'found "{kind}", a plan for {takes[kind]}; allowed here: {wanted}'
     where: Where = ("kind",)

@@ -22,8 +22,13 @@ if TYPE_CHECKING:
 Schema = Mapping[str, Any]
 
 
-RESTORE, BACKUP, DRILL = "EtcdRestore", "EtcdBackup", "EtcdDrill"
-KINDS = {RESTORE: "plan.schema.json", BACKUP: "backup.schema.json", DRILL: "drill.schema.json"}
+RESTORE, BACKUP, DRILL, FLEET = "EtcdRestore", "EtcdBackup", "EtcdDrill", "Fleet"
+KINDS = {
+    RESTORE: "plan.schema.json",
+    BACKUP: "backup.schema.json",
+    DRILL: "drill.schema.json",
+    FLEET: "fleet.schema.json",
+}
 """The kinds of plans, each with its schema file."""
 
 
@@ -186,6 +191,8 @@ def _allowed(part: Schema) -> str:
             ways.append("true or false")
         elif kind == "array":
             ways.append("a list")
+        elif "properties" not in part:
+            ways.append("a mapping")
         else:
             ways.append(f"a mapping with the keys {', '.join(part['properties'])}")
     return ", or ".join(ways)

@@ -66,6 +66,8 @@ def faults(document: Json, version: str) -> list[str]:
     name = {
         "CronJob": "io.k8s.api.batch.v1.CronJob",
         "ConfigMap": "io.k8s.api.core.v1.ConfigMap",
+        "ServiceAccount": "io.k8s.api.core.v1.ServiceAccount",
+        "NetworkPolicy": "io.k8s.api.networking.v1.NetworkPolicy",
         "PrometheusRule": "PrometheusRule",
     }[document["kind"]]
     definitions["PrometheusRule"] = json.loads((SCHEMAS / "prometheusrule-0.85.0.json").read_text())

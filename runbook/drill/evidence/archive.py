@@ -32,8 +32,9 @@ def files(statement: Json, key: sshsig.Key) -> dict[str, bytes]:
 
 def keep(drill: Drill, made: Mapping[str, bytes], tell: Callable[[str], None]) -> tuple[str, str]:
     """Write the files to the store, or else to this machine. Return the statement's URL, and what went wrong."""
+    place = drill.evidence_store or replace(drill.store, url=drill.evidence or drill.store.url)
     try:
-        return _write(open_store(replace(drill.store, url=drill.evidence or drill.store.url), None, tell), made), ""
+        return _write(open_store(place, None, tell), made), ""
     except StoreTrouble as error:
         trouble = f"the evidence is not in the store: {error}"
     try:

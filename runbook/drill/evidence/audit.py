@@ -4,15 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from runbook.base.errors import Refused, Unavailable
-from runbook.base.sshsig import signer
 from runbook.base.text import columns, duration, printable
 from runbook.base.untrusted import load
 from runbook.drill.evidence.pages import RESULTS, seconds
-from runbook.drill.evidence.signatures import NAMESPACE
+from runbook.drill.evidence.signatures import signed_by
 from runbook.drill.evidence.statement import PREDICATE, SUFFIX, TYPE
 from runbook.drill.record import Json
 from runbook.model.drill_plan import LEVELS
@@ -33,6 +32,8 @@ class Policy:
     cluster: str = ""
     max_age: float = 0.0
     level: str = LEVELS[0]
+    accepted: dict[bytes, str] = field(default_factory=dict, compare=False)
+    """The keys that ssh-keygen has found in ``allowed_signers`` so far."""
 
 
 @dataclass(frozen=True)
@@ -53,9 +54,8 @@ def audit(name: str, data: bytes, signature: bytes, policy: Policy) -> Audited:
     """Judge the statement in the file of this name. Raises Unavailable."""
     facts: Json = {}
     try:
-        principal = (
-            signer(data, signature, policy.allowed_signers, NAMESPACE) if policy.allowed_signers is not None else None
-        )
+        allowed = policy.allowed_signers
+        principal = None if allowed is None else signed_by(data, signature, allowed, policy.accepted)
         if principal == "":
             raise Refused(f"{name} has no valid signature by an allowed signer", reference="evidence-not-signed")
         facts = _facts(name, data) | {"signer": principal}
@@ -110,12 +110,13 @@ def in_store(place: Place, policy: Policy, name: str = "") -> list[Audited]:
         store = open_store(place, None)
         names = [name] if name else sorted(entry.name for entry in store.entries() if entry.name.endswith(SUFFIX))
         with ThreadPoolExecutor(max(2, store.at_once)) as pool:
-            return list(pool.map(lambda one: _stored(store, one, policy), names))
+            return list(pool.map(lambda one: stored(store, one, policy), names))
     except StoreTrouble as error:
         raise Unavailable(str(error), reference="store-failed") from error
 
 
-def _stored(store: Store, name: str, policy: Policy) -> Audited:
+def stored(store: Store, name: str, policy: Policy) -> Audited:
+    """Judge one statement in a store. Raises StoreTrouble if the store does not answer, and Unavailable."""
     if not name.endswith(SUFFIX):
         return Audited(name, {}, Refused(f"{name} does not end in {SUFFIX}", reference="evidence-invalid"))
     try:

@@ -1,4 +1,4 @@
-"""The key that signs evidence, and the DSSE envelope."""
+"""The key that signs evidence, the check of a signature, and the DSSE envelope."""
 
 from __future__ import annotations
 
@@ -10,8 +10,11 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
+from cryptography.exceptions import InvalidSignature
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
+
 from runbook.base.errors import UsageError
-from runbook.base.sshsig import Key, fingerprint
+from runbook.base.sshsig import Key, fingerprint, message, parts, signer
 from runbook.lab.pki import ssh_key
 from runbook.runs.directory import holder, state_dir
 from runbook.snapshots.signing_key import load_key
@@ -45,6 +48,25 @@ def _own_key(tell: Callable[[str], None]) -> Path:
                 os.rename(folder, signers.parent)
                 tell(f"created a signing key for this machine; an auditor needs a copy of {signers}")
     return signers.with_name("key")
+
+
+def signed_by(data: bytes, signature: bytes, allowed: bytes, accepted: dict[bytes, str]) -> str:
+    """Return the allowed principal who signed the statement, or "". Raises Unavailable.
+
+    Only ssh-keygen decides whether a key is allowed. ``accepted`` remembers those keys with their principals. Their
+    further signatures are verified in this process, because two programs for each statement are too slow for a fleet.
+    """
+    public, raw = parts(signature, NAMESPACE)
+    if public in accepted:
+        try:
+            Ed25519PublicKey.from_public_bytes(public).verify(raw, message(data, NAMESPACE))
+        except InvalidSignature:
+            return ""
+        return accepted[public]
+    principal = signer(data, signature, allowed, NAMESPACE)
+    if principal and public:
+        accepted[public] = principal
+    return principal
 
 
 def dsse(data: bytes, key: Key) -> bytes:

@@ -27,6 +27,7 @@ def test_the_contracts_verbs_are_there() -> None:
         "serve",
         "drill",
         "evidence",
+        "fleet",
     } == set(VERBS)
 
 

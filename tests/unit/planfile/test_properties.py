@@ -347,6 +347,8 @@ SAFE = {
     "sha256": r"[0-9a-fA-F]*",
     "duration-go": r"[0-9.][0-9.a-zµμ]*",
     "age": r"[0-9.][0-9.a-zµμ]*",
+    "quantity": r"[0-9][0-9.mMGTi]*",
+    "network": r"[0-9a-f.:]+/[0-9]+",
     "signer": r"ssh-ed25519 [ -~]+",
     "member-or-place": r"[A-Za-z0-9][A-Za-z0-9._-]*",
     "endpoint-or-empty": r"(https?://[A-Za-z0-9._:/\[\]-]+)?",
@@ -362,7 +364,7 @@ SAFE = {
 FREE = {"line", "title", "shell", "snapshot-url", "local-path", "local-path-or-empty", "store-url", "recipient"}
 GOOD = ["m1", "prod-eu1", "https://10.0.0.1:2380", "https://[fd00::1]:2380", "/var/lib/etcd", "root:root", "keep",
         "90s", "ops@b.internal:22", "clusterrole/a:b", "role/ns/x", "default/known", "fd00::1", "10.0.0.1", "x$RUN",
-        "a" * 64]  # fmt: skip
+        "a" * 64, "2Gi", "10.0.8.0/24", "fd00::/64"]  # fmt: skip
 odd = st.sampled_from([*" \t\n\r\0;&|<>$`'\"\\*?[]{}()!#~,=@:/%-.", "--", "..", "//", "\u202e", "$(x)", "é", "0", "a"])
 
 

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 import yaml
 
-from runbook.planfile.load import load, load_backup, load_drill
-from runbook.planfile.schema import BACKUP, DRILL, KINDS, RESTORE, resolved, schema
+from runbook.planfile.load import load, load_backup, load_drill, load_fleet
+from runbook.planfile.schema import BACKUP, DRILL, FLEET, KINDS, RESTORE, resolved, schema
 from tests.plan_reference import Key, keys, page
 
 ROOT = Path(__file__).parents[3]
@@ -24,6 +24,11 @@ SPECS: dict[str, dict[str, Any]] = {
         "notify": [{"urlFrom": {"env": "HOOK"}}],
     },
     DRILL: {"store": {"url": "s3://bucket/prod"}, "verify": {"checks": [{"name": "answers", "run": "true"}]}},
+    FLEET: {
+        "clusters": [{"name": "prod", "store": {"url": "s3://bucket/prod"}}],
+        "evidence": {"url": "s3://bucket/evidence"},
+        "verify": {"checks": [{"name": "answers", "run": "true"}]},
+    },
     BACKUP: {"store": {"url": "s3://bucket/prod"}, "nodes": NODES},
 }
 DESCRIBED = {"spec.nodes[].clientURLs": ["https://10.0.1.10:2379"]}
@@ -51,7 +56,7 @@ def test_every_key_is_there_once(kind: str) -> None:
     assert len(found) == len(set(found))
     elsewhere = {path for path in paths(schema(kind), "") if path not in found}
     assert {path.partition("[].")[2].partition(".")[0] for path in elsewhere} == (
-        set() if kind == DRILL else {"ssh", "paths"}
+        {DRILL: set(), FLEET: {"store", "snapshot", "tools", "verify", "targets"}}.get(kind, {"ssh", "paths"})
     )
     assert {f"spec.{path.partition('[].')[2]}" for path in elsewhere} <= set(found)
     assert all(key.meaning and key.form for key in keys(kind))
@@ -69,6 +74,8 @@ def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None) -> ob
         at[last] = value
     path = tmp_path / "plan.yaml"
     path.write_text(yaml.safe_dump(plan))
+    if kind == FLEET:
+        return load_fleet(path)[0]
     if kind == DRILL:
         return load_drill(path)[0]
     return load(path) if kind == RESTORE else load_backup(path)[0]
@@ -88,6 +95,8 @@ def test_the_defaults_are_those_of_the_program(kind: str, tmp_path: Path) -> Non
     optional = [
         key for key in optional if key.path not in ("spec.targets.rto", "spec.targets.rpo", "spec.evidence.url")
     ]
+    if kind == FLEET:  # a cluster inherits its defaults
+        optional = [key for key in optional if not key.path.startswith(("spec.clusters[]", "spec.store.url"))]
     assert len(optional) > 25
     wrong = [key.path for key in optional if loaded(tmp_path, kind, key.path, default(key)) != without]
     # These have content in the plan above, which an empty default would replace.

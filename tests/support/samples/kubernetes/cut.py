@@ -1,6 +1,6 @@
 """Cuts the schemas beside this file out of their sources, so that they can be renewed; the README has the commands.
 
-Only what a CronJob, a ConfigMap and a PrometheusRule need is kept, without the descriptions. An object takes no key
+Only what the rendered objects need is kept, without the descriptions. An object takes no key
 that its schema does not name: kubernetes-validate's schemas are so ("strict"), the operator's is made so here.
 """
 
@@ -13,8 +13,13 @@ from typing import Any
 
 import yaml
 
-HERE = Path(__file__).parents[1]
-ROOTS = {"CronJob": "io.k8s.api.batch.v1.CronJob", "ConfigMap": "io.k8s.api.core.v1.ConfigMap"}
+HERE = Path(__file__).parent
+ROOTS = {
+    "CronJob": "io.k8s.api.batch.v1.CronJob",
+    "ConfigMap": "io.k8s.api.core.v1.ConfigMap",
+    "ServiceAccount": "io.k8s.api.core.v1.ServiceAccount",
+    "NetworkPolicy": "io.k8s.api.networking.v1.NetworkPolicy",
+}
 
 
 def bare(schema: Any, *, named: bool = False) -> Any:
@@ -68,7 +73,7 @@ def prometheus_rule(crd: Path) -> str:
 
 
 if __name__ == "__main__":
-    for version in ("1.27.0", "1.37.0"):
+    for version in ("1.27.0", "1.29.0", "1.37.0"):
         source = Path(sys.argv[1]) / f"kubernetes-json-schema/v{version}-local-strict/_definitions.json"
         (HERE / f"kubernetes-{version}.json").write_text(kubernetes(source))
     (HERE / "prometheusrule-0.85.0.json").write_text(prometheus_rule(Path(sys.argv[2])))

@@ -1,0 +1,56 @@
+# yaml-language-server: $schema=../schemas/fleet.schema.json
+# An inventory for `runbook fleet`; see docs/fleet.md. Only clusters and evidence.url are required.
+apiVersion: runbook/v1
+kind: Fleet
+metadata:
+  name: platform
+spec:
+  # As in a drill plan, for every cluster. A cluster can override each key.
+  store: {endpoint: "https://s3.internal:9000", region: eu-central-1}
+  snapshot: {choose: latest-verified, identityFile: /etc/runbook/keys/age, require: "", signedBy: []}
+  level: data
+  nodes: 0
+  tools: {etcd: "", apiserver: ""}
+  targets: {rpo: 6h, rto: 10m}
+
+  clusters:
+    - name: prod-eu1
+      labels: {env: prod, team: payments}
+      store: {url: s3://backups/prod-eu1}
+      level: api
+      targets: {rpo: 90m}
+      verify:
+        encryptionConfig: /etc/runbook/keys/prod-eu1-encryption.yaml
+        secrets: [payments/database]
+        rbac: [clusterrole/cluster-admin]
+        checks: [{name: ledger exists, run: kubectl -n payments get deployment ledger, within: 30s}]
+    - name: prod-us1
+      labels: {env: prod}
+      store: {url: s3://backups/prod-us1, endpoint: "https://s3.us.internal:9000", region: us-east-1}
+    - name: staging
+      labels: {env: staging}
+      store: {url: s3://backups/staging}
+      snapshot: {choose: random, within: 168h}
+
+  timeout: 30m                    # for one cluster
+  metrics: ""                     # on a machine: the directory of the textfile collector
+  evidence:
+    url: s3://backups/evidence    # one store for all clusters
+    sign: /etc/runbook/keys/sign
+
+  schedule:
+    cron: "30 3 * * *"
+    deadline: 6h                  # for the whole Job
+    overdue: 48h                  # for the report
+    namespace: runbook
+    image: registry.internal/runbook:0.2.0
+    secret: store-credentials     # becomes environment variables
+    keys: drill-keys              # mounted at /etc/runbook/keys
+    parallelism: 2
+    retries: 3                    # after a silent store; a bad backup is not retried
+    maxFailed: 10000              # stop the Job if more clusters than this have failed
+    cpu: 500m
+    memory: 2Gi
+    disk: 8Gi
+    networks: [10.0.8.0/24]       # where the stores are
+    ports: []                     # default: the ports of the endpoints

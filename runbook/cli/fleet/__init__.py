@@ -1,0 +1,16 @@
+"""Drill many clusters, and report on them."""
+
+from __future__ import annotations
+
+import click
+
+from runbook.cli.explained import Explained
+
+
+class _Fleet(Explained):
+    package = "runbook.cli.fleet"
+
+
+@click.group(cls=_Fleet, epilog="Example: runbook fleet drill fleet.yaml --jobs 4")
+def fleet() -> None:
+    """Drill or verify the clusters of an inventory (kind: Fleet), and report which ones are proven restorable."""

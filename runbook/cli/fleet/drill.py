@@ -1,0 +1,25 @@
+"""Drill the clusters of an inventory."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from runbook.cli.fleet.options import INDEX, INVENTORY, JOBS, PAGE, SELECTOR
+from runbook.cli.fleet.output import run_and_show
+
+
+@click.command(epilog="Example: runbook fleet drill fleet.yaml --jobs 4")
+@INVENTORY
+@INDEX
+@JOBS
+@SELECTOR
+@PAGE
+def drill(**options: Any) -> None:
+    """Run a drill for each cluster, and write signed evidence. A failure does not stop the other clusters.
+
+    Exit codes: 0 all passed · 3 a backup is bad · 7 a target was missed · 8 a store or a program was not available.
+    Of several failures, the lowest code counts.
+    """
+    run_and_show("drill", **options)

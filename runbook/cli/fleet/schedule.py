@@ -1,0 +1,22 @@
+"""Print a CronJob with an Indexed Job."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from runbook.cli.fleet.options import INVENTORY, inventory_of
+from runbook.cli.options import OUTPUT
+from runbook.cli.snapshot.output import show
+from runbook.drill.fleet.schedule import render
+
+
+@click.command(epilog="Example: runbook fleet schedule fleet.yaml | kubectl apply --server-side -f -")
+@INVENTORY
+@click.option("--verify", is_flag=True, help="Schedule `fleet verify` instead of `fleet drill`.")
+@OUTPUT
+def schedule(inventory: Path, verify: bool, output: str) -> None:
+    """Print a CronJob with one pod for each cluster, its NetworkPolicy and its ServiceAccount. Connects to nothing."""
+    text = render(inventory_of(inventory), "verify" if verify else "drill")
+    show({"kind": "kubernetes", "text": text}, text.rstrip("\n"), output)

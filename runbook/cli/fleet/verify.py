@@ -1,0 +1,25 @@
+"""Check each cluster's snapshot; no restore."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from runbook.cli.fleet.options import INDEX, INVENTORY, JOBS, PAGE, SELECTOR
+from runbook.cli.fleet.output import run_and_show
+
+
+@click.command(epilog="Example: runbook fleet verify fleet.yaml --jobs 4")
+@INVENTORY
+@INDEX
+@JOBS
+@SELECTOR
+@PAGE
+def verify(**options: Any) -> None:
+    """Download each cluster's snapshot and check it. Needs no etcd, and writes nothing to any store.
+
+    Exit codes: 0 all passed · 3 a backup is bad · 7 a target was missed · 8 a store or a program was not available.
+    Of several failures, the lowest code counts.
+    """
+    run_and_show("verify", **options)

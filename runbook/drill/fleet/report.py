@@ -1,0 +1,121 @@
+"""``runbook fleet report``: the state of each cluster. A file name decides what is read, never what is proven."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+
+from runbook.base.errors import Unavailable
+from runbook.drill.evidence.audit import FIGURES, Policy, stored
+from runbook.drill.evidence.statement import SUFFIX
+from runbook.drill.record import Json
+from runbook.model.fleet_plan import Inventory
+from runbook.model.plan import Place
+from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.snapshots.stores.registry import open_store
+from runbook.snapshots.upload import rfc3339
+
+STATES = ("untrusted", "failed", "missed-target", "never", "overdue", "unchecked", "proven")
+"""In the order of the report."""
+GENUINE = {"evidence-of-failure": "failed", "drill-target-missed": "missed-target"}
+"""The states for refusals that do not question the statement itself."""
+NAME = re.compile(rf"(?P<cluster>.+)-(?P<time>[0-9]{{8}}t[0-9]{{6}}z)-[0-9a-f]{{4}}{re.escape(SUFFIX)}")
+TREND = timedelta(days=7, hours=12)
+"""How far the trend looks back. The half day is for nightly drills that end at different times."""
+READERS = 16
+"""Requests to an object store at the same time."""
+
+
+def report(place: Place, inventory: Inventory | None, signers: bytes | None, overdue: float) -> Json:
+    """Judge the inventory's clusters, or else all in the store. ``overdue`` is in seconds. Raises Unavailable."""
+    now, policy = datetime.now(UTC), Policy(signers)
+    listed = {one.drill.name: one for one in inventory.clusters} if inventory else {}
+
+    def row(cluster: str) -> Json:
+        known = listed.get(cluster)
+        own = replace(policy, cluster=cluster, level=known.drill.level if known else policy.level)
+        newest, proven = _last(store, names.get(cluster, ()), own)
+        late = not proven or (now - datetime.fromisoformat(proven["finished"])).total_seconds() > overdue
+        return {
+            "cluster": cluster,
+            "labels": dict(known.labels) if known else {},
+            "state": "unchecked" if newest and signers is None else _state(newest, late=late),
+            "overdue": late,
+            "newest": newest,
+            "last_proven": proven,
+            "trend": proven and _trend(store, names[cluster], own, proven),
+        }
+
+    pool = ThreadPoolExecutor(1 if place.url.startswith("file://") else READERS)
+    try:
+        store = open_store(place, None)
+        names, ignored = _statements(store)
+        rows = list(pool.map(row, sorted(listed or names)))
+    except StoreTrouble as error:
+        raise Unavailable(str(error), reference="store-failed") from error
+    finally:
+        pool.shutdown(wait=False, cancel_futures=True)  # Ctrl-C must not wait for a silent store
+    return {
+        "fleet": inventory.name if inventory else None,
+        "store": store.url,
+        "at": rfc3339(now),
+        "signatures_checked": signers is not None,
+        "overdue_seconds": overdue,
+        "counts": {state: sum(one["state"] == state for one in rows) for state in STATES},
+        "clusters": sorted(rows, key=lambda one: STATES.index(one["state"])),
+        "ignored": ignored,
+    }
+
+
+def _statements(store: Store) -> tuple[dict[str, list[str]], list[str]]:
+    """Return each cluster's file names, the newest first, and the names that no drill has given."""
+    found, ignored, names = [], [], defaultdict(list)
+    for entry in (entry for entry in store.entries() if entry.name.endswith(SUFFIX)):
+        if match := NAME.fullmatch(entry.name):
+            found.append((match["time"], entry.at, match["cluster"], entry.name))
+        else:
+            ignored.append(entry.name)
+    for *_, cluster, name in sorted(found, reverse=True):
+        names[cluster].append(name)
+    return names, ignored
+
+
+def _last(store: Store, names: Sequence[str], policy: Policy) -> tuple[Json | None, Json | None]:
+    """Return the newest statement and the newest proof. A drill that passed at too low a level is neither."""
+    newest = None
+    for name in names:
+        one = stored(store, name, policy).document()
+        if one.get("reference") == "evidence-level-too-low":
+            continue
+        newest = newest or one
+        if one["proven"]:
+            return newest, one
+        if policy.allowed_signers is None:
+            break
+    return newest, None
+
+
+def _state(newest: Json | None, *, late: bool) -> str:
+    """An older proof does not excuse a statement with a bad signature: that may be a failure that someone edited."""
+    if not newest:
+        return "never"
+    if not newest["proven"]:
+        return GENUINE.get(newest["reference"], "untrusted")
+    return "overdue" if late else "proven"
+
+
+def _trend(store: Store, names: Sequence[str], policy: Policy, last: Json) -> Json | None:
+    """Return the change in seconds since the first proof of the week before, or else since the previous proof."""
+    since = f"{policy.cluster}-{datetime.fromisoformat(last['finished']) - TREND:%Y%m%dt%H%M%Sz}"
+    older = names[names.index(last["file"]) + 1 :]
+    week = [name for name in older if name >= since]
+    for name in (*reversed(week), *older[len(week) :]):
+        one = stored(store, name, policy).document()
+        if one["proven"] and one["level"] == last["level"]:  # the recovery times of two levels are not comparable
+            change = {key: None if None in (last[key], one[key]) else round(last[key] - one[key], 3) for key in FIGURES}
+            return {"since": one["finished"], **change}
+    return None

@@ -1,0 +1,85 @@
+"""The process that drills or verifies one cluster. It reads its task from standard input, and prints one result."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import pickle
+import signal
+import sys
+from collections.abc import Callable
+
+from runbook.base import process
+from runbook.base.background import Beside
+from runbook.base.errors import Interrupted, RunbookError, Unverified
+from runbook.base.text import printable
+from runbook.drill import run, snapshot
+from runbook.drill.record import Json, Record
+from runbook.drill.sandbox import sandbox
+from runbook.model.drill_plan import Drill
+from runbook.runs import crash_log
+from runbook.snapshots.stores.registry import open_store
+
+
+def result(error: RunbookError | None, **facts: object) -> Json:
+    """Return the result for one cluster. It always has the same keys."""
+    unknown = dict.fromkeys(("snapshot", "rpo_seconds", "rto_seconds", "evidence", "reference", "error"))
+    ended = {"exit_code": error.code, "reference": error.reference, "error": error.message} if error else {}
+    return {"exit_code": 0, **unknown, "warnings": [], **facts, **ended}
+
+
+def _drill(drill: Drill, tell: Callable[[str], None]) -> Json:
+    outcome = run.run(drill, lambda _: None, tell)
+    facts = outcome.statement["predicate"]
+    return result(
+        outcome.error,
+        snapshot=facts["snapshot"].get("name"),
+        rpo_seconds=facts["rpo_seconds"],
+        rto_seconds=facts["rto_seconds"],
+        warnings=facts["warnedTests"],
+        evidence=outcome.evidence or None,
+    )
+
+
+def _verify(drill: Drill, tell: Callable[[str], None]) -> Json:
+    record, keys = Record(lambda _: None, drill.name), snapshot.identities(drill)
+
+    def read() -> None:
+        with sandbox() as box:
+            snapshot.obtain(drill, open_store(drill.store, None, tell), keys, box.directory, record)
+
+    error = run.failure_of(read, record)
+    if not error and not record.target("rpo", record.rpo, drill.rpo):
+        error = Unverified("the snapshot is intact, but older than the target for RPO", reference="snapshot-too-old")
+    return result(error, snapshot=record.snapshot.get("name"), rpo_seconds=record.rpo, warnings=record.named("warned"))
+
+
+def _stop_at_end_of_input() -> None:
+    """The input ends if the parent wants this worker to stop, and also if the parent is killed."""
+    os.read(sys.stdin.fileno(), 1)
+    os.kill(os.getpid(), signal.SIGTERM)
+
+
+def _work(verb: str, drill: Drill) -> Json:
+    def tell(text: str) -> None:
+        print(f"{drill.name}: {printable(text)}", file=sys.stderr)
+
+    try:
+        return {"drill": _drill, "verify": _verify}[verb](drill, tell)
+    except RunbookError as error:
+        return result(error)
+    except Exception as error:  # a traceback could quote the snapshot
+        kept = crash_log.keep(error)
+        said = f"internal error: {type(error).__name__}" + (f"; details are in {kept}" if kept else "")
+        return result(RunbookError(said, reference="internal-error"))
+
+
+if __name__ == "__main__":
+    process.hold()
+    with contextlib.suppress(KeyboardInterrupt), process.polite_end():
+        task = pickle.load(sys.stdin.buffer)  # noqa: S301 - only the parent process can write to this pipe
+        Beside(_stop_at_end_of_input)
+        print(json.dumps(_work(*task)))
+        process.leave(0)
+    process.leave(Interrupted.code)
