@@ -26,7 +26,7 @@ DRILL: Mapping[str, tuple[str, str]] = {
         "Fix the problem in the message. TMPDIR needs room for twice the snapshot.",
     ),
     "drill-needs-root": (
-        "The level cluster creates namespaces and mounts.",
+        "The level cluster and a game day create namespaces and mounts.",
         "Run the drill as root on Linux, or use `--level api`.",
     ),
     "drill-no-snapshot": (
@@ -80,6 +80,10 @@ DRILL: Mapping[str, tuple[str, str]] = {
     "evidence-stale": (
         "The drill is older than `--max-age`, or dated in the future.",
         "Run a new drill, or give a longer `--max-age`.",
+    ),
+    "game-day-not-recovered": (
+        "The game day ended before the lab's cluster had recovered from a fault.",
+        "Read the score sheet. The same `--seed` gives the same fault again.",
     ),
     "signing-key-invalid": (
         "Evidence and sidecars are signed with an Ed25519 key without a passphrase.",

@@ -39,15 +39,14 @@ KEYS = "/etc/kubernetes/pki/encryption.yaml"
 def prove(box: Sandbox, drill: Drill, programs: Path, snapshot: Verified, record: Record) -> None:
     """Boot a lab with the etcd in the directory ``programs``, and restore. Raises Refused and Unavailable."""
     nodes = drill.nodes or len(snapshot.content.members) or 1
-    disk = str((6 << 30) + 3 * snapshot.path.stat().st_size)
     try:
         with record.phase("lab"):
-            lab = Lab.up(box.lab_name(), nodes=nodes, etcd=str(programs), disk=disk, wait=180)
-            _configure(lab, drill.encryption_config, snapshot.path.stat().st_size)
+            lab = Lab.up(box.lab_name(), nodes=nodes, etcd=str(programs), disk=disk_for(snapshot), wait=180)
+            configure(lab, drill.encryption_config, snapshot.path.stat().st_size)
     except LabError as error:
         raise Unavailable(str(error), reference="drill-machine-failed") from error
     plan = box.directory / "plan.yaml"
-    plan.write_text(json.dumps(_plan(lab, snapshot)))
+    plan.write_text(json.dumps(restore_plan(lab, "drill", snapshot.path, lab.dir)))
     with record.phase("procedure"):
         _kill_and_resume(box, plan)
     record.run = {"nodes": nodes, **_figures(next(box.directory.glob("state/runs/*/journal.jsonl")))}
@@ -56,21 +55,27 @@ def prove(box: Sandbox, drill: Drill, programs: Path, snapshot: Verified, record
     lab.in_operator(lambda: _compare(lab, snapshot, record))
 
 
-def _plan(lab: Lab, snapshot: Verified) -> Json:
+def disk_for(snapshot: Verified) -> str:
+    """Return the size of each host's disk, in bytes."""
+    return str((6 << 30) + 3 * snapshot.path.stat().st_size)
+
+
+def restore_plan(lab: Lab, name: str, snapshot: Path, ssh: Path) -> Json:
+    """Return a plan for the lab. ``ssh`` is a directory with the lab's key and known hosts."""
     spec = {
-        "snapshot": {"from": snapshot.path.as_uri()},
+        "snapshot": {"from": snapshot.as_uri()},
         "nodes": [{"name": h.name, "host": h.ip, "peerURLs": [f"https://{h.ip}:2380"]} for h in lab.nodes],
-        "ssh": {"identityFile": str(lab.identity), "knownHostsFile": str(lab.known_hosts)},
+        "ssh": {"identityFile": str(ssh / lab.identity.name), "knownHostsFile": str(ssh / lab.known_hosts.name)},
         "verify": {"nodesReady": False, "pods": False},
     }
-    return {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "drill"}, "spec": spec}
+    return {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": name}, "spec": spec}
 
 
-def _configure(lab: Lab, keys: Path | None, size: int) -> None:
+def configure(lab: Lab, keys: Path | None, size: int) -> None:
     """The procedure refuses a snapshot that the hosts have no keys for, or that exceeds etcd's quota."""
     for host in lab.nodes:
         if keys:
-            _install(lab, host.name, KEYS, keys.read_text("utf-8"))
+            install(lab, host.name, KEYS, keys.read_text("utf-8"))
             _add_flag(lab, host.name, "kube-apiserver", f"--encryption-provider-config={KEYS}")
         if size > LARGE:
             _add_flag(lab, host.name, "etcd", f"--quota-backend-bytes={QUOTA}")
@@ -82,12 +87,13 @@ def _add_flag(lab: Lab, host: str, component: str, flag: str) -> None:
     pod = yaml.safe_load(lab.exec(host, ["cat", manifest], check=True).stdout)
     pod["spec"]["containers"][0]["command"].append(flag)
     old = lab.exec(host, ["crictl", "ps", "-q", "--name", component], check=True).stdout.split()
-    _install(lab, host, manifest, json.dumps(pod))
+    install(lab, host, manifest, json.dumps(pod))
     lab.exec(host, ["crictl", "stop", *old])  # open watches would keep it for 30 s
 
 
-def _install(lab: Lab, host: str, path: str, text: str) -> None:
-    lab.exec(host, ["install", "-m", "600", "/dev/stdin", path], text, check=True)
+def install(lab: Lab, host: str, path: str, text: str, mode: str = "600") -> None:
+    """Write a file on a host of the lab. Raises LabError."""
+    lab.exec(host, ["install", "-D", "-m", mode, "/dev/stdin", path], text, check=True)
 
 
 def _kill_and_resume(box: Sandbox, plan: Path) -> None:

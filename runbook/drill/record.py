@@ -25,6 +25,8 @@ PHASES = {
     "read": "read the objects through the API",
     "lab": "boot a lab",
     "procedure": "run the restore on the lab, kill it, and resume it",
+    "load": "put the cluster's data on the lab",
+    "play": "the game day begins",
 }
 RECOVERY = {
     "data": ("select", "fetch", "verify", "restore", "etcd"),

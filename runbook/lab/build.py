@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -15,7 +15,7 @@ from runbook.lab.errors import LabError, LabUsageError, Missing
 from runbook.lab.fill import first_objects
 from runbook.lab.handle import LabHandle
 from runbook.lab.health import wait_healthy
-from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, Host, make_hosts
+from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, SHARED, Host, make_hosts
 from runbook.lab.pki import ClusterPki, ssh_key
 from runbook.lab.process import script
 
@@ -23,10 +23,17 @@ BRIDGE = f"link set lo up\nlink add br0 type bridge\naddr add {OPERATOR_IP}/24 d
 
 
 def build(
-    lab: LabHandle, *, nodes: int, workers: int, wal_dir: str, user: str, disk: str, wait: float, etcd: str
+    lab: LabHandle,
+    hosts: Sequence[Host],
+    *,
+    wal_dir: str,
+    user: str,
+    disk: str,
+    wait: float,
+    etcd: str,
+    shared: Mapping[str, str],
 ) -> None:
     """Do all of `Lab.up`. If the lab does not boot, nothing is left."""
-    check(nodes, workers, wal_dir, user, disk)
     try:
         tools = toolchain.ensure(etcd)
     except Missing as missing:
@@ -41,12 +48,12 @@ def build(
             lab.dir.mkdir(mode=0o700)
             for folder in (lab.dir / "hosts", lab.layout.pki):
                 folder.mkdir()
-            hosts = make_hosts(nodes, workers)
             hold(lab, lock, disk, hosts)
             spec: dict[str, object] = {
                 "name": lab.name,
-                "nodes": nodes,
-                "workers": workers,
+                "nodes": sum(not host.worker for host in hosts),
+                "workers": sum(host.worker for host in hosts),
+                "names": [host.name for host in hosts if host.port],
                 "wal_dir": wal_dir,
                 "user": user,
                 "disk": disk,
@@ -54,7 +61,7 @@ def build(
             }
             spec |= {"ip_program": str(tools.programs["ip"]), "extra_env": tools.extra_env()}
             spec |= {"etcdctl": str(tools.programs["etcdctl"])}
-            furnish(lab, tools, hosts, spec)
+            furnish(lab, tools, hosts, spec, shared)
             lab._net(BRIDGE)
             lab.boot_all(hosts)
         except BaseException:
@@ -88,7 +95,13 @@ def hold(lab: LabHandle, lock: int, disk: str, hosts: Sequence[Host]) -> None:
         raise LabError(f"lab {lab.name} cannot create its namespaces: {error.decode(errors='replace').strip()[-500:]}")
 
 
-def furnish(lab: LabHandle, tools: toolchain.Toolchain, hosts: Sequence[Host], spec: dict[str, object]) -> None:
+def furnish(
+    lab: LabHandle,
+    tools: toolchain.Toolchain,
+    hosts: Sequence[Host],
+    spec: dict[str, object],
+    shared: Mapping[str, str],
+) -> None:
     """Write keys, certificates and disks."""
     inside = Path(f"/proc/{lab.holder()}/root")  # the disks are mounted only in the holder's mount namespace
     private, public = ssh_key("runbook-lab")
@@ -102,7 +115,9 @@ def furnish(lab: LabHandle, tools: toolchain.Toolchain, hosts: Sequence[Host], s
             disk.kubernetes(pki, str(spec["wal_dir"]), str(spec["etcd"]))
             if not host.worker:
                 disk.bootstrap()
-        spec["binds"] = base.result()
+        spec["binds"] = [*base.result(), *((source, f"{SHARED}/{name}") for name, source in shared.items())]
+    for name in shared:
+        Path(f"{inside}{lab.layout.base}{SHARED}/{name}").mkdir(parents=True)
     write_private(lab.identity, private)
     write_private(lab.dir / "id_ed25519.pub", public)
     write_private(lab.known_hosts, known_hosts_file({h: k[1] for h, k in keys.items()}))

@@ -90,7 +90,7 @@ class LabHandle:
     @property
     def hosts(self) -> tuple[Host, ...]:
         """All hosts, workers last."""
-        return make_hosts(self.spec["nodes"], self.spec["workers"])
+        return make_hosts(self.spec["nodes"], self.spec["workers"], self.spec.get("names", ()))
 
     @property
     def nodes(self) -> tuple[Host, ...]:
@@ -234,10 +234,10 @@ class LabHandle:
         """Cut a host's power. Its disk stays; its peers get no message, not even a closed connection."""
         name = self.host(host).name
         self.holder()
-        self._net(f"link set {name} down", check=False)
+        self._net(f"link set {self.host(host).link} down", check=False)
         path = self.layout.host_pid(name)
         kill_file(path)
-        self._net(f"link del {name}", check=False)
+        self._net(f"link del {self.host(host).link}", check=False)
         path.unlink(missing_ok=True)
 
     def boot(self, host: str) -> None:
@@ -245,7 +245,7 @@ class LabHandle:
         name = self.host(host).name
         if self.host_pid(name) is not None:
             raise LabUsageError(f"host {name} of lab {self.name} is already running")
-        self._net(f"link del {name}", check=False)  # of a host that ended without `crash`
+        self._net(f"link del {self.host(host).link}", check=False)  # of a host that ended without `crash`
         self.boot_all([self.host(name)])
 
     def boot_all(self, hosts: Sequence[Host]) -> None:
@@ -262,6 +262,7 @@ class LabHandle:
         return {
             "holder": self.holder(),
             "name": host.name,
+            "link": host.link,
             "ip": host.ip,
             "plugged": not self.layout.unplugged(host.name).exists(),
             "disk": self.layout.disk(host.name),
@@ -277,14 +278,14 @@ class LabHandle:
         name = self.host(host).name
         self.layout.unplugged(name).touch()
         if self.host_pid(name) is not None:
-            self._net(f"link set {name} down")
+            self._net(f"link set {self.host(host).link} down")
 
     def plug(self, host: str) -> None:
         """Plug a host's network cable in again."""
         name = self.host(host).name
         self.layout.unplugged(name).unlink(missing_ok=True)
         if self.host_pid(name) is not None:
-            self._net(f"link set {name} up")
+            self._net(f"link set {self.host(host).link} up")
 
     def _net(self, commands: str, *, check: bool = True) -> None:
         program = self.spec["ip_program"]

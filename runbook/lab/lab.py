@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
 from runbook.lab import fill as content
 from runbook.lab import health
-from runbook.lab.build import build
+from runbook.lab.build import build, check
 from runbook.lab.handle import LabHandle
+from runbook.lab.layout import make_hosts
 
 
 class Lab(LabHandle):
@@ -27,6 +29,8 @@ class Lab(LabHandle):
         disk: str = "6g",
         wait: float = 60.0,
         etcd: str = "",
+        names: Sequence[str] = (),
+        shared: Mapping[str, str] | None = None,
     ) -> Self:
         """Build and boot a lab, and wait until it is healthy (at most `wait` seconds; 0: do not wait).
 
@@ -34,9 +38,14 @@ class Lab(LabHandle):
         (memory, allocated as it fills); `etcd` is "3.6", or a directory with other programs. Raises LabUsageError if a
         lab of that name is up; LabError if it does not boot (then nothing is left) or does not become healthy (then it
         stays).
+
+        `names` are valid host names for all hosts, workers last. `shared` maps a path below `layout.SHARED` to a
+        directory of this machine, which every host can read there.
         """
         lab = cls(name)
-        build(lab, nodes=nodes, workers=workers, wal_dir=wal_dir, user=user, disk=disk, wait=wait, etcd=etcd)
+        check(nodes, workers, wal_dir, user, disk)
+        hosts = make_hosts(nodes, workers, names)
+        build(lab, hosts, wal_dir=wal_dir, user=user, disk=disk, wait=wait, etcd=etcd, shared=shared or {})
         return lab
 
     def wait_healthy(self, timeout: float = 60.0) -> None:

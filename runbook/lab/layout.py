@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 import re
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 ROOT = Path("/run/runbook-lab")
 GUEST = "/opt/runbook-lab"  # on every host: bin, lib, tools
+SHARED = f"{GUEST}/shared"
 NETWORK = "10.0.1"
 OPERATOR_IP = f"{NETWORK}.2"
 DEFAULT_NAME = "default"
@@ -24,12 +26,21 @@ class Host:
     alias: str  # cp1
     ip: str
     worker: bool = False
+    port: str = ""  # set if the name is not the lab's own
+
+    @property
+    def link(self) -> str:
+        """The host's interface on the bridge. A real host's name may be too long for an interface."""
+        return self.port or self.name
 
 
-def make_hosts(nodes: int, workers: int) -> tuple[Host, ...]:
-    """Return the control-plane nodes m1, m2 …, then the workers w1, w2 … (none by default)."""
+def make_hosts(nodes: int, workers: int, names: Sequence[str] = ()) -> tuple[Host, ...]:
+    """Return the control-plane nodes m1, m2 …, then the workers w1, w2 …; `names` renames all of them."""
     control = [Host(f"m{i + 1}", f"cp{i + 1}", f"{NETWORK}.{10 + i}") for i in range(nodes)]
-    return (*control, *(Host(f"w{i + 1}", f"worker{i + 1}", f"{NETWORK}.{50 + i}", True) for i in range(workers)))
+    hosts = (*control, *(Host(f"w{i + 1}", f"worker{i + 1}", f"{NETWORK}.{50 + i}", True) for i in range(workers)))
+    if not names:
+        return hosts
+    return tuple(replace(h, name=name, alias=name, port=h.name) for h, name in zip(hosts, names, strict=True))
 
 
 def chosen_name(name: str | None) -> str:

@@ -19,7 +19,7 @@ class _Drills(Explained):
 
 @click.group(
     cls=_Drills,
-    subcommand_metavar="[PLAN|URL] [--level data|api|cluster] | COMMAND",
+    subcommand_metavar="[PLAN|URL] [--level data|api|cluster] [--game-day] | COMMAND",
     epilog="Example: runbook drill 's3://backups/prod?latest=verified'",
 )
 def drill() -> None:

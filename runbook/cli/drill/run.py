@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import click
 
+from runbook.base.errors import Unverified
 from runbook.base.text import as_json, printable, visible
 from runbook.cli.explained import explain
 from runbook.cli.snapshot.options import ENDPOINT, IDENTITY, OUTPUT, REGION
 from runbook.cli.snapshot.output import tell
 from runbook.drill import run as drills
 from runbook.drill.evidence import pages
+from runbook.drill.game_day import game, score
 from runbook.drill.plan import drill_of, store_of
+from runbook.drill.record import Json
 from runbook.model.drill_plan import LEVELS
 from runbook.view.progress.json_lines import FORMAT
 
@@ -30,6 +34,8 @@ PATH = click.Path(path_type=Path)
 @click.option("--encryption-config", type=PATH, help="The cluster's EncryptionConfiguration, to read Secrets.")
 @click.option("--sign", type=PATH, help="Ed25519 SSH key that signs the evidence. Default: this machine's own.")
 @click.option("--evidence", metavar="STORE", help="Where the evidence goes. Default: next to the snapshot.")
+@click.option("--game-day", is_flag=True, help="Practise: a lab with this data, an untold fault, a score sheet.")
+@click.option("--seed", type=click.IntRange(0), metavar="N", help="Chooses the game day's fault. Default: random.")
 @IDENTITY
 @ENDPOINT
 @REGION
@@ -43,8 +49,12 @@ def run(ctx: click.Context, /, what: str, endpoint: str, region: str, output: st
     Levels, each with the ones before it. data: a throwaway etcd serves the snapshot. api: a real kube-apiserver reads
     every kind. cluster: the whole restore runs on a lab, and is killed and resumed once; needs root.
 
+    A game day needs root, and opens a shell in a lab. It writes no evidence. Exit code 7: the lab did not recover.
+
     Exit codes: 0 passed · 3 failed · 7 restored, but a target was missed · 8 a store or a program was not available.
     """
+    game_day, seed = settings.pop("game_day"), settings.pop("seed")
+    _check_options(game_day, seed, settings)
     settings["evidence"] = settings["evidence"] and store_of(settings["evidence"])
     drill = drill_of(what, tell)
     store = replace(drill.store, endpoint=endpoint or drill.store.endpoint, region=region or drill.store.region)
@@ -59,6 +69,9 @@ def run(ctx: click.Context, /, what: str, endpoint: str, region: str, output: st
             click.echo(as_json(FORMAT))
         click.echo(as_json(event))
 
+    if game_day:
+        _show_score(game.play(drill, seed, emit, tell), ctx.meta["words"], emit, output)
+        return
     outcome = drills.run(drill, emit, tell)
     result, error = outcome.statement["predicate"], outcome.error
     if error:
@@ -71,6 +84,29 @@ def run(ctx: click.Context, /, what: str, endpoint: str, region: str, output: st
         )
     else:
         click.echo(visible(_summary(result, outcome.evidence)))
+    if error:
+        raise error
+
+
+def _check_options(game_day: bool, seed: int | None, settings: dict[str, Any]) -> None:
+    if seed is not None and not game_day:
+        raise click.UsageError("--seed needs --game-day")
+    for name in ("level", "apiserver", "sign", "evidence"):
+        if game_day and settings[name]:
+            raise click.UsageError(f"--game-day and --{name} cannot be used together")
+
+
+def _show_score(sheet: Json, words: list[str], emit: Callable[[Json], None], output: str) -> None:
+    error = None if sheet["recovered"] else Unverified(score.title(sheet), reference="game-day-not-recovered")
+    if error:
+        seed = [] if any(word.startswith("--seed") for word in words) else [f"--seed={sheet['seed']}"]
+        explain(error, shlex.join(["runbook", *words, *seed]), "plays the same fault again")
+        error.told = True
+    if output == "json":
+        ended = error.document() if error else {"exit_code": 0, "error": None}
+        emit({"event": "result", "message": score.title(sheet), "game_day": sheet, **ended})
+    else:
+        click.echo(visible(score.text(sheet)))
     if error:
         raise error
 

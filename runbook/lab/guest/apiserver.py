@@ -4,8 +4,9 @@ Like the real one it needs etcd (its own, over TLS, through etcd's JSON gateway)
 lease). It serves health, discovery and plain get, list, watch (see `apiwatch`), create, update and delete of the
 resources in `kubeobjects`, from etcd's own content below /registry. For a second after its start it answers 403 to
 everything except health and version, like the real one while its RBAC caches load. Values are JSON; real ones are
-mostly protobuf. It supports no patches, no label selectors, no graceful deletion and no authorisation beyond "has a
-certificate of the cluster". An update of a missing object creates it, unless the update names a uid.
+mostly protobuf, and show only their names. It supports no patches, no label selectors, no graceful deletion and no
+authorisation beyond "has a certificate of the cluster". An update of a missing object creates it, unless the update
+names a uid.
 """
 
 from __future__ import annotations

@@ -11,6 +11,7 @@ from runbook.lab.guest.kubeapi import parse_rfc3339
 
 Json = dict[str, Any]
 VERBS = ["create", "delete", "get", "list", "update", "watch"]
+OPAQUE = (b"k8s\0", b"k8s:enc:")  # how a real API server's values begin: protobuf, or encrypted
 
 
 @dataclass(frozen=True)
@@ -130,13 +131,23 @@ class Refusal(Exception):
 def decode(key: bytes, value: bytes, revision: int) -> Json:
     """Return an object as the API shows it, from etcd's value; raises Refusal if it cannot be parsed."""
     try:
-        body: Json = json.loads(value)
+        body: Json = _outline(key) if value.startswith(OPAQUE) else json.loads(value)
         body["metadata"]["resourceVersion"] = str(revision)
     except (ValueError, KeyError, TypeError) as error:
         name = key.decode(errors="replace")
         message = f"Internal error occurred: unable to transform key {name!r}: no JSON object"
         raise Refusal(500, status_object(500, "InternalError", message)) from error
     return body
+
+
+def _outline(key: bytes) -> Json:
+    """Return what the key says about an object that only a real API server can decode."""
+    resource = next(r for r in RESOURCES if key.startswith(r.key("", "")))
+    namespace, _, name = key.removeprefix(resource.key("", "")).decode().rpartition("/")
+    meta = {"name": name, "annotations": {"lab.runbook/not-decoded": "true"}}
+    if namespace:
+        meta["namespace"] = namespace
+    return {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": meta, "spec": {}}
 
 
 def not_found(target: Target | None) -> Json:
@@ -164,7 +175,9 @@ def table(resource: Resource, items: list[Json], revision: int) -> Json:
 
 
 def _age(item: Json) -> str:
-    seconds = int(time.time() - parse_rfc3339(item["metadata"].get("creationTimestamp") or ""))
+    if not (created := item["metadata"].get("creationTimestamp")):
+        return "<unknown>"
+    seconds = int(time.time() - parse_rfc3339(created))
     for size, unit in ((86400, "d"), (3600, "h"), (60, "m")):
         if seconds >= 2 * size:
             return f"{seconds // size}{unit}"

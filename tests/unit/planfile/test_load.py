@@ -17,7 +17,7 @@ from runbook.model.plan import Cluster, Node, OwnCheck, Paths, Place, Plan, Ssh,
 from runbook.model.webhook import UrlFrom, Webhook
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
-from runbook.planfile.load import load, load_backup, load_with_warnings, pinned_differences, read, validate
+from runbook.planfile.load import load, load_backup, load_drill, load_with_warnings, pinned_differences, read, validate
 from runbook.planfile.schema import path_of, resolved, schema
 from tests.support.golden import golden
 
@@ -50,7 +50,7 @@ def with_spec(**spec: Any) -> str:
 @pytest.mark.parametrize("path", PLANS, ids=lambda p: p.name)
 def test_the_examples_are_valid(path: Path) -> None:
     assert validate(path) == ()
-    one = load_backup(path)[0] if "backup" in path.name else load(path)
+    one = load_backup(path)[0] if "backup" in path.name else load_drill(path)[0] if "drill" in path.name else load(path)
     assert one.file == path
     assert one.text == path.read_bytes()
 

@@ -1,0 +1,69 @@
+"""A client that writes to the lab's cluster, and knows what must be there. Use it in the lab's network only."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import itertools
+from collections.abc import Iterator
+
+from runbook.drill.level_data import REGISTRY
+from runbook.drill.record import Json
+from runbook.lab import Lab
+from runbook.lab.fill import etcd_of
+from runbook.lab.guest.etcdkv import b64, end_of
+from runbook.lab.health import api_client
+from runbook.lab.layout import Host
+
+NAMESPACE = "game-day"
+TIMEOUT = 3.0
+"""Seconds for one request."""
+PAGE = 5000
+MIRRORS = b"/registry/pods/kube-system/"
+"""Kubelets delete and create the static pods' mirrors here."""
+
+
+class Customer:
+    """``objects`` are the lasting keys of the snapshot. ``written`` are the keys of acknowledged writes."""
+
+    def __init__(self, lab: Lab, revision: int) -> None:
+        """``revision`` is the snapshot's. Raises OSError."""
+        self.lab, self._numbers = lab, itertools.count(1)
+        self.written: set[bytes] = set()
+        self.objects = {
+            key
+            for key, facts in self._keys(lab.nodes[0])
+            if int(facts["create_revision"]) <= revision and not facts.get("lease") and not key.startswith(MIRRORS)
+        }
+        self._accepts(lab.nodes[0], "PUT", f"/api/v1/namespaces/{NAMESPACE}")
+
+    def is_served(self) -> bool:
+        """Write an object through any API server. Return True if all API servers then have it."""
+        name = f"order-{next(self._numbers):05}"
+        path = f"/api/v1/namespaces/{NAMESPACE}/configmaps/{name}"
+        if not any(self._accepts(host, "PUT", path) for host in self.lab.nodes):
+            return False
+        self.written.add(f"/registry/configmaps/{NAMESPACE}/{name}".encode())
+        return all(self._accepts(host, "GET", path) for host in self.lab.nodes)
+
+    def losses(self) -> Json:
+        """Count the keys that are gone. The counts of lost keys are None if no member has a quorum."""
+        totals = {"objects": len(self.objects), "writes": len(self.written)}
+        for host in self.lab.nodes:
+            with contextlib.suppress(OSError):
+                keys = {key for key, _ in self._keys(host)}
+                return {**totals, "objects_lost": len(self.objects - keys), "writes_lost": len(self.written - keys)}
+        return {**totals, "objects_lost": None, "writes_lost": None}
+
+    def _accepts(self, host: Host, method: str, path: str) -> bool:
+        with contextlib.suppress(OSError), contextlib.closing(api_client(self.lab, host, TIMEOUT)) as client:
+            return client.request(method, path, {"metadata": {}} if method == "PUT" else None)[0] in (200, 201)
+        return False
+
+    def _keys(self, host: Host) -> Iterator[tuple[bytes, Json]]:
+        key, page = REGISTRY, {"range_end": b64(end_of(REGISTRY)), "limit": PAGE, "keys_only": True}
+        with contextlib.closing(etcd_of(self.lab, host, TIMEOUT)) as etcd:
+            while found := etcd.call("/v3/kv/range", {"key": b64(key + b"\0"), **page}).get("kvs"):
+                for facts in found:
+                    key = base64.b64decode(facts["key"])
+                    yield key, facts

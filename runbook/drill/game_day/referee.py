@@ -1,0 +1,105 @@
+"""Cause the fault, watch the cluster, and record what the player does."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+
+from runbook.base.redaction import redact
+from runbook.drill.game_day import desk
+from runbook.drill.game_day.customer import Customer
+from runbook.drill.game_day.faults import Scenario
+from runbook.drill.game_day.score import Entry, Timeline
+from runbook.lab import Lab
+from runbook.lab.errors import LabUsageError
+
+PROBE, LISTEN = 1.0, 0.1
+"""Seconds between two writes of the customer, and between two looks at the shells' reports."""
+FAILURES = 2
+"""So many failed writes in a row undo a recovery. One slow answer does not."""
+
+
+class Referee:
+    """Runs one game. The clock starts when the referee is created."""
+
+    def __init__(self, lab: Lab, scenario: Scenario, customer: Customer) -> None:
+        self.lab, self.scenario, self.customer = lab, scenario, customer
+        self.timeline, self._over = Timeline(), threading.Event()
+        desk.start_clocks(lab)
+        self._began = time.monotonic()
+
+    def run(self, tell: Callable[[str], None]) -> Timeline:
+        """Return when the player has left. Raises LabError and OSError."""
+
+        def warn(task: Future[None]) -> None:
+            if task.exception() and not self._over.is_set():
+                tell("warning: the game cannot continue; type `exit` to see why")
+
+        pool = ThreadPoolExecutor(3, initializer=self.lab.enter_operator)
+        try:
+            tasks = [pool.submit(task) for task in (self._strike, self._watch, self._listen)]
+            for task in tasks:
+                task.add_done_callback(warn)
+            desk.shell(self.lab)
+        finally:
+            self._over.set()
+            pool.shutdown(wait=False)
+        for task in tasks:
+            task.result()
+        self.lab.in_operator(self._last_look)
+        return self.timeline
+
+    def _now(self) -> float:
+        return round(time.monotonic() - self._began, 1)
+
+    def _strike(self) -> None:
+        if not self._over.wait(self.scenario.calm):
+            self.timeline.striking = self._now()
+            self.scenario.fault.cause(self.lab, self.scenario.nodes)
+            self.timeline.struck = self._now()
+
+    def _watch(self) -> None:
+        failures = 0
+        while not self._over.wait(PROBE):
+            failures = 0 if self._probe() else failures + 1
+            if failures >= FAILURES:
+                self.timeline.recovered = None
+
+    def _probe(self) -> bool:
+        broken = self.timeline.struck is not None and self.timeline.recovered is None
+        served = self.customer.is_served()
+        # An empty cluster answers too.
+        if broken and served and self.customer.losses()["objects_lost"] == 0:
+            self.timeline.recovered = self._now()
+        return served
+
+    def _last_look(self) -> None:
+        served = any(self._probe() for _ in range(FAILURES))
+        self.timeline.losses = self.customer.losses()
+        if not served or self.timeline.losses["objects_lost"] != 0:
+            self.timeline.recovered = None
+
+    def _listen(self) -> None:
+        """Read from the disks, because those outlive a host's crash."""
+        with contextlib.ExitStack() as held:
+            disks = {h.name: f"/proc/{self.lab.holder()}/root{self.lab.layout.disk(h.name)}" for h in self.lab.hosts}
+            files = {
+                host: held.enter_context(open(f"{disk}/upper{desk.REPORTS}", "rb")) for host, disk in disks.items()
+            }
+            rest, over = dict.fromkeys(files, b""), False
+            while not over:
+                over = self._over.wait(LISTEN)
+                for host, file in files.items():
+                    *reports, rest[host] = (rest[host] + file.read()).split(b"\0")
+                    for report in reports:
+                        self._take(host, report.decode(errors="replace"))
+
+    def _take(self, host: str, report: str) -> None:
+        kind, _, text = report.partition(" ")
+        self.timeline.entries.append(Entry(self._now(), host, kind, redact(text)))
+        if action := {"boot": self.lab.boot, "plug": self.lab.plug}.get(kind):
+            with contextlib.suppress(LabUsageError):  # the host is already running
+                action(text)

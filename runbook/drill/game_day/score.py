@@ -1,0 +1,92 @@
+"""The score sheet of a game day. docs/game-day.md describes each field."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from runbook.base.text import duration
+from runbook.drill.game_day.faults import Scenario
+from runbook.drill.record import Json, Record
+
+
+@dataclass(frozen=True)
+class Entry:
+    """A report of a shell. ``kind`` is "typed", or a command of `game`."""
+
+    at: float
+    host: str
+    kind: str
+    text: str
+
+
+@dataclass
+class Timeline:
+    """Moments are seconds on the game's clock; None means never. A fault takes from ``striking`` to ``struck``."""
+
+    striking: float | None = None
+    struck: float | None = None
+    recovered: float | None = None
+    entries: list[Entry] = field(default_factory=list)
+    losses: Json = field(default_factory=dict)
+
+    def since_fault(self, at: float | None) -> float | None:
+        """Return the seconds from the fault to a moment."""
+        return None if at is None or self.struck is None else round(max(0.0, at - self.struck), 1)
+
+    def said(self, kind: str) -> list[float]:
+        """Return when the player said this, once there was something to see."""
+        return [e.at for e in self.entries if e.kind == kind and self.striking is not None and e.at >= self.striking]
+
+
+def sheet(record: Record, scenario: Scenario, timeline: Timeline) -> Json:
+    """Return the score sheet. A fault that has not happened stays untold."""
+    fault, noticed = scenario.fault, timeline.said("noticed")
+    told = {"id": fault.id, "what": fault.what, "remedy": fault.remedy, "nodes": list(scenario.nodes)}
+    return {
+        "cluster": record.cluster,
+        "snapshot": record.snapshot["name"],
+        "snapshot_taken": record.snapshot.get("taken"),
+        "seed": scenario.seed,
+        "fault": None if timeline.struck is None else {**told, "at": timeline.struck},
+        "recovered": timeline.recovered is not None,
+        "notice_seconds": timeline.since_fault(min(noticed, default=None)),
+        "decide_seconds": timeline.since_fault(max(timeline.said("decided"), default=None)),
+        "restore_seconds": timeline.since_fault(timeline.recovered),
+        "false_alarms": sum(entry.kind == "noticed" for entry in timeline.entries) - len(noticed),
+        **timeline.losses,
+        "typed": [{"at": e.at, "host": e.host, "command": e.text} for e in timeline.entries if e.kind == "typed"],
+    }
+
+
+def title(score: Json) -> str:
+    """Return the result in a few words."""
+    if not score["fault"]:
+        return "the game ended before the fault"
+    return "the cluster recovered" if score["recovered"] else "the cluster did not recover"
+
+
+def text(score: Json) -> str:
+    """Return the score sheet for people."""
+    rows = {"Snapshot": score["snapshot"], "Seed": score["seed"]}
+    if fault := score["fault"]:
+        lost = "{writes_lost} of {writes} new writes, {objects_lost} of {objects} objects from the snapshot"
+        rows |= {
+            "Fault": f"at {_clock(fault['at'])}, {fault['what']} on {', '.join(fault['nodes'])} [{fault['id']}]",
+            "Best repair": fault["remedy"],
+            "Time to notice": _time(score["notice_seconds"], "no `game noticed` after the fault"),
+            "Time to decide": _time(score["decide_seconds"], "no `game decided` after the fault"),
+            "Time to restore": _time(score["restore_seconds"], "not restored"),
+            "False alarms": score["false_alarms"],
+            "Data lost": "unknown: etcd does not answer" if score["writes_lost"] is None else lost.format_map(score),
+        }
+    lines = [f"Game day: {title(score)}", *(f"{label + ':':17}{value}" for label, value in rows.items())]
+    typed = [f"  {_clock(one['at'])} {one['host']}# {one['command']}".replace("\n", "\n\t") for one in score["typed"]]
+    return "\n".join([*lines, "Typed:", *(typed or ["  nothing"])]).expandtabs()
+
+
+def _time(seconds: float | None, otherwise: str) -> str:
+    return otherwise if seconds is None else f"{duration(seconds)} after the fault"
+
+
+def _clock(seconds: float) -> str:
+    return f"{int(seconds) // 60:02}:{int(seconds) % 60:02}"

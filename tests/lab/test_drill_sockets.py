@@ -1,0 +1,43 @@
+"""A drill can never reach a production host: no process of it sends a packet beyond loopback and the lab."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.lab.test_drill import Cluster
+from tests.lab.test_drill import cluster as cluster
+from tests.support.drills import Drills
+from tests.support.network_watch import Seen, watched
+from tests.unit.drill.conftest import drills as drills
+from tests.unit.drill.test_run import tools
+
+pytestmark = pytest.mark.lab
+
+
+def drill(plan: Path) -> Seen:
+    return watched(lambda: subprocess.run([sys.executable, "-m", "runbook", "drill", plan], check=True))
+
+
+def test_the_level_data_stays_on_loopback(drills: Drills) -> None:
+    drills.put()
+    seen = drill(drills.plan())
+    assert seen.called
+    assert seen.forbidden == set()
+
+
+def test_the_watch_sees_one_call_of_a_grandchild(drills: Drills) -> None:
+    drills.put()
+    calls = "bash -c ': < /dev/tcp/10.0.1.10/22; echo > /dev/udp/192.0.2.1/53'"
+    assert drill(drills.plan(tools=tools(drills, etcdutl=calls))).forbidden >= {("10.0.1.10", 22), ("192.0.2.1", 53)}
+
+
+@pytest.mark.long
+def test_all_levels_stay_on_loopback_or_in_the_lab(drills: Drills, cluster: Cluster) -> None:
+    drills.put(cluster.snapshot)
+    seen = drill(drills.plan(level="cluster", verify={"encryptionConfig": str(cluster.keys)}))
+    assert seen.listening
+    assert seen.forbidden == set()
