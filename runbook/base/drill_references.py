@@ -26,7 +26,7 @@ DRILL: Mapping[str, tuple[str, str]] = {
         "Fix the problem in the message. TMPDIR needs room for twice the snapshot.",
     ),
     "drill-needs-root": (
-        "The level cluster creates namespaces and mounts.",
+        "The level cluster and a game day create namespaces and mounts.",
         "Run the drill as root on Linux, or use `--level api`.",
     ),
     "drill-no-snapshot": (
@@ -92,6 +92,10 @@ DRILL: Mapping[str, tuple[str, str]] = {
     "fleet-timeout": (
         "The work on a cluster was stopped at its time limit. The snapshot may be good.",
         "Check the cluster's store, use fewer `--jobs`, or raise `spec.timeout`.",
+    ),
+    "game-day-not-recovered": (
+        "The game day ended before the lab's cluster had recovered from a fault.",
+        "Read the score sheet. The same `--seed` gives the same fault again.",
     ),
     "signing-key-invalid": (
         "Evidence and sidecars are signed with an Ed25519 key without a passphrase.",

@@ -17,7 +17,16 @@ from runbook.model.plan import Cluster, Node, OwnCheck, Paths, Place, Plan, Ssh,
 from runbook.model.webhook import UrlFrom, Webhook
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
-from runbook.planfile.load import load, load_backup, load_fleet, load_with_warnings, pinned_differences, read, validate
+from runbook.planfile.load import (
+    load,
+    load_backup,
+    load_drill,
+    load_fleet,
+    load_with_warnings,
+    pinned_differences,
+    read,
+    validate,
+)
 from runbook.planfile.schema import path_of, resolved, schema
 from tests.support.golden import golden
 
@@ -53,7 +62,7 @@ def test_the_examples_are_valid(path: Path) -> None:
     if "fleet" in path.name:
         assert load_fleet(path)[0].text == path.read_bytes()
         return
-    one = load_backup(path)[0] if "backup" in path.name else load(path)
+    one = load_backup(path)[0] if "backup" in path.name else load_drill(path)[0] if "drill" in path.name else load(path)
     assert one.file == path
     assert one.text == path.read_bytes()
 
