@@ -10,7 +10,7 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test lint test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
-	faults coverage mutation sweep oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
+	faults coverage mutation sweep acks oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
@@ -71,6 +71,9 @@ mutation: setup ## change the code in small ways, and count the changes that no 
 sweep: setup tools ## the whole crash sweep on the fake hosts, and all examples of the property tests (hours)
 	$(BIN)/pytest -v -s --timeout 7200 -m "sweep" --durations 30 tests
 	RUNBOOK_EXAMPLES=all $(BIN)/pytest -q -n 2 --timeout 3600 -m "hypothesis and not lab and not sweep" tests
+
+acks: setup tools ## kill three members 1,000 times, and look for every acknowledged write; ROUNDS=100 for fewer
+	$(BIN)/python -m tests.bench.acks $(ROUNDS)
 
 oracle: setup ## play recorded scenarios again, and print the differences to tests/oracle/recorded (1 minute)
 	$(BIN)/python -m tests.oracle compare

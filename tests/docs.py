@@ -154,8 +154,8 @@ def references() -> dict[str, set[int]]:
                 [word.value for word in node.keywords if word.arg == "reference"] if isinstance(node, ast.Call) else []
             )
             for value in named:
-                if path.match("fleet/pool.py") and isinstance(value, ast.Subscript):
-                    continue  # passes on a worker's error, which is counted where it is raised
+                if ast.unparse(value).endswith((".reference", "['reference']")):
+                    continue  # passes on another error, which is counted where it is raised
                 name = ast.unparse(node.func)  # type: ignore[attr-defined]
                 codes = {kinds[name]} if name in kinds else {Refused.code, Halted.code}  # as the hosts answered
                 codes = {UsageError.code} if name == "super().__init__" and "planfile" in str(path) else codes

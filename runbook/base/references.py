@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from runbook.base.drill_references import DRILL
+from runbook.base.recovery_references import RECOVERY
 from runbook.base.usage_references import USAGE
 
 ERRORS: Mapping[str, tuple[str, str]] = {
     **USAGE,
     **DRILL,
+    **RECOVERY,
     "absent-node-behind": (
         "The run continued without a node, and that node's steps are still pending.",
         "Bring the node back and type `runbook resume RUN`, or close the run: `runbook finish RUN --accept`.",

@@ -21,6 +21,7 @@ from runbook.discovery.draft import Source
 from runbook.discovery.observations import Seen
 from runbook.discovery.questions import Stat
 from runbook.model.plan import Place
+from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import is_reference, parse_reference
 from runbook.planfile.locations import snapshot_url
 from runbook.snapshots.format.bolt import Database, NotBolt
@@ -145,7 +146,10 @@ def named(word: str, again: Callable[[str], str]) -> Named:
     if not word:
         return Named()
     other = NextStep(again("FILE"), "replace FILE with the right path or URL")
-    if is_reference(word):
+    place, mark, query = word.partition("?")
+    if "://" not in word and ("until=" in query or os.path.isdir(f"{place}/member")):
+        word = f"{Path(place).expanduser().resolve().as_uri()}{'/' if os.path.isdir(place) else ''}{mark}{query}"
+    if is_reference(word) or word.startswith("member://") or (word.startswith("file://") and word.endswith("/")):
         if fault := snapshot_url(word):
             raise _usage(word, fault, "that URL is not allowed in a plan", other)
         return Named(url=word)
@@ -193,7 +197,7 @@ def source(wanted: Named) -> Source:
     For a snapshot in a store, read only the sidecar, if the store answers.
     """
     if wanted.url:
-        return _in_a_store(wanted.url)
+        return Source(wanted.url) if parse_recovery(wanted.url) else _in_a_store(wanted.url)
     if wanted.node or not wanted.path:
         return Source()
     path = Path(wanted.path)

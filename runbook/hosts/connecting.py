@@ -62,7 +62,7 @@ def dial_ahead(plan: Plan) -> None:
 
     Skipped if a snapshot must first be hashed on a host, or fetched from a store, which may take minutes.
     """
-    if plan.snapshot.store or (plan.snapshot.node and not plan.snapshot.sha256):
+    if plan.snapshot.supplied or (plan.snapshot.node and not plan.snapshot.sha256):
         return
     enter_lab(plan)
     hosts.dial_ahead(targets(plan, Binding()))

@@ -34,7 +34,8 @@ def adoption(place: Node | Worker, run: str, workspace: str = "", *, without: st
 def on_survivors(plan: Plan, nodes: Sequence[Node]) -> tuple[NextStep, ...]:
     """Return how to restore on these nodes alone, if most control planes are gone for good."""
     source, here = plan.snapshot, plan.snapshot.node in (None, *(n.name for n in nodes))
-    snapshot = source.source if "://" in source.source else str(source.path)  # it was relative to the plan's directory
+    relative = f"{source.base.path}?{source.source.partition('?')[2]}" if source.base else str(source.path)
+    snapshot = source.source if "://" in source.source else relative  # it was relative to the plan's directory
     login = {
         **_login(nodes[0]),
         "--snapshot": snapshot if here else "SNAPSHOT",
@@ -54,7 +55,7 @@ def on_survivors(plan: Plan, nodes: Sequence[Node]) -> tuple[NextStep, ...]:
 
 def keys_to_copy(plan: Plan) -> list[str]:
     """Return the plan's keys that differ from their defaults, and that `init` cannot know."""
-    source, cluster, usual = plan.snapshot, plan.cluster, Cluster()
+    source, cluster, usual = plan.snapshot.base or plan.snapshot, plan.cluster, Cluster()
     differs = {
         "metadata.ticket": plan.ticket,
         "spec.snapshot.sha256": source.sha256,

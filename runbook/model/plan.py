@@ -113,6 +113,23 @@ class Place:
 
 
 @dataclass(frozen=True)
+class Recovery:
+    """How to build a snapshot. Exactly one of ``member``, ``directory`` and ``base`` is set.
+
+    ``member`` is a node's name or ``freshest``. ``directory`` is a copy of a data directory on this machine. ``base``
+    is the URL of a snapshot. ``until`` is a revision, a time or ``before-delete:OBJECT``; "" for the end of the log.
+    ``force`` allows a member's data although its cluster has quorum.
+    """
+
+    member: str = ""
+    directory: str = ""
+    base: str = ""
+    until: str = ""
+    drop_uncertain: bool = False
+    force: bool = False
+
+
+@dataclass(frozen=True)
 class Snapshot:
     """The snapshot to restore. ``path`` is on ``node`` for ``host://NODE/path``, else on the responder's machine.
 
@@ -135,27 +152,38 @@ class Snapshot:
     fingerprints: tuple[tuple[str, str], ...] = ()
     signed_by: tuple[str, ...] = ()
     """SSH public keys. If there are any, one of them must have signed the sidecar."""
+    recovery: Recovery | None = None
+    """Set if the snapshot is built from a write-ahead log. That counts as fetching it."""
+    base: Snapshot | None = None
+    """The snapshot to which the log is applied. The plan's checksum, store and keys belong to it."""
+    account: str = ""
+    """Once the snapshot is built: ``runbook.snapshots.recovery.account.Account`` as JSON."""
+
+    @property
+    def supplied(self) -> bool:
+        """True if this machine must first fetch the snapshot from a store, or build it."""
+        return bool(self.store or self.recovery)
 
     @property
     def fetched(self) -> bool:
-        """True if the snapshot is kept in a store and has been fetched."""
-        return self.store is not None and self.path != NOWHERE
+        """True if the snapshot has been fetched from its store, or built."""
+        return self.supplied and self.path != NOWHERE
 
     @property
     def shown(self) -> str:
         """The name in messages, unless the snapshot is on a node. Never the path of a fetched copy."""
         if self.store is None:
-            return str(self.path)
+            return self.source if self.recovery else str(self.path)
         return f"{self.store.url}/{self.name}" if self.name else self.source
 
     @property
     def sent(self) -> str:
         """The path of the file to send to the hosts, or its URL if it has not been fetched from its store."""
-        return str(self.path) if self.store is None or self.fetched else self.source
+        return str(self.path) if not self.supplied or self.fetched else self.source
 
     def as_written(self) -> Snapshot:
         """Return the snapshot as the plan describes it, before anything was fetched."""
-        return replace(self, path=NOWHERE, name="", trouble="", fingerprints=()) if self.store else self
+        return replace(self, path=NOWHERE, name="", trouble="", fingerprints=(), account="") if self.supplied else self
 
 
 NOWHERE = Path("/dev/null/not-fetched")
@@ -243,7 +271,7 @@ class Plan:
         """
         bare = replace(
             self,
-            snapshot=replace(self.snapshot.as_written(), store=None, identity_file=None),
+            snapshot=replace(self.snapshot.as_written(), store=None, identity_file=None, recovery=None, base=None),
             timeouts=Timeouts(),
             verify=Verify(),
             notify=(),
@@ -260,6 +288,8 @@ class Plan:
         del plain["file"], plain["text"]
         if not self.notify:  # the same digest as before plans had this key
             del plain["notify"]
+        if not self.snapshot.recovery:
+            del plain["snapshot"]["recovery"], plain["snapshot"]["base"], plain["snapshot"]["account"]
         if not self.moves:
             del plain["strategy"]
         if not self.snapshot.signed_by:

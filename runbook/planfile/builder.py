@@ -25,6 +25,7 @@ from runbook.model.plan import (
     Worker,
     default_client_urls,
 )
+from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import is_reference, parse_reference
 from runbook.model.webhook import EVENTS, UrlFrom, Webhook
 
@@ -87,6 +88,9 @@ def local(path: str, base: Path) -> Path:
 def _snapshot(values: Values, base: Path) -> Snapshot:
     fields = _fields(values)
     source: str = fields["source"]
+    if recovery := parse_recovery(source):
+        older = _snapshot({**values, "from": recovery.base}, base) if recovery.base else None
+        return Snapshot(source, NOWHERE, recovery=recovery, base=older)
     sha256: str = fields.pop("sha256", "")
     node = None
     if at := re.fullmatch(r"host://([^/]+)(/.*)", source):

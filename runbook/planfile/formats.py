@@ -230,7 +230,8 @@ FORMATS: dict[str, Format] = {
     "title": Format("one line of text, at most 100 characters", title),
     "snapshot-url": Format(
         "file:///path, a path relative to the plan file, host://NODE/path, or a store's URL (s3://, gs://, az://, "
-        "file:///, host://NODE/) followed by a snapshot's name, ?latest=verified or ?at=TIME",
+        "file:///, host://NODE/) followed by a snapshot's name, ?latest=verified or ?at=TIME; "
+        "or member://freshest, member://NODE, file:///DATA-DIRECTORY/; each may have ?until=",
         snapshot_url,
     ),
     "store-url": Format(

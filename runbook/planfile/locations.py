@@ -10,6 +10,7 @@ import re
 from urllib.parse import unquote, urlsplit
 
 from runbook.model.network_address import host_key, is_loopback, url_address
+from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import SCHEMES, is_reference, parse_reference
 from runbook.planfile.characters import MEMBER, USER, strange
 
@@ -140,9 +141,21 @@ def _url_host(text: str) -> str:
 
 
 def snapshot_url(text: str) -> str:
-    """Check the location of a snapshot: a local file, a file on a node's disk, or a snapshot in a store."""
+    """Check the location of a snapshot: a file here or on a node, a store, or a member's data."""
     if not text.isprintable():
         return "contains a control character"
+    try:
+        recovery = parse_recovery(text)
+    except ValueError as error:
+        return str(error)
+    if recovery is None:
+        return _ordinary(text)
+    if recovery.directory:
+        return _file_url(text.partition("?")[0], recovery.directory)
+    return "" if recovery.member else _ordinary(recovery.base)
+
+
+def _ordinary(text: str) -> str:
     if is_reference(text):
         try:
             return store_url(parse_reference(text).place_url)

@@ -11,6 +11,7 @@ from typing import Any
 
 from runbook.model.durations import parse_duration
 from runbook.model.plan import default_client_urls
+from runbook.model.recovery_url import FRESHEST, snapshot_part
 from runbook.model.snapshot_url import OBJECTS, is_reference
 from runbook.planfile import locations as places
 from runbook.planfile.problems import Where, nearest, shown, written
@@ -261,6 +262,12 @@ def _mentions(view: View) -> Iterator[Complaint]:
         node = source.removeprefix("host://").partition("/")[0]
         if node not in names:
             yield where, f"found the node {shown(node)}, which is not in spec.nodes; {choice(node, names)}"
+    if isinstance(source, str) and source.startswith("member://"):
+        node = source.removeprefix("member://").partition("?")[0]
+        if node not in (*names, FRESHEST):
+            yield where, f"found the member {shown(node)}; {choice(node, [FRESHEST, *names])}"
+        if view.get(where := (*SPEC, "snapshot", "sha256"), ""):
+            yield where, "a member's data has no fixed checksum; remove sha256"
     for at in view.entries((*SPEC, "verify", "checks")):
         on = view.get((*at, "on"))
         if isinstance(on, str) and on not in (*names, "local", "all"):
@@ -376,7 +383,11 @@ def _warn_restore(view: View) -> Iterator[Complaint]:
             "both may mix; add $RUN",
         )
     source = view.get((*SPEC, "snapshot", "from"))
-    if view.get(where := (*SPEC, "snapshot", "identityFile"), "") and source and not is_reference(source):
+    if (
+        view.get(where := (*SPEC, "snapshot", "identityFile"), "")
+        and source
+        and not is_reference(snapshot_part(source))
+    ):
         yield where, "identityFile has no effect here: spec.snapshot.from names a plain file, which is not decrypted"
     where = (*SPEC, "snapshot", "allowMissingTrailer")
     if view.get(where, False) is True:

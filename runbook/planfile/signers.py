@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from runbook.model.recovery_url import snapshot_part
 from runbook.model.snapshot_url import is_reference
 from runbook.planfile.rules import SPEC, Complaint, View
 
@@ -16,5 +17,5 @@ def errors(view: View) -> Iterator[Complaint]:
         yield require, "found signed, but signedBy has no key; add the public key of the backup plan's spec.sign"
     if view.get(keys, []) and view.get(require, "") == "":
         yield keys, "these keys have no effect; add require: signed"
-    if view.get(require, "") and isinstance(source, str) and not is_reference(source):
+    if view.get(require, "") and isinstance(source, str) and not is_reference(snapshot_part(source)):
         yield require, "a plain file is read without its sidecar; name its store in from, with ?latest= or ?at="

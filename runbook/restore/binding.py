@@ -57,7 +57,7 @@ def preview_binding(plan: Plan) -> tuple[Binding, str]:
     if plan.snapshot.node:
         return bound, f"the snapshot is on {plan.snapshot.node}; the run will determine its SHA-256 and check it first"
     source = plan.snapshot
-    if source.store and not source.fetched:
+    if source.supplied and not source.fetched:
         which = source.name or "the snapshot is chosen when the run starts"
         return bound, f"{which}; the run will determine its SHA-256 and check it first"
     if not _there(source.path):
@@ -136,7 +136,7 @@ def check_again(plan: Plan, bound: Binding) -> str:
 def binding_for_checks(plan: Plan) -> tuple[Binding, str]:
     """Return the preview's binding and start reading the snapshot. If it is damaged, the checks report that."""
     begin_reading(plan)
-    if not (plan.snapshot.node or plan.snapshot.store):
+    if not (plan.snapshot.node or plan.snapshot.supplied):
         waiting.say(sys.stderr, f"calculating the checksum of {plan.snapshot.path} on this machine")
     try:
         return preview_binding(plan)

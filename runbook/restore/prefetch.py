@@ -54,7 +54,7 @@ def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[Binding, str]:
 def is_late(plan: Plan, bound: Binding) -> bool:
     """Return True if a run that starts now gets the snapshot's SHA-256 only from its first checks (:func:`learned`)."""
     source = plan.snapshot
-    return not bound.known and not source.node and not source.store and source.path.exists()
+    return not bound.known and not source.node and not source.supplied and source.path.exists()
 
 
 def learned(plan: Plan, bound: Binding, findings: Sequence[Finding], procedure: Procedure) -> Mapping[str, str]:

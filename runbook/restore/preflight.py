@@ -66,7 +66,7 @@ class Verdict:
     def place(self) -> str:
         """Location of that snapshot; "" for a file on this machine."""
         source = self.plan.snapshot
-        return f"on {source.node}" if source.node else f"at {source.shown}" if source.store else ""
+        return f"on {source.node}" if source.node else f"at {source.shown}" if source.supplied else ""
 
     @property
     def next(self) -> tuple[NextStep, ...]:

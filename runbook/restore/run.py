@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import sys
 from collections.abc import Callable
 from dataclasses import replace
@@ -20,7 +21,7 @@ from runbook.restore.preflight import checked, require_files, way_out
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
 from runbook.runs import program_source
-from runbook.runs.run_state import FOUND, Replay
+from runbook.runs.run_state import FOUND, RECOVERED, Replay
 from runbook.view.preview import consent as consent_view
 
 if TYPE_CHECKING:
@@ -99,6 +100,7 @@ def _begin(restore: Restore, plan: Plan, progress: Progress, review: Review | No
         "ticket": plan.ticket,
         "snapshot": plan.snapshot.source,
         **({FOUND: plan.snapshot.shown} if plan.snapshot.store else {}),
+        **({RECOVERED: json.loads(plan.snapshot.account)} if plan.snapshot.account else {}),
         "snapshot_sha256": "" if late else bound.sha256,
         "etcdctl_sha256": bound.etcdctl_sha256,
         "etcdutl_sha256": bound.etcdutl_sha256,

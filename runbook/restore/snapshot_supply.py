@@ -19,14 +19,18 @@ from typing import TYPE_CHECKING, Any, TextIO
 
 from runbook.base.age_keys import IDENTITY, NoKey, identities_of
 from runbook.base.errors import Halted, NextStep, Refused, Unavailable
+from runbook.base.references import ERRORS
 from runbook.base.text import size, utc
 from runbook.guidance import next_steps
 from runbook.hosts.connecting import missing_files
-from runbook.model.plan import Place, Plan, Snapshot
+from runbook.hosts.upload import SourceTrouble
+from runbook.model.plan import Place, Plan, Recovery, Snapshot
 from runbook.model.snapshot_url import Reference, about, is_reference, parse_reference
 from runbook.model.states import FINISHED
+from runbook.model.step import Binding
+from runbook.restore import recovered_snapshot
 from runbook.runs import directory as runs
-from runbook.runs.run_state import FOUND
+from runbook.runs.run_state import FOUND, RECOVERED
 from runbook.snapshots import catalogue, scratch
 from runbook.snapshots.download import Coming, bring
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_source
@@ -47,9 +51,10 @@ if TYPE_CHECKING:
 class _Amiss(Exception):
     """The snapshot is not available: ``saw`` is the cause, ``do`` the fix, and ``next`` the commands for it."""
 
-    def __init__(self, saw: str, do: str, next_: Sequence[NextStep] = ()) -> None:
+    def __init__(self, saw: str, do: str, next_: Sequence[NextStep] = (), reference: str = "") -> None:
         super().__init__(f"{saw}; {do}")
         self.saw, self.do, self.next = saw, do, tuple(next_)
+        self.reference = reference or "snapshot-unavailable"
 
 
 def located(plan: Plan, again: str, stream: TextIO) -> Plan:
@@ -144,10 +149,12 @@ class Supply:
     def __call__(self, plan: Plan, stream: TextIO | None = None) -> Plan:
         """Return the plan with the run's own snapshot on this machine. Raises Halted if it is not available."""
         source = plan.snapshot
-        if source.store is None or source.fetched:
+        if not source.supplied or source.fetched:
             return plan
         name = str(self.past.header.get(FOUND, "")).rpartition("/")[2]
         try:
+            if source.recovery:
+                return self._again(plan, stream)
             named = replace(plan, snapshot=replace(source, name=name))
             return _fetched(named, self._held, stream, self.sha256)
         except _Amiss as error:
@@ -156,6 +163,36 @@ class Supply:
             raise Halted(
                 f"the snapshot is not available: {error}", reference="snapshot-unavailable", **after
             ) from error
+
+    def _again(self, plan: Plan, stream: TextIO | None) -> Plan:
+        """Return the plan with the snapshot that the run has built. Raises _Amiss."""
+        source, account = plan.snapshot, self.past.header.get(RECOVERED, {})
+        with _building():
+            found = recovered_snapshot.from_a_host(plan, Binding(self.past.run, self.sha256), self._held)
+        if not found:
+            found = _fetched(replace(plan, snapshot=recovered_snapshot.pinned(source, account)), self._held, stream)
+        if inspect_source(found.snapshot).sha256 != self.sha256:
+            back = NextStep(f"runbook rollback {self.past.run}", "then start a new run")
+            raise _Amiss("the members' data has changed since the run began", "start a new run", (back,))
+        return replace(plan, snapshot=replace(source, path=found.snapshot.path, account=json.dumps(account)))
+
+
+@contextlib.contextmanager
+def _building() -> Iterator[None]:
+    """Turn the errors of a recovery from a write-ahead log into _Amiss."""
+    try:
+        yield
+    except Refused as error:
+        raise _Amiss(error.message, ERRORS[error.reference][1], reference=error.reference) from error
+    except (OSError, SourceTrouble) as error:
+        raise _Amiss(f"cannot build the snapshot: {error}", "no partial copy was kept") from error
+
+
+def _built(plan: Plan, how: Recovery, held: contextlib.ExitStack, stream: TextIO | None) -> Plan:
+    with contextlib.ExitStack() as briefly:
+        base = plan.snapshot.base and _fetched(replace(plan, snapshot=plan.snapshot.base), briefly, stream).snapshot
+        with _building(), waiting.busy(stream, "reading the write-ahead log") if stream else contextlib.nullcontext():
+            return recovered_snapshot.built(plan, how, base, held)
 
 
 @contextlib.contextmanager
@@ -166,7 +203,7 @@ def _refusing(again: str) -> Iterator[None]:
     except _Amiss as error:
         raise Refused(
             f"spec.snapshot.from: {error}",
-            reference="snapshot-unavailable",
+            reference=error.reference,
             true="no host is changed",
             means="the run did not start, because it needs the snapshot",
             next=(*error.next, NextStep(again, "after fixing the problem")),
@@ -242,6 +279,8 @@ def _signed_instead(store: Store, keys: Sequence[str]) -> str:
 def _fetched(plan: Plan, held: contextlib.ExitStack, stream: TextIO | None, bound: str = "") -> Plan:
     """Return the plan with its snapshot on this machine while ``held`` is open. Raises _Amiss."""
     source = plan.snapshot
+    if source.recovery and not source.fetched:
+        return _built(plan, source.recovery, held, stream)
     if source.store is None or source.fetched:
         return plan
     store = _open(plan)

@@ -16,6 +16,8 @@ from runbook.runs.journal import Line
 ADOPTED = "adopt"
 """Trigger of a step's line that was written from the hosts' own records."""
 
+RECOVERED = "recovered"
+"""The field of the first line that says how the snapshot was built from a write-ahead log."""
 FOUND = "snapshot_found"
 """Field of the first line: the URL of the snapshot found in a store. Later engines use the same snapshot."""
 

@@ -90,7 +90,7 @@ class Member:
             self.process.wait(30)
 
     def read(self, **how: int) -> Log:
-        reader = Reader(**how)
+        reader = Reader(sink=None, **how)
         for file in sorted(self.logs.glob("*.wal")):
             reader.begin(file.name)
             with file.open("rb") as open_:

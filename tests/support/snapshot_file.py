@@ -64,7 +64,7 @@ class Writer:
     def meta(self, number: int, root: int, txid: int) -> bytes:
         body = struct.pack("<IIIIQQQQQ", 0xED0CDAED, 2, self.page_size, 0, root, 0, 2, len(self.pages), txid)
         head = struct.pack("<QHHI", number, 0x04, 0, 0)
-        return (head + body + struct.pack("<Q", bolt._fnv1a(body))).ljust(self.page_size, b"\0")
+        return (head + body + struct.pack("<Q", bolt.fnv1a(body))).ljust(self.page_size, b"\0")
 
     def file(self, root: int) -> bytes:
         self.pages[0] = self.meta(0, root, 8)

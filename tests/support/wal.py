@@ -67,7 +67,7 @@ def begun(voters: Iterable[int] = (NODE,)) -> Files:
 
 def read(files: Mapping[str, bytes], piece: int = 4096, others: Iterable[str] = (), **how: int) -> Log:
     """Read these files, in pieces of so many bytes."""
-    reader = Reader(**how)
+    reader = Reader(sink=None, **how)
     for name, data in sorted(files.items()):
         reader.begin(name)
         for at in range(0, len(data), piece):

@@ -7,6 +7,7 @@ deleted. So no list of names has to be sent or kept. Leases and events change al
 
 from __future__ import annotations
 
+import json
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -167,6 +168,9 @@ class WhatIsLost(OfContent):
         seen = [(node, living(results[0], content.revision)) for node, results in heard(answers, plan.nodes)]
         lists = sorted(((n, one) for n, one in seen if one), key=lambda pair: not pair[1].revision)
         age = _age(content, now)
+        if plan.snapshot.account:
+            yield from self._recovered(json.loads(plan.snapshot.account), content, lists, age)
+            return
         if lists and lists[0][1].revision:
             yield from self._compared(*lists[0], content, age)
             return
@@ -175,6 +179,19 @@ class WhatIsLost(OfContent):
         why = next((one.why for _, one in lists), "no etcd answers")
         saw = f"the snapshot was taken {age}; cannot find out what has changed since then: {why}"
         yield self.warns("", saw, "check whether you have a newer snapshot", _when(content))
+
+    def _recovered(
+        self, account: Mapping[str, Any], content: Content, lists: Sequence[tuple[Node, Living]], age: str
+    ) -> Iterator[Finding]:
+        """Report what the log showed. A running cluster may have taken more writes since it was read."""
+        if lists and lists[0][1].revision > content.revision:
+            yield from self._compared(*lists[0], content, age)
+        else:
+            figures = {**_when(content), **account["lost"], "at_least": not account["complete"]}
+            yield self.ok("", f"the data is from {age}", figures)
+        for note in account["notes"]:
+            data = {"note": note["id"], **note["data"]}
+            yield self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
 
     def _compared(self, node: Node, now: Living, content: Content, age: str) -> Iterator[Finding]:
         gap = now.revision - content.revision

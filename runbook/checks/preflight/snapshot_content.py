@@ -53,7 +53,7 @@ def begin_reading(plan: Plan) -> None:
     snapshot in a store must wait for its download.
     """
     source = plan.snapshot
-    if source.node is None and (source.store is None or source.fetched):
+    if source.node is None and (not source.supplied or source.fetched):
         begin(plan.snapshot.path, tuple(wanted(plan).values()))
 
 

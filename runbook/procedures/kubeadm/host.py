@@ -117,5 +117,5 @@ def bring_snapshot(n: Target) -> Upload:
         source=str(source.path) if source.node else source.sent,
         source_node=source.node,
         timeout=n.plan.timeouts.restore,
-        named=source.shown if source.store else "",
+        named=source.shown if source.supplied else "",
     )

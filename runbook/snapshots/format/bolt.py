@@ -19,13 +19,13 @@ from dataclasses import dataclass
 
 MAGIC = 0xED0CDAED
 VERSION = 2
-_HEADER = struct.Struct("<QHHI")  # page: id, flags, count, overflow
-_META = struct.Struct("<IIIIQQQQQQ")  # magic, version, page size, flags, root, sequence, freelist, end, txid, checksum
-_ELEMENT = struct.Struct("<IIQ")  # branch element: key offset (from the element), key size, child page
-_LEAF = struct.Struct("<IIII")  # leaf element: flags, key offset (from the element), key size, value size
-_BUCKET = struct.Struct("<QQ")  # root page, sequence; if the root is 0, an inline page follows
-_BRANCH_PAGE, _LEAF_PAGE, _META_PAGE = 0x01, 0x02, 0x04
-_BUCKET_LEAF = 0x01
+HEADER = struct.Struct("<QHHI")  # page: id, flags, count, overflow
+META = struct.Struct("<IIIIQQQQQQ")  # magic, version, page size, flags, root, sequence, freelist, end, txid, checksum
+ELEMENT = struct.Struct("<IIQ")  # branch element: key offset (from the element), key size, child page
+LEAF = struct.Struct("<IIII")  # leaf element: flags, key offset (from the element), key size, value size
+BUCKET = struct.Struct("<QQ")  # root page, sequence; if the root is 0, an inline page follows
+BRANCH_PAGE, LEAF_PAGE, META_PAGE = 0x01, 0x02, 0x04
+BUCKET_LEAF = 0x01
 _DEEPEST = 32
 _WHOLE = 16
 """The longest leaf, in pages, that is read in one go. Of a longer one, only the table, the keys and the first bytes of
@@ -92,6 +92,24 @@ class Database:
             raise NotBolt(f"has an invalid revision in the database bucket `key` ({key[:20].hex()})")
         return int.from_bytes(key[:8], "big")
 
+    def compacted(self) -> int:
+        """Return the revision of the last compaction, complete or not; 0 if there was none. Raises NotBolt."""
+        found = (self.value(b"meta", name, 8) or b"" for name in (b"scheduledCompactRev", b"finishedCompactRev"))
+        return int.from_bytes(max(found), "big")
+
+    def revision(self) -> int:
+        """Return the revision at which etcd would start. A compaction may have removed its entry. Raises NotBolt."""
+        return max(1, self.last_revision(), self.compacted())
+
+    def applied(self) -> int:
+        """Return the index of the last log entry in the database; 0 if unknown. Raises NotBolt."""
+        index = self.value(b"meta", b"consistent_index") or b""
+        return int.from_bytes(index, "big") if len(index) == 8 else 0
+
+    def buckets(self) -> list[bytes]:
+        """Return the names of all buckets. Raises NotBolt."""
+        return [name for name, *_ in self.newest_first(b"", 0)]
+
     def asks_for_a_login(self) -> bool:
         """Return True if etcd's own authentication is enabled (etcd's ``schema/auth.go``). Raises NotBolt."""
         auth = self._bucket(b"auth")
@@ -118,7 +136,7 @@ class Database:
         Raises:
             NotBolt: the tree is damaged or contains a cycle.
         """
-        root = self._bucket(bucket)
+        root = self._bucket(bucket) if bucket else self._page(self.meta.root)
         stack: list[tuple[_Page | int, int]] = [(root, 0)] if root else []
         used = bytearray(min(self.meta.pages, self._size // self.meta.page_size + 1))
         named = bytearray(len(used))
@@ -128,10 +146,10 @@ class Database:
             if depth > _DEEPEST:
                 raise NotBolt(f"has a tree that is more than {_DEEPEST} pages deep, or has a cycle")
             self._mark(used, page)
-            if page.flags == _LEAF_PAGE:
+            if page.flags == LEAF_PAGE:
                 yield from self._leaf(page, data, head)
             else:
-                for _, _, below in _ELEMENT.iter_unpack(self._table(page, data)):
+                for _, _, below in ELEMENT.iter_unpack(self._table(page, data)):
                     if below >= len(named) or named[below]:
                         raise NotBolt(f"has a damaged tree: page {below} has two parents, or does not exist")
                     named[below] = 1
@@ -153,17 +171,17 @@ class Database:
         if not 2 <= number < self.meta.pages:
             return self._page(number), b""
         data = self._read(number * page_size, page_size)
-        claims, flags, count, overflow = _HEADER.unpack_from(data)
-        if claims != number or overflow or flags != _LEAF_PAGE:
+        claims, flags, count, overflow = HEADER.unpack_from(data)
+        if claims != number or overflow or flags != LEAF_PAGE:
             return self._page(number), b""
         return _Page(number * page_size, flags, count, (number + 1) * page_size), data
 
     def _table(self, page: _Page, data: bytes) -> bytes:
         """Return the elements of a page: everything between its header and its first key."""
-        length = page.count * _LEAF.size
-        if page.offset + _HEADER.size + length > page.end:
+        length = page.count * LEAF.size
+        if page.offset + HEADER.size + length > page.end:
             raise NotBolt(f"has more elements at byte {page.offset} than fit on the page")
-        start = _HEADER.size
+        start = HEADER.size
         return data[start : start + length] if data else self._read(page.offset + start, length)
 
     def _leaf(self, page: _Page, data: bytes, head: int) -> Iterator[tuple[bytes, bytes, int, int]]:
@@ -172,10 +190,10 @@ class Database:
         if not data and length <= _WHOLE * self.meta.page_size:
             data = self._read(page.offset, length)
         table = self._table(page, data)
-        at = _HEADER.size + len(table)
+        at = HEADER.size + len(table)
         room = length - at
-        for _, pos, size, value in reversed(list(_LEAF.iter_unpack(table))):
-            at -= _LEAF.size
+        for _, pos, size, value in reversed(list(LEAF.iter_unpack(table))):
+            at -= LEAF.size
             start = at + pos + size
             if start + value > length:
                 raise NotBolt(f"has a value at byte {page.offset + start} that exceeds its page")
@@ -218,15 +236,15 @@ class Database:
         return max(good, key=lambda m: m.txid)
 
     def _meta_at(self, offset: int) -> Meta:
-        raw = self._read(offset + _HEADER.size, _META.size)
-        magic, version, page_size, _, root, _, _, pages, txid, checksum = _META.unpack(raw)
+        raw = self._read(offset + HEADER.size, META.size)
+        magic, version, page_size, _, root, _, _, pages, txid, checksum = META.unpack(raw)
         if magic != MAGIC:
             if int.from_bytes(raw[:4], "big") == MAGIC:
                 raise NotBolt("was written on a big-endian machine, which runbook does not support")
             raise NotBolt("has no bbolt magic number")
         if version != VERSION:
             raise NotBolt(f"has version {version} of bbolt's format, not {VERSION}")
-        if checksum != _fnv1a(raw[:-8]):
+        if checksum != fnv1a(raw[:-8]):
             raise NotBolt("has meta pages with wrong checksums")
         if page_size not in _PAGE_SIZES or not 2 <= root < pages:
             raise NotBolt(f"has invalid meta pages (page size {page_size}, root {root} of {pages})")
@@ -236,7 +254,7 @@ class Database:
         if not 2 <= number < self.meta.pages:
             raise NotBolt(f"refers to the invalid page {number}: it has {self.meta.pages} pages")
         offset = number * self.meta.page_size
-        claims, flags, count, overflow = _HEADER.unpack(self._read(offset, _HEADER.size))
+        claims, flags, count, overflow = HEADER.unpack(self._read(offset, HEADER.size))
         if claims != number:
             raise NotBolt(f"has page {claims} where page {number} should be")
         if number + overflow >= self.meta.pages:
@@ -244,22 +262,22 @@ class Database:
         return self._sound(_Page(offset, flags, count, offset + (1 + overflow) * self.meta.page_size))
 
     def _sound(self, page: _Page) -> _Page:
-        if page.flags not in (_BRANCH_PAGE, _LEAF_PAGE):
+        if page.flags not in (BRANCH_PAGE, LEAF_PAGE):
             raise NotBolt(f"has a page of unknown type {page.flags:#x} at byte {page.offset}")
-        if page.flags == _BRANCH_PAGE and not page.count:
+        if page.flags == BRANCH_PAGE and not page.count:
             raise NotBolt(f"has an empty branch page at byte {page.offset}")
         return page
 
     def _key_at(self, page: _Page, index: int) -> tuple[bytes, int, int, int]:
         """Return an element's key, then (child page, 0, 0) for a branch, or (value offset, size, flags) for a leaf."""
-        at = page.offset + _HEADER.size + index * _LEAF.size
-        if at + _LEAF.size > page.end:
+        at = page.offset + HEADER.size + index * LEAF.size
+        if at + LEAF.size > page.end:
             raise NotBolt(f"has more elements at byte {page.offset} than fit on the page")
-        raw = self._read(at, _LEAF.size)
-        if page.flags == _BRANCH_PAGE:
-            pos, size, below = _ELEMENT.unpack(raw)
+        raw = self._read(at, LEAF.size)
+        if page.flags == BRANCH_PAGE:
+            pos, size, below = ELEMENT.unpack(raw)
             return self._within(page, at + pos, size), below, 0, 0
-        flags, pos, size, value = _LEAF.unpack(raw)
+        flags, pos, size, value = LEAF.unpack(raw)
         key = self._within(page, at + pos, size)
         if at + pos + size + value > page.end:
             raise NotBolt(f"has a value at byte {at + pos + size} that exceeds its page")
@@ -277,7 +295,7 @@ class Database:
             while low < high:  # the first element with a greater key
                 middle = (low + high) // 2
                 low, high = (middle + 1, high) if self._key_at(page, middle)[0] <= name else (low, middle)
-            if page.flags == _LEAF_PAGE:
+            if page.flags == LEAF_PAGE:
                 key, offset, size, flags = self._key_at(page, low - 1) if low else (b"", 0, 0, 0)
                 return (offset, size, flags) if key == name and low else None
             page = self._page(self._key_at(page, max(low - 1, 0))[1])
@@ -286,19 +304,19 @@ class Database:
     def _bucket(self, name: bytes) -> _Page | None:
         """Return the root page of the bucket, or None if it does not exist."""
         found = self._find(self._page(self.meta.root), name)
-        if found is None or not found[2] & _BUCKET_LEAF:
+        if found is None or not found[2] & BUCKET_LEAF:
             return None
         offset, size, _ = found
-        if size < _BUCKET.size:
+        if size < BUCKET.size:
             raise NotBolt(f"has a truncated database bucket `{name.decode()}`")
-        root, _ = _BUCKET.unpack(self._read(offset, _BUCKET.size))
+        root, _ = BUCKET.unpack(self._read(offset, BUCKET.size))
         if root:
             return self._page(root)
-        start = offset + _BUCKET.size  # the only page of a small bucket is inline, in its value
-        if size < _BUCKET.size + _HEADER.size:
+        start = offset + BUCKET.size  # the only page of a small bucket is inline, in its value
+        if size < BUCKET.size + HEADER.size:
             raise NotBolt(f"has a truncated database bucket `{name.decode()}`")
-        _, kind, count, _ = _HEADER.unpack(self._read(start, _HEADER.size))
-        if kind != _LEAF_PAGE:
+        _, kind, count, _ = HEADER.unpack(self._read(start, HEADER.size))
+        if kind != LEAF_PAGE:
             raise NotBolt(f"has an inline page of the wrong type {kind:#x}")
         return _Page(start, kind, count, offset + size)
 
@@ -308,13 +326,13 @@ class Database:
             if not page.count:
                 return None
             key, below, _, _ = self._key_at(page, page.count - 1)
-            if page.flags == _LEAF_PAGE:
+            if page.flags == LEAF_PAGE:
                 return key
             page = self._page(below)
         raise NotBolt(f"has a tree that is more than {_DEEPEST} pages deep, or has a cycle")
 
 
-def _fnv1a(data: bytes) -> int:
+def fnv1a(data: bytes) -> int:
     """Return the 64-bit FNV-1a hash, bbolt's checksum of a meta page."""
     value = 0xCBF29CE484222325
     for byte in data:

@@ -162,7 +162,7 @@ def inspect_source(source: Snapshot) -> SnapshotFacts:
         source.path,
         allow_missing_trailer=source.allow_missing_trailer,
         sha256=source.sha256 or None,
-        shown=source.shown if source.store else "",
+        shown=source.shown if source.supplied else "",
     )
 
 

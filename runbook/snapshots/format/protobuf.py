@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator
 from datetime import datetime
@@ -57,6 +58,16 @@ def _inside(data: bytes, *path: int) -> bytes:
     for wanted in path:
         data = next((inner for number, _, inner in _fields(data) if number == wanted and inner), b"")
     return data
+
+
+def terminating(value: bytes) -> bool:
+    """Return True if an object has a ``deletionTimestamp``, which is field 9 of ``ObjectMeta``."""
+    if value.startswith(b"k8s\0"):
+        return bool(_inside(value[4:], 2, 1, 9))
+    try:
+        return b"deletionTimestamp" in value and bool(json.loads(value)["metadata"]["deletionTimestamp"])
+    except (ValueError, KeyError, TypeError, RecursionError):
+        return False
 
 
 def renewed(head: bytes) -> float:

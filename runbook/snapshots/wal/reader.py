@@ -7,6 +7,7 @@ number is checked, because a log may be damaged in any way, or forged.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from typing import Protocol
 
 from runbook.snapshots.wal import records
 from runbook.snapshots.wal.summary import Cut, Log, Tail
@@ -16,6 +17,16 @@ MOST_CHANGES = 10_000
 """Changes of members, or of terms, in one log. A log of etcd's never has more."""
 AHEAD = 64 * 1024
 """Bytes after the last record that must be zero, as far as the file has them."""
+
+
+class Sink(Protocol):
+    """Receives the entries of a log, each after its checksum was verified."""
+
+    def add(self, entry: records.Entry) -> None:
+        """Append the next entry."""
+
+    def truncate(self, last: int) -> None:
+        """Drop the entries above ``last``."""
 
 
 class _Bad(Exception):
@@ -30,12 +41,14 @@ class Reader:
     """Read one member's log. For each file in name order: ``begin``, ``feed`` while it wants more, ``finish``.
 
     ``upto``: find the position after this entry (``Log.cut``). ``known``: entries above this index are uncertain, and
-    at most ``names`` of their writes are listed (``Log.uncertain``).
+    at most ``names`` of their writes are listed (``Log.uncertain``). ``sink`` gets every entry.
     """
 
-    def __init__(self, upto: int | None = None, known: int | None = None, names: int = 50) -> None:
+    def __init__(
+        self, upto: int | None = None, known: int | None = None, names: int = 50, sink: Sink | None = None
+    ) -> None:
         self._upto = upto
-        self._raft = _Raft(Writes(known, names) if known is not None else None)
+        self._raft = _Raft(Writes(known, names) if known is not None else None, sink)
         self._crc = 0
         self._extend = records.crc32c()
         self._files: list[str] = []
@@ -169,8 +182,9 @@ class Reader:
 class _Raft:
     """The state that results from the records."""
 
-    def __init__(self, writes: Writes | None) -> None:
+    def __init__(self, writes: Writes | None, sink: Sink | None) -> None:
         self.writes = writes
+        self._sinks = [one for one in (writes, sink) if one]
         self.last_index = 0
         self._first = 0
         """0: no entry yet. The first one may have any index, because earlier files may have been purged."""
@@ -269,8 +283,8 @@ class _Raft:
             self._terms.append((entry.index, entry.term))
         if changed:
             self._changes.append((entry.index, changed))
-        if self.writes:
-            self.writes.add(entry)
+        for sink in self._sinks:
+            sink.add(entry)
         return entry.index
 
     def _take_snapshot(self, index: int, term: int, members: records.Members | None) -> int:
@@ -293,8 +307,8 @@ class _Raft:
             self._terms.pop()
         while self._changes and self._changes[-1][0] > last:
             self._changes.pop()
-        if self.writes:
-            self.writes.truncate(last)
+        for sink in self._sinks:
+            sink.truncate(last)
         self.last_index = last
 
     def _term_at(self, index: int) -> int:

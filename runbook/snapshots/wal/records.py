@@ -251,6 +251,12 @@ def hard_state(term: int, vote: int, commit: int) -> bytes:
     return _number(1, term) + _number(2, vote) + _number(3, commit)
 
 
+def sparse(*values: int | bytes) -> bytes:
+    """Return a message with the fields 1, 2, 3 and so on. Zeros and empty values are left out, as in proto3."""
+    given = ((field, value) for field, value in enumerate(values, 1) if value)
+    return b"".join(_number(field, v) if isinstance(v, int) else _bytes(field, v) for field, v in given)
+
+
 def _number(field: int, value: int) -> bytes:
     return written(field << 3) + written(value)
 

@@ -8,10 +8,11 @@ pieces of the file are read, regardless of its size.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from runbook.base.shell import load
-from runbook.model.step import Command
+from runbook.model.step import Command, Result
 from runbook.model.transport import Hosts
 from runbook.snapshots import scripts
 from runbook.snapshots.format import bolt
@@ -24,6 +25,7 @@ LENGTH = 128 * 1024
 """Bytes per piece. The first piece has all possible positions of the second meta page."""
 MOST_PIECES = 64
 TIME = 60.0
+Ask = Callable[[Command], Result | None]
 _SERIES = re.compile(rb"(\d{1,4}\.\d{1,4})\.\d{1,6}")
 
 
@@ -41,26 +43,29 @@ def read_database(hosts: Hosts, host: str, directory: str) -> DatabaseFacts | st
     Sources: go.etcd.io/etcd/server/v3 storage/schema ``meta.go`` (``consistent_index``, eight bytes, big-endian) and
     ``cluster.go`` (``clusterVersion``, as text).
     """
-    pieces = _Pieces(hosts, host, directory)
     try:
-        pieces.piece(0)
-        database = bolt.Database(pieces.read, pieces.size)
-        applied = database.value(b"meta", b"consistent_index") or b""
+        database = remote_database(lambda ask: next(iter(hosts.ask({host: [ask]}).get(host, ())), None), directory)
+        applied = database.applied()
         version = _SERIES.match(database.value(b"cluster", b"clusterVersion") or b"")
     except Unanswered as error:
         return Silent(f"{directory}/member/snap/db: {error}")
     except (bolt.NotBolt, Unreadable) as error:
         return f"{directory}/member/snap/db: {error}"
-    return DatabaseFacts(
-        int.from_bytes(applied, "big") if len(applied) == 8 else 0, version.group(1).decode() if version else ""
-    )
+    return DatabaseFacts(applied, version.group(1).decode() if version else "")
+
+
+def remote_database(ask: Ask, directory: str) -> bolt.Database:
+    """Open the database in a data directory on a host. This and all its methods raise NotBolt and Unreadable."""
+    pieces = _Pieces(ask, directory)
+    pieces.piece(0)
+    return bolt.Database(pieces.read, pieces.size)
 
 
 class _Pieces:
     """The pieces of one file that were read so far."""
 
-    def __init__(self, hosts: Hosts, host: str, directory: str) -> None:
-        self.hosts, self.host, self.directory = hosts, host, directory
+    def __init__(self, ask: Ask, directory: str) -> None:
+        self.ask, self.directory = ask, directory
         self.size = 0
         self.known: dict[int, bytes] = {}
 
@@ -77,8 +82,7 @@ class _Pieces:
                 raise Unreadable("not an etcd database: too many of its pages refer to other pages")
             words = (self.directory, str(number * LENGTH + 1), str(LENGTH))
             command = Command(("sh", "-c", PIECE, "runbook", *words), TIME, changes=False)
-            results = self.hosts.ask({self.host: [command]}).get(self.host, ())
-            size, _, text = checked(results[0] if results else None, "the database").partition("\n")
+            size, _, text = checked(self.ask(command), "the database").partition("\n")
             if not size.isdecimal() or len(size) > 15:
                 raise Unreadable("the host did not report the size of the database")
             self.size = int(size)

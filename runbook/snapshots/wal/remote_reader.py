@@ -123,7 +123,7 @@ class _Reading:
             return str(error)
 
     def _take_listing(self, result: Result) -> Log | str | None:
-        listed = _listed(result, self.place.directory)
+        listed = sizes(result, self.place.directory)
         if self.listed and (max(listed, default="") <= max(self.listed) or self.listings >= LISTINGS):
             return self._over()
         if not listed:
@@ -200,7 +200,8 @@ def checked(result: Result | None, what: str) -> str:
     return result.out
 
 
-def _listed(result: Result, directory: str) -> dict[str, int]:
+def sizes(result: Result, directory: str) -> dict[str, int]:
+    """Parse the answer to :data:`LIST`: bytes by file name. Raises Unreadable."""
     found = {}
     for line in checked(result, directory).splitlines():
         size, _, name = line.partition(" ")

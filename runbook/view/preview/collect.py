@@ -66,7 +66,7 @@ def placeholders(plan: Plan, bound: Binding) -> Binding:
     The SHA-256 of a snapshot on a node or in a store is not known yet, unless the plan has it.
     """
     source = plan.snapshot
-    sha256 = (source.sha256 or "$SHA256") if source.node or source.store else bound.sha256
+    sha256 = (source.sha256 or "$SHA256") if source.node or source.supplied else bound.sha256
     return replace(bound, run="$RUN", holder="$HOLDER", sha256=sha256)
 
 

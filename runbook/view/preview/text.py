@@ -109,7 +109,7 @@ def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
         ("snapshot", printable(plan.snapshot.source)),
         ("sha256", _sum(whole, seen, checked.place if checked else "")),
         *([("", printable(note))] if note and not seen else []),
-        *([("", fetches(plan))] if plan.snapshot.node or plan.snapshot.store else []),
+        *([("", fetches(plan))] if plan.snapshot.node or plan.snapshot.supplied else []),
         ("cluster", f"token {cluster.token}; {bump}; {marked}"),
         *(("webhook", _webhook(webhook)) for webhook in plan.notify),
         ("program", f"runbook {__version__}"),
@@ -146,6 +146,8 @@ def _sum(whole: RunOutline, seen: str, place: str) -> str:
 
 def fetches(plan: Plan) -> str:
     """Describe how a snapshot on a node or in a store is fetched for the checks."""
+    if plan.snapshot.recovery:
+        return "built on this machine from a write-ahead log, in unnamed temporary files, then sent to the hosts"
     if plan.snapshot.store:
         return "downloaded, decrypted and checked on this machine, in an unnamed temporary file, then sent to the hosts"
     there = printable(f"cat {shlex.quote(str(plan.snapshot.path))}")

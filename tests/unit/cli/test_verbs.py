@@ -19,6 +19,7 @@ def test_the_contracts_verbs_are_there() -> None:
     wanted = {"validate", "preview", "run", "resume", "rollback", "adopt", "status", "runs", "report", "finish"}
     assert wanted | {
         "init",
+        "history",
         "diagnose",
         "snapshot",
         "lab",

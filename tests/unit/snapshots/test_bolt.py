@@ -303,5 +303,5 @@ def test_pages_without_end_in_the_meta_page_take_no_memory() -> None:
     for number in (0, 1):
         body = bytearray(data[number * 4096 + 16 : number * 4096 + 16 + 56])
         struct.pack_into("<Q", body, 40, 2**62)
-        data[number * 4096 + 16 : number * 4096 + 80] = body + struct.pack("<Q", bolt._fnv1a(bytes(body)))
+        data[number * 4096 + 16 : number * 4096 + 80] = body + struct.pack("<Q", bolt.fnv1a(bytes(body)))
     assert everything(bytes(data)) == (50, "")

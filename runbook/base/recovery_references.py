@@ -1,0 +1,40 @@
+"""The part of :mod:`runbook.base.references` for members' data and write-ahead logs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+RECOVERY: Mapping[str, tuple[str, str]] = {
+    "deletion-not-found": (
+        "The source has no deletion of this object.",
+        "Take the name from `runbook history --deleted`. For an earlier deletion, use an older snapshot with `until=`.",
+    ),
+    "member-data-unreadable": (
+        "No member's database and write-ahead log could be read.",
+        "Check the hosts and `spec.paths`, or restore a snapshot.",
+    ),
+    "members-disagree": (
+        "The members' disks have different histories, for example after a member started with an empty disk.",
+        "Compare their revisions, and name the right one: `member://NODE`.",
+    ),
+    "moment-outside-window": (
+        "The window begins at the snapshot, or at the member's last compaction. It ends with the log.",
+        "For an earlier point, use an older snapshot with `until=`. For the newest data, use `member://freshest`.",
+    ),
+    "restore-needless": (
+        "A cluster with quorum has all of its data. A restore would only add an outage, and lose the newest writes.",
+        "Ask `runbook triage`. To go back in time, add `?until=`. To restore anyway, add `?force=true`.",
+    ),
+    "wal-gap": (
+        "etcd has already removed the part of its log that follows the snapshot.",
+        "Use a newer snapshot, or `member://freshest?until=`, or this snapshot without `until=`.",
+    ),
+    "wal-needs-auth": (
+        "With etcd's own users and roles, the log does not show which requests were refused.",
+        "Restore a snapshot without `until=`.",
+    ),
+    "wal-of-other-cluster": (
+        "The log and the data do not have the same history. Every restore starts a new log.",
+        "Use a snapshot from after the last restore, or one member's own data: `member://NODE`.",
+    ),
+}

@@ -1,0 +1,73 @@
+"""Parse a ``spec.snapshot.from`` that needs a write-ahead log: a member's own data, or a point in time. No I/O."""
+
+from __future__ import annotations
+
+import re
+from urllib.parse import unquote
+
+from runbook.model.plan import Recovery
+from runbook.model.snapshot_url import moment
+
+FRESHEST = "freshest"
+BEFORE_DELETE = "before-delete:"
+OBJECT = re.compile(r"/\S+|[A-Za-z][A-Za-z0-9.-]*(/[^/\s]+){1,2}")
+"""A key of etcd, KIND/NAME or KIND/NAMESPACE/NAME."""
+_ALLOWED = {"uncertain": ("keep", "drop"), "force": ("true", "false")}
+
+
+def parse_recovery(text: str) -> Recovery | None:
+    """Return None for an ordinary snapshot. Raises ValueError; its message continues a sentence after the URL."""
+    place, _, query = text.partition("?")
+    own, others = _options(query)
+    member = place.removeprefix("member://") if place.startswith("member://") else None
+    copied = place.startswith("file:///") and place.endswith("/") and not others
+    how = (own.get("until", ""), own.get("uncertain") == "drop", own.get("force") == "true")
+    if member is not None:
+        if others:
+            raise ValueError(f"has the unknown option {others[0]}; allowed: until, uncertain, force")
+        if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]*", member):
+            raise ValueError(f"does not name a member; write member://{FRESHEST} or member://NODE")
+        return Recovery(member, "", "", *how)
+    if copied:
+        return Recovery("", unquote(place.removeprefix("file://")), "", *how)
+    if own and "until" not in own:
+        raise ValueError(f"has {next(iter(own))}=, which is only for member:// or together with until=")
+    return Recovery("", "", f"{place}?{'&'.join(others)}" if others else place, *how) if own else None
+
+
+def snapshot_part(text: str) -> str:
+    """Return the ordinary snapshot in a valid URL; "" for a member's data."""
+    recovery = parse_recovery(text)
+    return recovery.base if recovery else text
+
+
+def _options(query: str) -> tuple[dict[str, str], list[str]]:
+    """Return the options of a recovery, and all others as they are written."""
+    own: dict[str, str] = {}
+    others = []
+    for pair in filter(None, query.split("&")):
+        key, _, value = map(unquote, pair.partition("="))
+        if key != "until" and key not in _ALLOWED:
+            others.append(pair)
+            continue
+        if key in own:
+            raise ValueError(f"has {key}= twice")
+        if key == "until":
+            check_until(value)
+        elif value not in _ALLOWED[key]:
+            raise ValueError(f"has {pair}; allowed: {' or '.join(_ALLOWED[key])}")
+        own[key] = value
+    return own, others
+
+
+def check_until(text: str) -> None:
+    """Raise ValueError unless the text is a point in time."""
+    if re.fullmatch(r"[1-9][0-9]{0,18}", text):
+        return
+    if text.startswith(BEFORE_DELETE) and text.isprintable() and OBJECT.fullmatch(text.removeprefix(BEFORE_DELETE)):
+        return
+    try:
+        moment(text)
+    except ValueError:
+        allowed = f"a revision, a time such as 2026-04-09T14:00:00Z, or {BEFORE_DELETE}KIND/[NAMESPACE/]NAME"
+        raise ValueError(f"has until={text!r}; allowed: {allowed}") from None

@@ -1,0 +1,77 @@
+"""Build a plan's snapshot from a write-ahead log. From then on, it is treated like a downloaded snapshot."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import IO, Any
+
+from runbook.hosts.connecting import enter_lab
+from runbook.hosts.upload import SourceTrouble
+from runbook.model.plan import Plan, Recovery, Snapshot
+from runbook.model.step import Binding, Target
+from runbook.runs import directory as runs
+from runbook.snapshots import scratch
+from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_open, inspect_source
+from runbook.snapshots.format.reader import beside
+from runbook.snapshots.recovery import sources
+from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.disks import CopiedDisk, HostDisk, host_disks
+
+
+def built(plan: Plan, how: Recovery, base: Snapshot | None, held: contextlib.ExitStack) -> Plan:
+    """Return the plan with its snapshot, until ``held`` is closed. A ``base`` from a store is fetched already.
+
+    Raises Refused, SourceTrouble and OSError.
+    """
+    out, path = held.enter_context(scratch.held(0, runs.state_dir))
+    if how.directory:
+        with contextlib.closing(CopiedDisk(Path(how.directory))) as disk:
+            disk.read_position()
+            account = sources.from_members([disk], how, out)
+    else:
+        enter_lab(plan)
+        with host_disks([Target(plan, Binding(), node) for node in plan.nodes]) as disks:
+            account = _on_snapshot(base, disks, how, out) if base else sources.from_members(disks, how, out)
+    told = json.dumps({**asdict(account), "base": base.name if base else ""})
+    fingerprints = base.fingerprints if base else ()
+    return replace(plan, snapshot=replace(plan.snapshot, path=path, account=told, fingerprints=fingerprints))
+
+
+def _on_snapshot(base: Snapshot, disks: Sequence[HostDisk], how: Recovery, out: IO[bytes]) -> Account:
+    if not base.node:
+        inspect_source(base)
+    with scratch.room(0) if base.node else base.path.open("rb") as file:
+        if base.node:
+            next(disk for disk in disks if disk.name == base.node).download(str(base.path), file)
+            inspect_open(base.path, file.fileno(), allow_missing_trailer=base.allow_missing_trailer, sha256=base.sha256)
+        return sources.from_snapshot(file, disks, how, out)
+
+
+def pinned(source: Snapshot, account: Mapping[str, Any]) -> Snapshot:
+    """Return the source with the choices that a run has journalled, so that it gives the same snapshot again."""
+    if not source.recovery:
+        return source
+    base = source.base and replace(source.base, name=str(account.get("base", "")))
+    again = replace(source.recovery, until=str(account.get("revision", "")), drop_uncertain=False)
+    return replace(source, recovery=again, base=base)
+
+
+def from_a_host(plan: Plan, bound: Binding, held: contextlib.ExitStack) -> Plan | None:
+    """Return the plan with the snapshot that this run has already sent to some host; None if no host has it."""
+
+    def fetch() -> bool:
+        enter_lab(plan)
+        for n in (Target(plan, bound, node) for node in plan.nodes):
+            with contextlib.suppress(SourceTrouble, SnapshotDamaged), contextlib.closing(HostDisk(n)) as disk:
+                disk.download(str(bound.back.snapshot(n.run_dir)), out)
+                inspect_open(path, out.fileno(), allow_missing_trailer=False, sha256=bound.sha256)
+                return True
+        return False
+
+    out, path = held.enter_context(scratch.held(0, runs.state_dir))
+    # In a thread, because no store can be reached from a lab's network.
+    return replace(plan, snapshot=replace(plan.snapshot, path=path)) if beside(fetch).result() else None

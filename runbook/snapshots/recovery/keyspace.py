@@ -1,0 +1,210 @@
+"""Apply log entries to a database as etcd does, and keep every revision. The database is only read.
+
+Sources: etcd's server/etcdserver/apply.go (3.6: apply/, txn/), mvcc/kvstore_txn.go and lease/lessor.go.
+``tests/unit/snapshots/recovery`` compares the result with real servers, by revision and hash.
+"""
+
+from __future__ import annotations
+
+import operator
+import os
+import struct
+from array import array
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import IO, NamedTuple
+
+from runbook.base.errors import Refused
+from runbook.snapshots.format.bolt import Database
+from runbook.snapshots.format.protobuf import varint
+from runbook.snapshots.wal import requests as pb
+from runbook.snapshots.wal.records import MOST, sparse
+
+_LONGEST_TTL = 9_000_000_000
+_RELATIONS = (operator.eq, operator.gt, operator.lt, operator.ne)
+_REVISION = struct.Struct(">QcQ")
+
+
+class Change(NamedTuple):
+    """One entry of the bucket ``key``. ``name`` is its revision as stored, and ``stored`` its ``mvccpb.KeyValue``."""
+
+    name: bytes
+    stored: bytes
+
+    @property
+    def revision(self) -> int:
+        """The main part of the revision."""
+        return int.from_bytes(self.name[:8], "big")
+
+    @property
+    def deletes(self) -> bool:
+        """True for a tombstone."""
+        return len(self.name) > _REVISION.size
+
+    @property
+    def key(self) -> bytes:
+        """The key; b"" for the entry that ``--bump-revision`` writes."""
+        length, start = varint(self.stored, 1) if self.stored else (0, 0)
+        return self.stored[start : start + length]
+
+    def parsed(self) -> KeyValue:
+        """Return everything but the key."""
+        get = pb.message(self.stored).get
+        return KeyValue(get(4, 0), get(2, 0), get(3, 0), get(5, b""), get(6, 0))
+
+
+class KeyValue(NamedTuple):
+    """In the order of a comparison's targets."""
+
+    version: int = 0
+    created: int = 0
+    changed: int = 0
+    value: bytes = b""
+    lease: int = 0
+
+
+class Keyspace:
+    """A database and the changes after it, which go to ``spool``. Methods raise NotBolt, IndexError and ValueError.
+
+    ``compactions`` has pairs: the revision when a compaction was applied, and the revision that it compacted. ``ttls``
+    has the seconds of every lease that was ever seen.
+    """
+
+    def __init__(self, database: Database, spool: IO[bytes]) -> None:
+        if database.asks_for_a_login():
+            raise _no_auth()
+        self.database, self._spool = database, spool
+        self.applied, self.revision = database.applied(), database.revision()
+        self.compactions = [(0, database.compacted())]
+        self.alarms = {_pair(key) for key, *_ in database.newest_first(b"alarm")}
+        self.ttls = dict(_pair(value) for _, value, *_ in database.newest_first(b"lease"))
+        self._granted = set(self.ttls)
+        self._attached: dict[int, set[bytes]] = defaultdict(set)
+        self._live: dict[bytes, tuple[int, int]] = {}
+        """Offset and size of each key's entry in the database; or -1 and its number in the spool."""
+        self._ends = array("Q", [0])
+        self._written = 0
+        self._load()
+
+    def newest_first(self) -> Iterator[Change]:
+        """Yield all changes, without applying the log's compactions."""
+        for number in reversed(range(len(self._ends) - 1)):
+            yield self._spooled(number)
+        for name, stored, _, _ in self.database.newest_first(b"key", MOST):
+            yield Change(name, stored)
+
+    def apply(self, data: bytes) -> None:
+        """Apply the next entry. A request that etcd would refuse changes nothing."""
+        self.applied += 1
+        kind, body = pb.request(data)
+        if kind == pb.ENABLE_AUTH:
+            raise _no_auth()
+        if kind == pb.ALARM:
+            pb.change_alarms(self.alarms, body)
+        elif pb.refused(self.alarms, kind, body):
+            return
+        elif kind in (pb.PUT, pb.DELETE, pb.TXN):
+            self._write(list(pb.operations(kind, body, self._holds)))
+        elif kind == pb.COMPACT and self.compactions[-1][1] < _pair(body)[0] <= self.revision:
+            self.compactions.append((self.revision, _pair(body)[0]))
+        elif kind == pb.GRANT:
+            ttl, lease = _pair(body)
+            if lease and lease not in self._granted and _signed(ttl) <= _LONGEST_TTL:
+                self._granted.add(lease)
+                self.ttls[lease] = ttl
+        elif kind == pb.REVOKE and (lease := _pair(body)[0]) in self._granted:
+            self._granted.remove(lease)
+            self._write([(pb.DELETE, {pb.KEY: key}) for key in sorted(self._attached[lease])])
+
+    def _load(self) -> None:
+        deleted = {b""}
+        for name, stored, offset, size in self.database.newest_first(b"key", MOST):
+            change = Change(name, stored)
+            key = change.key
+            if key in self._live or key in deleted:
+                continue
+            if change.deletes:
+                deleted.add(key)
+                continue
+            self._live[key] = (offset, size)
+            if self._granted and (lease := change.parsed().lease) in self._granted:
+                self._attached[lease].add(key)
+
+    def _get(self, key: bytes) -> KeyValue:
+        if key not in self._live:
+            return KeyValue()
+        offset, size = self._live[key]
+        return (self._spooled(size) if offset < 0 else Change(b"", self.database.read(offset, size))).parsed()
+
+    def _keys(self, start: bytes, end: bytes) -> list[bytes]:
+        if not end:
+            return [start] if start in self._live else []
+        return sorted(key for key in self._live if pb.in_range(key, start, end))
+
+    def _holds(self, compare: pb.Message) -> bool:
+        target, relation = compare.get(pb.TARGET, 0), _RELATIONS[compare.get(pb.RELATION, 0)]
+        keys = self._keys(compare.get(pb.COMPARED_KEY, b""), compare.get(pb.COMPARED_END, b""))
+        if target == pb.BY_VALUE:  # never true of a missing key
+            value = compare.get(pb.OPERANDS + target, b"")
+            return bool(keys) and all(relation(self._get(key).value, value) for key in keys)
+        number = _signed(compare.get(pb.OPERANDS + target, 0))
+        return all(relation(_signed(int(self._get(key)[target])), number) for key in keys or [b""])
+
+    def _allowed(self, kind: int, request: pb.Message) -> bool:
+        if kind == pb.RANGE and (at := _signed(request.get(pb.AT_REVISION, 0))):
+            return (self.compactions[-1][1] or -1) <= at <= self.revision
+        if kind != pb.PUT:
+            return True
+        keeps, lease = request.get(pb.KEEP_VALUE) or request.get(pb.KEEP_LEASE), request.get(pb.LEASE)
+        return (not keeps or request.get(pb.KEY) in self._live) and (not lease or lease in self._granted)
+
+    def _write(self, operations: list[tuple[int, pb.Message]]) -> None:
+        """All changes of one request share one revision. Without a change, there is no new revision."""
+        if not all(self._allowed(kind, request) for kind, request in operations):
+            return
+        self._written = 0
+        for kind, request in operations:
+            if kind == pb.PUT:
+                self._put(request)
+            elif kind == pb.DELETE:
+                for key in self._keys(request.get(pb.KEY, b""), request.get(pb.END, b"")):
+                    self._attached[self._get(key).lease].discard(key)
+                    del self._live[key]
+                    self._append(b"t", sparse(key))
+        self.revision += bool(self._written)
+
+    def _put(self, request: pb.Message) -> None:
+        key, revision = request.get(pb.KEY, b""), self.revision + 1
+        old = self._get(key)
+        value = old.value if request.get(pb.KEEP_VALUE) else request.get(pb.VALUE, b"")
+        lease = old.lease if request.get(pb.KEEP_LEASE) else request.get(pb.LEASE, 0)
+        self._attached[old.lease].discard(key)
+        if lease:
+            self._attached[lease].add(key)
+        self._live[key] = (-1, len(self._ends) - 1)
+        self._append(b"", sparse(key, old.created or revision, revision, old.version + 1, value, lease))
+
+    def _append(self, mark: bytes, stored: bytes) -> None:
+        name = _REVISION.pack(self.revision + 1, b"_", self._written) + mark
+        self._written += 1
+        self._ends.append(self._ends[-1] + self._spool.write(bytes([len(name)]) + name + stored))
+
+    def _spooled(self, number: int) -> Change:
+        self._spool.flush()
+        start, end = self._ends[number : number + 2]
+        data = os.pread(self._spool.fileno(), end - start, start)
+        return Change(data[1 : data[0] + 1], data[data[0] + 1 :])
+
+
+def _pair(data: bytes) -> tuple[int, int]:
+    """Return the first two fields of a message."""
+    found = pb.message(data)
+    return found.get(1, 0), found.get(2, 0)
+
+
+def _signed(number: int) -> int:
+    return number - (number >> 63 << 64)
+
+
+def _no_auth() -> Refused:
+    return Refused("etcd's own authentication is enabled in this data", reference="wal-needs-auth")

@@ -1,0 +1,134 @@
+"""Find the revision that ``until=`` means, and what was written after it."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from runbook.base.errors import Refused
+from runbook.model.recovery_url import BEFORE_DELETE
+from runbook.model.snapshot_url import moment
+from runbook.snapshots.format.object_names import RESTLESS, matches, namespace_of
+from runbook.snapshots.format.protobuf import renewed, terminating
+from runbook.snapshots.recovery.keyspace import Change, Keyspace
+
+LEASES, NAMESPACES = b"/registry/leases/", b"/registry/namespaces/"
+_YEAR_3000 = 32_503_680_000
+
+
+def lease_time(key: bytes, value: bytes) -> int:
+    """Return when a Lease was renewed, in seconds since 1970; 0 for other keys. A log has no other clock."""
+    seconds = int(renewed(value)) if key.startswith(LEASES) else 0
+    return seconds if 0 < seconds < _YEAR_3000 else 0
+
+
+def rfc3339(seconds: int) -> str:
+    """Return a time as ``until=`` takes it; "" for 0."""
+    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if seconds else ""
+
+
+@dataclass(frozen=True)
+class Window:
+    """The revisions that can be restored. ``clock`` has revision and time of each Lease renewal, oldest first."""
+
+    first: int
+    last: int
+    clock: tuple[tuple[int, int], ...]
+
+    def around(self, revision: int) -> tuple[str, str]:
+        """Return the times of the renewals before and after a revision; "" if there is none."""
+        before = next((at for written, at in reversed(self.clock) if written <= revision), 0)
+        return rfc3339(before), rfc3339(next((at for written, at in self.clock if written > revision), 0))
+
+    def __str__(self) -> str:
+        times = f", from about {rfc3339(self.clock[0][1])} to {rfc3339(self.clock[-1][1])}" if self.clock else ""
+        return f"revisions {self.first} to {self.last}{times}"
+
+
+def window_of(keyspace: Keyspace, first: int) -> Window:
+    """Return the window from the revision ``first`` to the end."""
+    clock = []
+    for change in keyspace.newest_first():
+        if change.key.startswith(LEASES) and (at := lease_time(change.key, change.parsed().value)):
+            clock.append((change.revision, at))
+            if change.revision <= first:
+                break
+    return Window(first, keyspace.revision, tuple(reversed(clock)))
+
+
+def find(keyspace: Keyspace, window: Window, until: str) -> tuple[int, str]:
+    """Return the revision, and how exact it is. Raises Refused if it is outside the window."""
+    if until.startswith(BEFORE_DELETE):
+        revision, how = _before_delete(keyspace, window, until.removeprefix(BEFORE_DELETE))
+    elif until.isdecimal():
+        revision, how = int(until), "exactly the requested revision"
+    elif until:
+        revision, how = _at_time(window, until), f"the last Lease renewal before {until}"
+    else:
+        revision, how = window.last, "the end of the log"
+    if not window.first <= revision <= window.last:
+        nearest = window.first if revision < window.first else window.last
+        said = f"until={until} is outside the window of this source, which has {window}"
+        raise Refused(f"{said}; the nearest point is until={nearest}", reference="moment-outside-window")
+    return revision, how
+
+
+def _at_time(window: Window, until: str) -> int:
+    """Two renewals in a row must be late enough, so that one node with a fast clock does not decide."""
+    if not window.clock:
+        said = f"until={until}: no Lease shows the time in {window}; give a revision"
+        raise Refused(said, reference="moment-outside-window")
+    wanted, revision = int(moment(until).timestamp()), 0
+    for (written, at), (_, then) in itertools.pairwise((*window.clock, window.clock[-1])):
+        if at < wanted:
+            revision = max(written, window.first)
+        elif then >= wanted:
+            return revision
+    return window.last + 1
+
+
+def _before_delete(keyspace: Keyspace, window: Window, name: str) -> tuple[int, str]:
+    """Find the start of the newest deletion. Kubernetes first marks an object, and removes its key last."""
+    start: Change | None = None
+    how = f"the last revision before the deletion of {name} began"
+    for change in keyspace.newest_first():
+        if not (change.key == start.key if start else matches(name, change.key)):
+            continue
+        value = change.parsed().value
+        if (change.deletes and not start) or terminating(value):
+            start = change
+        elif start:
+            if value.startswith(b"k8s:enc:"):
+                how = f"the last revision with {name}; the object is encrypted, and may be marked for deletion already"
+            break
+    if start is None:
+        raise Refused(f"{name} was not deleted in {window}", reference="deletion-not-found")
+    if start.deletes and start.key.startswith(NAMESPACES):
+        return _before_emptying(keyspace, start), how
+    return start.revision - 1, how
+
+
+def _before_emptying(keyspace: Keyspace, deletion: Change) -> int:
+    """A namespace without a mark was deleted directly in etcd. Include the deletions in it that came just before."""
+    revision, namespace = deletion.revision, deletion.key.removeprefix(NAMESPACES)
+    for change in keyspace.newest_first():
+        if change.revision < revision and not change.key.startswith(RESTLESS):
+            if not change.deletes or namespace_of(change.key) != namespace:
+                break
+            revision = change.revision
+    return revision - 1
+
+
+def changes_between(keyspace: Keyspace, after: int, last: int) -> Iterator[tuple[str, bytes]]:
+    """Yield each key that differs between two revisions: created, changed or deleted. Not Leases and events."""
+    exists: dict[bytes, bool] = {}
+    existed: dict[bytes, bool] = {}
+    for change in itertools.takewhile(lambda change: change.revision > after, keyspace.newest_first()):
+        if change.revision <= last and not change.key.startswith(RESTLESS):
+            exists.setdefault(change.key, not change.deletes)
+            existed[change.key] = change.parsed().version != 1
+    for key in sorted(exists):
+        if exists[key] or existed[key]:
+            yield ("created" if not existed[key] else "changed" if exists[key] else "deleted"), key

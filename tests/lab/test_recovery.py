@@ -1,0 +1,127 @@
+"""Restores from a member's own data, and to a point in time, as a responder types them."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from runbook.lab import Lab
+from runbook.lab.handle import WAL_DIR
+from runbook.model.step import Binding, Target
+from runbook.planfile.load import load
+from runbook.snapshots.recovery.disks import HostDisk, host_disks
+from runbook.snapshots.recovery.rebuild import opened
+from tests.lab.kit import BUMP, Desk
+
+pytestmark = pytest.mark.lab
+NAMESPACE, VALUE = "/registry/namespaces/payments", "never-to-be-shown"
+
+
+def notes(desk: Desk) -> dict[str, Any]:
+    return {note["id"]: note["data"] for note in desk.lines()[0]["recovered"]["notes"]}
+
+
+def create(desk: Desk, key: str) -> None:
+    desk.put(key, json.dumps({"metadata": {"name": key.rpartition("/")[2]}, "data": {"a": VALUE}}))
+
+
+def kill_etcd(lab: Lab, host: str, then: str = ":") -> None:
+    """Etcd dies, and cannot start again until the restore."""
+    kill = "kill -9 $(crictl inspect -o go-template --template '{{.info.pid}}' $(crictl ps -q --name '^etcd$'))"
+    lab.exec(host, ["sh", "-ec", f"systemctl stop kubelet; {kill}; {then}"], check=True)
+
+
+def test_a_deleted_namespace_comes_back(desk: Desk, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    (scratch := tmp_path / "scratch").mkdir()
+    monkeypatch.setenv("TMPDIR", str(scratch))
+    desk.lab.snapshot(desk.snapshot)
+    create(desk, NAMESPACE)
+    desk.put("era", "kept")
+    desk.lab.exec("m1", ["kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "delete", "ns", "payments"], check=True)
+    desk.put("after", "the deletion")
+    create(desk, "/registry/configmaps/default/late")
+    plan = desk.write_plan(snapshot={"from": "snapshot.db?until=before-delete:namespace/payments"})
+
+    listed = json.loads(desk.runbook("history", plan, "--deleted", "--output=json").stdout)["changes"]
+    (deletion,) = (change for change in listed if change["key"] == NAMESPACE)
+    desk.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "CheckEverything")
+    assert not list(scratch.iterdir())
+    desk.runbook("resume")
+
+    assert notes(desk)["moment"]["revision"] == deletion["revision"] - 1
+    desk.assert_restored(BUMP)
+    assert VALUE in desk.get("m2", NAMESPACE)
+    report = desk.runbook("report").stdout
+    assert "configmaps/default/late" in report
+    assert VALUE not in report + json.dumps([desk.lines(), listed])
+    desk.runbook("finish", "--yes")
+
+
+@pytest.mark.long
+def test_a_cluster_with_quorum_must_be_asked_for(desk: Desk) -> None:
+    desk.put("era", "kept")
+    plan = desk.write_plan(snapshot={"from": "member://m2"})
+    refused = desk.runbook("run", plan, "--yes", "--output=json", code=3)
+    assert json.loads(refused.stdout.splitlines()[-1])["reference"] == "restore-needless"
+    plan, before = desk.write_plan(snapshot={"from": "member://m2?force=true"}), desk.tree()
+    assert json.loads(desk.runbook("preview", "--check", plan, "--output=json").stdout)["blocking"] == 0
+    assert desk.tree() == before
+    desk.runbook("run", plan, "--yes", "--output=json")
+    desk.assert_restored(BUMP)
+    desk.runbook("finish", "--yes")
+
+
+@pytest.mark.long
+def test_a_running_member_streams_its_database(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+    plan = load(desk.write_plan())
+    monkeypatch.delattr(HostDisk, "download")
+
+    def copied() -> int:
+        with host_disks([Target(plan, Binding(), plan.nodes[0])]) as (disk,), desk.snapshot.open("w+b") as out:
+            disk.copy_database(out)
+            return opened(out).revision()
+
+    assert desk.revision("m1") <= desk.lab.in_operator(copied)
+
+
+@pytest.mark.long
+def test_one_disk_of_three_with_its_own_wal_directory(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    desk = Desk(lab := fresh_lab(nodes=3, wal_dir=WAL_DIR), tmp_path)
+    desk.etcdctl("m3", "put", "era", "kept")
+    kill_etcd(lab, "m3")
+    for host in ("m1", "m2"):
+        kill_etcd(lab, host, f"rm -rf /var/lib/etcd/member {WAL_DIR}/*")
+    for host in ("m1", "m2", "m3"):
+        lab.exec(host, ["systemctl", "start", "kubelet"], check=True)
+    desk.runbook("run", desk.write_plan(snapshot={"from": "member://freshest"}, paths={"walDir": WAL_DIR}), "--yes")
+    assert (desk.lines()[0]["recovered"]["member"], "minority" in notes(desk)) == ("m3", True)
+    desk.assert_restored(BUMP)
+
+
+@pytest.mark.sweep
+@pytest.mark.timeout(14400)
+def test_killed_at_every_line_before_the_hosts_have_the_snapshot(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    """From then on, the source plays no part, and the sweep on the fake hosts applies."""
+    desk = Desk(fresh_lab(nodes=1), tmp_path)
+    desk.put("era", "kept")
+    run = ("run", desk.write_plan(snapshot={"from": "member://freshest?force=true"}), "--yes")
+    desk.runbook(*run)
+    early = itertools.takewhile(lambda line: line.get("step") != "RestoreAside", desk.lines())
+    for moment in dict.fromkeys(map(_kind, early)):
+        for way in ("resume", "rollback"):
+            desk.runbook("finish", "--yes")
+            shutil.rmtree(tmp_path / "state")
+            desk.kill_at(run, lambda line, moment=moment: _kind(line) == moment)  # type: ignore[misc]  # binds the loop
+            desk.runbook(way)
+            desk.assert_restored(BUMP)
+
+
+def _kind(line: dict[str, Any]) -> tuple[object, ...]:
+    """Lines of one kind, such as findings, follow each other too quickly for a kill between them."""
+    return line["event"], line.get("step"), line.get("to")

@@ -1,0 +1,162 @@
+"""Which disk wins, and what is refused: members that lag, are damaged, or have another history."""
+
+from __future__ import annotations
+
+import copy
+import shutil
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.snapshots.format import content
+from runbook.snapshots.wal import records
+from tests.support.members import Member, cluster, disks_of, noted, recover
+from tests.support.wal import proto, put
+
+pytestmark = pytest.mark.slow
+ALL = {"/early", "/late"}
+
+
+@pytest.fixture(scope="module")
+def dead() -> Iterator[list[Member]]:
+    """m1 missed the last write."""
+    with cluster(3, "3.5", "--election-timeout=1000") as members:
+        members[0].put("/early")
+        members[0].snapshot()
+        members[0].process.terminate()
+        members[0].process.wait()
+        members[1].wait()
+        members[1].put("/late")
+        for member in members:
+            member.kill()
+        yield members
+
+
+@pytest.fixture
+def members(dead: list[Member], tmp_path: Path) -> list[Member]:
+    copies = [copy.copy(member) for member in dead]
+    for member in copies:
+        subprocess.run(["cp", "-a", "--sparse=always", member.data, tmp_path], check=True)
+        member.data = tmp_path / member.name
+    return copies
+
+
+def built(members: list[Member]) -> set[str]:
+    return set(content.read(members[0].box.directory / "built.db", [*ALL, "/doubt"]).present)
+
+
+def refusal(*args: Any, **how: Any) -> str:
+    with pytest.raises(Refused) as refused:
+        recover(*args, **how)
+    return refused.value.reference
+
+
+def append(member: Member, keep: int | None = None) -> None:
+    """Add an entry that was never committed; with ``keep``, only its first bytes."""
+    with disks_of([member]) as (disk,):
+        disk.read_log()
+    assert disk.log
+    entry = proto((2, disk.log.last_term), (3, disk.log.last_index + 1), (4, put("/doubt", "v" * 3000)))
+    with (member.data / "member/wal" / disk.log.end.file).open("r+b") as file:
+        file.seek(disk.log.end.offset)
+        file.write(records.encoded(records.ENTRY, entry, disk.log.end.crc)[0][:keep])
+
+
+def test_a_member_that_lags_loses(members: list[Member]) -> None:
+    account = recover(members)
+    assert (account.member, account.complete, built(members)) == ("m2", True, ALL)
+    assert [note["data"]["name"] for note in account.notes if note["id"] == "disk"] == ["m1", "m2", "m3"]
+    assert "behind" in noted(recover(members, member="m1"))
+    assert built(members) == {"/early"}
+
+
+def test_uncertain_writes_are_named_unless_a_majority_decides(members: list[Member]) -> None:
+    append(members[0])
+    assert noted(recover(members[:1]))["uncertain"] == {"keys": ["/doubt"], "kept": True}
+    assert built(members) == {"/early", "/doubt"}
+    recover(members[:1], drop_uncertain=True)
+    assert built(members) == {"/early"}
+    append(members[2])
+    assert "uncertain" not in noted(recover(members))
+
+
+def test_a_torn_tail_is_cut(members: list[Member]) -> None:
+    append(members[1], 700)
+    assert recover(members[:2]).complete
+    assert built(members) == ALL
+
+
+def test_a_corrupt_log_is_cut_and_does_not_count(members: list[Member]) -> None:
+    (log,) = members[1].data.glob("member/wal/*.wal")
+    with log.open("r+b") as file:
+        file.seek(file.read(1 << 20).index(b"/late"))
+        file.write(b"X")
+    assert not recover(members[1:]).complete
+    assert built(members) == ALL
+
+
+def test_another_members_database_replaces_a_damaged_one(members: list[Member]) -> None:
+    (members[1].data / "member/snap/db").write_bytes(b"damaged" * 9999)
+    assert refusal(members[1:2]) == "member-data-unreadable"
+    assert noted(recover(members[:2]))["database"] == {"name": "m1"}
+    assert built(members) == ALL
+
+
+def test_a_database_that_was_killed_during_a_commit(members: list[Member]) -> None:
+    with (members[1].data / "member/snap/db").open("r+b") as file:
+        pages = file.read(8192)
+        file.seek(max((64, 4096 + 64), key=lambda at: pages[at : at + 8][::-1]))
+        file.write(bytes(16))
+    recover(members[1:2])
+    assert built(members) == ALL
+
+
+def test_a_member_that_started_empty_never_wins(members: list[Member]) -> None:
+    first, (base,) = members[0], members[0].box.directory.glob("????????.db")
+    shutil.rmtree(first.data)
+    first.start([first])
+    first.wait()
+    first.snapshot().unlink()
+    try:
+        assert not recover(members[:2]).complete
+        assert built(members) == ALL
+        for number in range(30):
+            first.put(f"/other/{number}")
+        first.snapshot().unlink()
+    finally:
+        first.kill()
+    assert refusal(members) == "members-disagree"
+    assert refusal([first], 3, base) == "wal-of-other-cluster"
+
+
+def test_a_resumed_run_gets_the_same_bytes() -> None:
+    with cluster() as (member,):
+        revision, files = member.put("/early"), []
+        for _ in range(2):
+            member.kill()
+            recover([member], revision)
+            files.append((member.box.directory / "built.db").read_bytes())
+            member.start([member])
+            member.wait()
+            member.call("lease/grant", TTL=60)
+            member.put("/late")
+            member.snapshot()
+        assert files[0] == files[1]
+
+
+def test_a_purged_log() -> None:
+    with cluster() as (member,):
+        old = member.snapshot()
+        for _ in range(66):
+            member.put("/early", "v" * 1_000_000)
+        new, revision = member.snapshot(), member.put("/late")
+        member.kill()
+        assert recover([member], revision, old).revision == revision
+        min(member.data.glob("member/wal/*.wal")).unlink()
+        assert refusal([member], revision, old) == "wal-gap"
+        recover([member], revision, new)
+        assert built([member]) == ALL
