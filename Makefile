@@ -85,6 +85,8 @@ bench: setup tools ## measure the figures of docs/figures.md on this machine
 	$(BIN)/python tests/bench/staging.py
 	$(BIN)/python tests/bench/outage.py
 	$(BIN)/python tests/bench/reading.py
+	$(BIN)/python -m tests.bench.recovery
+	$(BIN)/python -m tests.bench.wal_fuzz
 	$(BIN)/python -m tests.bench.shipping
 	$(BIN)/python -m tests.bench.shipping --over-ssh
 	$(BIN)/python -m tests.bench.verifying

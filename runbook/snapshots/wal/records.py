@@ -159,7 +159,9 @@ def snapshot(data: bytes) -> tuple[int, int, Members | None]:
     The members are None if the record has none (etcd before 3.5), or in joint consensus.
     """
     index, term = numbers(data, 1, 2)
-    state = next((value for number, value in fields(data) if number == 3 and isinstance(value, bytes)), None)
+    state = next((value for number, value in fields(data) if number == 3), None)
+    if isinstance(state, int):  # an entry or a state with a damaged type, which the checksum does not cover
+        raise ValueError("no snapshot")
     if state is None:
         return index, term, Members() if index == 0 else None
     ids: tuple[set[int], set[int], set[int]] = (set(), set(), set())

@@ -408,3 +408,9 @@ def test_many_writes_are_counted_and_few_are_named() -> None:
     found = read(files.files, known=50, names=100).uncertain
     assert (found.entries, found.writing, len(found.writes)) == (40, 39, 39)
     assert read(files.files, known=95).uncertain.entries == 0
+
+
+def test_another_record_never_passes_as_a_snapshot() -> None:
+    """The checksum does not cover a record's type. Found by ``tests.bench.wal_fuzz``."""
+    for data in (proto((1, 0), (2, 2), (3, 2), (4, put("/a"))), records.hard_state(2, 7, 1)):
+        assert read(begun().add(records.SNAPSHOT, data).files).tail is Tail.CORRUPT

@@ -6,7 +6,7 @@ import pytest
 
 from runbook.base.errors import Unavailable
 from runbook.drill import programs
-from tests.bench import acks
+from tests.bench import acks, wal_fuzz
 from tests.support.members import b64, cluster, recover
 from tests.support.workload import Workload
 
@@ -64,3 +64,7 @@ def test_the_result_is_a_database_like_any_other(series: str) -> None:
 @pytest.mark.parametrize("rounds", [10, pytest.param(100, marks=pytest.mark.sweep)])
 def test_no_acknowledged_write_is_lost(rounds: int) -> None:
     assert acks.play(rounds)["acknowledged writes"] >= rounds
+
+
+def test_a_damaged_log_never_gives_a_wrong_entry() -> None:
+    assert wal_fuzz.fuzz(2000) < 5
