@@ -23,6 +23,8 @@ from runbook.snapshots.recovery.disks import host_disks
 from runbook.snapshots.recovery.history import events, newest_log
 from runbook.view import history as view
 
+WINDOW = 1 << 18
+"""Bytes in flight. SSH's buffers take several times as much memory."""
 HINT = """Times are those of the Lease renewal before a change. ~ marks an estimate.
 To go back, add ?until=before-delete:OBJECT or ?until=REVISION to spec.snapshot.from."""
 
@@ -81,7 +83,9 @@ def _print(plan: Plan, wanted: view.Selection, output: str) -> None:
     enter_lab(plan)
     with contextlib.ExitStack() as held:
         try:
-            disk = newest_log(held.enter_context(host_disks([Target(plan, Binding(), node) for node in plan.nodes])))
+            disk = newest_log(
+                held.enter_context(host_disks([Target(plan, Binding(), node) for node in plan.nodes], WINDOW))
+            )
         except OSError as error:
             raise Refused(f"cannot copy the log: {error}", reference="member-data-unreadable") from error
         found = filter(wanted, events(disk))

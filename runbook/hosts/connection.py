@@ -32,8 +32,8 @@ class Link:
     (of ``time.monotonic``) is when a watching thread should drop this link, because the thread that uses it is stuck.
     """
 
-    def __init__(self, address: Address) -> None:
-        self.address = address
+    def __init__(self, address: Address, window: int = WINDOW) -> None:
+        self.address, self._window = address, window
         self.lock = threading.Lock()
         self.expires = float("inf")
         self.lost: Callable[[str], None] = lambda _: None
@@ -89,7 +89,7 @@ class Link:
                 break
             try:
                 channel: paramiko.Channel = connections[-1].transport.open_session(
-                    window_size=WINDOW, timeout=self.address.connect_timeout
+                    window_size=self._window, timeout=self.address.connect_timeout
                 )
             except connection_errors() as error:
                 self.drop()

@@ -266,8 +266,8 @@ def _mentions(view: View) -> Iterator[Complaint]:
         node = source.removeprefix("member://").partition("?")[0]
         if node not in (*names, FRESHEST):
             yield where, f"found the member {shown(node)}; {choice(node, [FRESHEST, *names])}"
-        if view.get(where := (*SPEC, "snapshot", "sha256"), ""):
-            yield where, "a member's data has no fixed checksum; remove sha256"
+    if source and not snapshot_part(source) and view.get(where := (*SPEC, "snapshot", "sha256"), ""):
+        yield where, "a member's data has no fixed checksum; remove sha256"
     for at in view.entries((*SPEC, "verify", "checks")):
         on = view.get((*at, "on"))
         if isinstance(on, str) and on not in (*names, "local", "all"):

@@ -76,12 +76,12 @@ def for_preview(plan: Plan, without: Sequence[str] = (), *, check: bool = False)
 def _approved(made: Restore, approve: str) -> None:
     """Raise UsageError if the approved digest is another, or does not specify the snapshot."""
     source = made.plan.snapshot
-    if source.recovery and not (source.recovery.until.isdecimal() or source.recovery.drop_uncertain):
+    if source.recovery and not source.recovery.until.isdecimal():
         raise UsageError(
-            f"--approve {approve}: a digest cannot approve writes that may not have been acknowledged",
+            f"--approve {approve}: a digest cannot approve this snapshot: the log may give another revision later",
             reference="snapshot-not-pinned",
             true="nothing was changed",
-            means="spec.snapshot.from needs until=REVISION or uncertain=drop",
+            means="spec.snapshot.from needs until=REVISION",
             next=(NextStep(f"runbook preview --check {made.typed}", "shows the revision"),),
         )
     if source.store is not None and not source.sha256 and "?" in source.source:  # the store may have a newer one

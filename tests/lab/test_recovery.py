@@ -104,6 +104,27 @@ def test_one_disk_of_three_with_its_own_wal_directory(fresh_lab: Callable[..., L
     desk.assert_restored(BUMP)
 
 
+@pytest.mark.long
+def test_quorum_that_returns_halts_the_restore(desk: Desk) -> None:
+    for host in ("m1", "m2"):
+        kill_etcd(desk.lab, host, "mv /etc/kubernetes/pki/etcd/peer.key /root; systemctl start kubelet")
+    run = ("run", desk.write_plan(snapshot={"from": "member://freshest"}), "--yes")
+
+    def repair() -> None:
+        for host in ("m1", "m2"):
+            desk.lab.exec(host, ["sh", "-c", "mv /root/peer.key /etc/kubernetes/pki/etcd; systemctl restart kubelet"])
+        desk.lab.wait_healthy(120)
+        desk.put("era", "newer")
+
+    desk.kill_at(run, lambda line: line["event"] == "run")
+    repair()
+    desk.runbook("resume", code=4)
+    assert desk.status()["step"] == "StopEtcd"
+    desk.runbook("rollback")
+    assert desk.get("m1", "era") == "newer"
+    desk.runbook("finish", "--yes")
+
+
 @pytest.mark.sweep
 @pytest.mark.timeout(14400)
 def test_killed_at_every_line_before_the_hosts_have_the_snapshot(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:

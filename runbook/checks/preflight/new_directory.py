@@ -76,7 +76,7 @@ class OldDirectory(Check):
                 saw = f"{data} is a mount point or a link: the new directory will be on the disk of its parent"
                 yield self.warns(node.name, saw, f"to keep etcd on its own disk, {USE_SWAP}")
             elif others:
-                saw = f"these move aside with the old data, and `runbook finish` removes them: {listed(others)}"
-                yield self.warns(node.name, saw, f"move what you need out of {data}")
+                saw = f"`runbook finish` would remove these together with the old data: {listed(others)}"
+                yield self.blocks(node.name, saw, f"finish earlier runs and move other files away, or {USE_SWAP}")
             else:
                 yield self.ok(node.name, f"{data} has only etcd's data")

@@ -12,8 +12,10 @@ _RENEWED = re.compile(rb'"renewTime"\s*:\s*"([0-9T:.Z+-]{1,40})"')
 
 def varint(data: bytes, at: int) -> tuple[int, int]:
     """Return a number and the offset after it. Raises IndexError if the data ends, or the number is too long."""
+    if (value := data[at]) < 0x80:
+        return value, at + 1
     value = 0
-    for shift in range(0, 70, 7):
+    for shift in (0, 7, 14, 21, 28, 35, 42, 49, 56, 63):
         byte = data[at]
         at += 1
         value |= (byte & 0x7F) << shift

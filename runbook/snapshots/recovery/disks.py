@@ -9,6 +9,7 @@ import json
 import shutil
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import IO, TypeVar
@@ -18,7 +19,7 @@ from runbook.base.shell import load
 from runbook.cluster.clients import etcdctl
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
-from runbook.hosts.connection import Link
+from runbook.hosts.connection import WINDOW, Link
 from runbook.hosts.script_output import script_output
 from runbook.hosts.upload import NodeFile, SourceTrouble
 from runbook.model.step import Command, Result, Target
@@ -26,7 +27,7 @@ from runbook.snapshots import scripts
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.recovery.rebuild import opened
-from runbook.snapshots.wal import remote_reader
+from runbook.snapshots.wal import records, remote_reader
 from runbook.snapshots.wal.entries import Entries
 from runbook.snapshots.wal.reader import Reader
 from runbook.snapshots.wal.remote_database import remote_database
@@ -74,6 +75,8 @@ class Disk(ABC):
                 names = sorted(self._wal_files())
                 begun = [number for number, name in enumerate(names) if int(name[17:33], 16) <= after]
                 self.log = self._read(names[max(begun, default=0) :])
+                if self.log.tail is Tail.CORRUPT and not after:
+                    after = self.applied  # the damage may be in a file that the database does not need any more
                 if self.log.tail is not Tail.CORRUPT and max(self._wal_files(), default="") == names[-1]:
                     return
             except (Unreadable, SourceTrouble) as error:
@@ -92,7 +95,20 @@ class Disk(ABC):
         log = reader.log()
         if not log.last_index:
             raise Unreadable(log.why or "there is no write-ahead log")
+        if log.tail is Tail.TORN and self._continues(log):
+            return replace(log, tail=Tail.CORRUPT, why=f"{log.end.file} has a hole at byte {log.end.offset}")
+        if log.last_index < self.applied:
+            return replace(log, tail=Tail.CORRUPT, why=log.why or "the log ends before the database does")
         return log
+
+    def _continues(self, log: Log) -> bool:
+        """Return True if data follows the torn record. Then the record may have been synced, and damaged later."""
+        header, position, used = b"", 0, 0
+        for block in self._wal(log.end.file):
+            header += block[max(0, log.end.offset - position) :][: records.HEADER - len(header)]
+            used = position + filled if (filled := len(block.rstrip(b"\0"))) else used
+            position += len(block)
+        return used > log.end.offset + records.HEADER + int.from_bytes(header[:7], "little")
 
     def close(self) -> None:
         """Remove the copy of the log."""
@@ -153,12 +169,12 @@ class CopiedDisk(Disk):
 
 
 class HostDisk(Disk):
-    """A node's data directory, over its own SSH connection."""
+    """A node's data directory, over its own SSH connection, with at most ``window`` bytes in flight."""
 
-    def __init__(self, n: Target) -> None:
+    def __init__(self, n: Target, window: int = WINDOW) -> None:
         super().__init__(n.name)
         self._target, self._paths = n, n.node.paths
-        self._link = Link(Address.to(n.name, n.node.host, n.node.ssh))
+        self._link = Link(Address.to(n.name, n.node.host, n.node.ssh), window)
         self._logs = self._paths.wal_dir or f"{self._paths.data_dir}/member/wal"
 
     def close(self) -> None:
@@ -229,9 +245,9 @@ def in_parallel(disks: Sequence[Disk], work: Callable[[Disk], T]) -> list[T]:
 
 
 @contextlib.contextmanager
-def host_disks(nodes: Sequence[Target]) -> Iterator[list[HostDisk]]:
+def host_disks(nodes: Sequence[Target], window: int = WINDOW) -> Iterator[list[HostDisk]]:
     """Yield the disks of these nodes, with the positions of their databases."""
     with contextlib.ExitStack() as held:
-        disks = [held.enter_context(contextlib.closing(HostDisk(n))) for n in nodes]
+        disks = [held.enter_context(contextlib.closing(HostDisk(n, window))) for n in nodes]
         in_parallel(disks, Disk.read_position)
         yield disks

@@ -41,10 +41,12 @@ def choose(disks: Sequence[Disk], member: str, account: Account) -> Election:
     log = logs[winner.name]
     leads = (log.last_term, log.last_index) == (logs[best].last_term, logs[best].last_index)
     account.member, account.complete = winner.name, leads and enough(logs.values(), log.voters)
+    account.complete &= len(disks) == 1 or not started_alone(log)
+    _warn(winner, [disk for disk in disks if disk not in cluster], member, account)
     why = "its log ends with the highest term and index" if member == FRESHEST else "the plan names it"
     saw = f"uses the data of {winner.name}, because {why}"
     if account.complete:
-        account.note("majority", f"{saw}; a majority of the logs is intact, so it has every acknowledged write")
+        account.note("majority", f"{saw}; a majority of the logs is intact, so it has every write acknowledged so far")
     elif leads:
         saw += "; no majority of the logs is intact, so writes that only the other members had are lost"
         account.note("minority", saw, "if another member's disk can be brought back, do that first")
@@ -55,6 +57,32 @@ def choose(disks: Sequence[Disk], member: str, account: Account) -> Election:
     return Election(winner, tuple(cluster), log.last_index if account.complete else min(known, log.last_index))
 
 
+def note_damage(disk: Disk, account: Account) -> None:
+    """Warn if the log that is used was cut."""
+    if disk.log and disk.log.tail is Tail.CORRUPT:
+        saw = f"the log of {disk.name} is damaged, and its entries after {disk.log.last_index} are lost: {disk.log.why}"
+        account.note("damaged", saw, "if another member's disk can be brought back, do that first")
+
+
+def _warn(winner: Disk, others: Sequence[Disk], member: str, account: Account) -> None:
+    """Name the data that is left out. Raises Refused if ``freshest`` would pass over a newer database."""
+    note_damage(winner, account)
+    for disk in others:
+        if disk.log:
+            saw = f"{disk.name} has another history, up to revision {disk.revision}; its writes are not restored"
+            account.note("other-history", saw, "no action needed if it started with an empty disk", name=disk.name)
+        elif disk.applied > winner.entries.last and member == FRESHEST:
+            said = f"{disk.name} has no log, but its database is newer than all logs (revision {disk.revision}); "
+            said += "to use it, restore a copy of its member/snap/db with allowMissingTrailer"
+            raise Refused(said, reference="members-disagree")
+
+
+def _started_empty(disk: Disk) -> bool:
+    """Return True if the member never had a peer, and no data from before its log."""
+    log = disk.log
+    return bool(log and log.first_index == log.member_changes == 1 and disk.revision <= log.last_index)
+
+
 def _cluster(disks: Sequence[Disk], member: str) -> list[Disk]:
     """Return the disks of the one history that can be meant."""
     if member == FRESHEST:
@@ -62,13 +90,14 @@ def _cluster(disks: Sequence[Disk], member: str) -> list[Disk]:
     else:
         found = [disk for disk in disks for named in disks if named.name == member and _same_history(disk, named)]
     seen = "; ".join(f"{disk.name}: {_described(disk)}" for disk in disks)
+    # A member that started alone may also be a survivor that was restored, and has served since.
+    highest = max((disk.revision for disk in found), default=0)
+    newer = [disk for disk in disks if disk.log and highest < disk.revision and not _started_empty(disk)]
+    if member == FRESHEST and (newer or not all(_same_history(*pair) for pair in itertools.combinations(found, 2))):
+        said = f"the disks do not show one cluster with one history; {seen}"
+        raise Refused(said, reference="members-disagree")
     if not found:
         raise Refused(f"found no usable data of a member; {seen}", reference="member-data-unreadable")
-    # A member that started alone may also be a survivor that was restored, and has served since.
-    newer = [disk for disk in disks if disk.log and 0 < max(one.revision for one in found) < disk.revision]
-    if member == FRESHEST and (newer or not all(_same_history(*pair) for pair in itertools.combinations(found, 2))):
-        said = f"{listed(disk.name for disk in [*found, *newer])} do not have the same history; {seen}"
-        raise Refused(said, reference="members-disagree")
     return found
 
 

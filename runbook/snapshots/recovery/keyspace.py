@@ -67,7 +67,8 @@ class Keyspace:
     """A database and the changes after it, which go to ``spool``. Methods raise NotBolt, IndexError and ValueError.
 
     ``compactions`` has pairs: the revision when a compaction was applied, and the revision that it compacted. ``ttls``
-    has the seconds of every lease that was ever seen.
+    has the seconds of every lease that was ever seen. ``confirmed`` is the highest revision that a client or a member
+    has also seen: a sign that the log and the database belong together.
     """
 
     def __init__(self, database: Database, spool: IO[bytes]) -> None:
@@ -83,7 +84,7 @@ class Keyspace:
         self._live: dict[bytes, tuple[int, int]] = {}
         """Offset and size of each key's entry in the database; or -1 and its number in the spool."""
         self._ends = array("Q", [0])
-        self._written = 0
+        self._written = self.confirmed = 0
         self._load()
 
     def newest_first(self) -> Iterator[Change]:
@@ -148,7 +149,10 @@ class Keyspace:
             value = compare.get(pb.OPERANDS + target, b"")
             return bool(keys) and all(relation(self._get(key).value, value) for key in keys)
         number = _signed(compare.get(pb.OPERANDS + target, 0))
-        return all(relation(_signed(int(self._get(key)[target])), number) for key in keys or [b""])
+        found = [_signed(int(self._get(key)[target])) for key in keys or [b""]]
+        if target == pb.BY_CHANGE and number in found:
+            self.confirmed = max(self.confirmed, number)
+        return all(relation(own, number) for own in found)
 
     def _allowed(self, kind: int, request: pb.Message) -> bool:
         if kind == pb.RANGE and (at := _signed(request.get(pb.AT_REVISION, 0))):

@@ -12,6 +12,7 @@ from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.snapshot_url import moment
 from runbook.snapshots.format.object_names import RESTLESS, matches, namespace_of
 from runbook.snapshots.format.protobuf import renewed, terminating
+from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.keyspace import Change, Keyspace
 
 LEASES, NAMESPACES = b"/registry/leases/", b"/registry/namespaces/"
@@ -37,6 +38,11 @@ class Window:
     last: int
     clock: tuple[tuple[int, int], ...]
 
+    @property
+    def skew(self) -> int:
+        """The most seconds by which the time goes back from one renewal to the next."""
+        return max((one - then for (_, one), (_, then) in itertools.pairwise(self.clock)), default=0)
+
     def around(self, revision: int) -> tuple[str, str]:
         """Return the times of the renewals before and after a revision; "" if there is none."""
         before = next((at for written, at in reversed(self.clock) if written <= revision), 0)
@@ -58,10 +64,10 @@ def window_of(keyspace: Keyspace, first: int) -> Window:
     return Window(first, keyspace.revision, tuple(reversed(clock)))
 
 
-def find(keyspace: Keyspace, window: Window, until: str) -> tuple[int, str]:
+def find(keyspace: Keyspace, window: Window, until: str, account: Account) -> tuple[int, str]:
     """Return the revision, and how exact it is. Raises Refused if it is outside the window."""
     if until.startswith(BEFORE_DELETE):
-        revision, how = _before_delete(keyspace, window, until.removeprefix(BEFORE_DELETE))
+        revision, how = _before_delete(keyspace, window, until.removeprefix(BEFORE_DELETE), account)
     elif until.isdecimal():
         revision, how = int(until), "exactly the requested revision"
     elif until:
@@ -71,25 +77,25 @@ def find(keyspace: Keyspace, window: Window, until: str) -> tuple[int, str]:
     if not window.first <= revision <= window.last:
         nearest = window.first if revision < window.first else window.last
         said = f"until={until} is outside the window of this source, which has {window}"
-        raise Refused(f"{said}; the nearest point is until={nearest}", reference="moment-outside-window")
+        said += "" if until.startswith(BEFORE_DELETE) else f"; the nearest point is until={nearest}"
+        raise Refused(said, reference="moment-outside-window")
     return revision, how
 
 
 def _at_time(window: Window, until: str) -> int:
-    """Two renewals in a row must be late enough, so that one node with a fast clock does not decide."""
+    """The fastest clock decides, because a moment after the accident is worse than one that is too early."""
     if not window.clock:
         said = f"until={until}: no Lease shows the time in {window}; give a revision"
         raise Refused(said, reference="moment-outside-window")
     wanted, revision = int(moment(until).timestamp()), 0
-    for (written, at), (_, then) in itertools.pairwise((*window.clock, window.clock[-1])):
-        if at < wanted:
-            revision = max(written, window.first)
-        elif then >= wanted:
+    for written, at in window.clock:
+        if at >= wanted:
             return revision
+        revision = max(written, window.first)
     return window.last + 1
 
 
-def _before_delete(keyspace: Keyspace, window: Window, name: str) -> tuple[int, str]:
+def _before_delete(keyspace: Keyspace, window: Window, name: str, account: Account) -> tuple[int, str]:
     """Find the start of the newest deletion. Kubernetes first marks an object, and removes its key last."""
     start: Change | None = None
     how = f"the last revision before the deletion of {name} began"
@@ -101,7 +107,8 @@ def _before_delete(keyspace: Keyspace, window: Window, name: str) -> tuple[int, 
             start = change
         elif start:
             if value.startswith(b"k8s:enc:"):
-                how = f"the last revision with {name}; the object is encrypted, and may be marked for deletion already"
+                saw = f"{name} is encrypted, so it may already be marked for deletion at this revision"
+                account.note("encrypted", saw, "if it had finalizers, take an earlier revision from `runbook history`")
             break
     if start is None:
         raise Refused(f"{name} was not deleted in {window}", reference="deletion-not-found")

@@ -20,6 +20,8 @@ from runbook.snapshots.wal.entries import Entries
 from runbook.snapshots.wal.records import MOST, numbers, sparse
 from runbook.snapshots.wal.writes import shown
 
+CLOCKS_AGREE = 15
+"""Seconds. A renewal may take this long to arrive."""
 UNKNOWN_TTL = 60
 """Seconds for a lease that neither the database nor the log has any more. Without a lease, its keys would stay."""
 _LOST = {
@@ -61,7 +63,7 @@ def rebuild(base: IO[bytes], log: Replay, how: Recovery, out: IO[bytes], account
             certain = keyspace.revision
             _replay(keyspace, log, log.entries.last)
             window = moment.window_of(keyspace, first)
-            revision, exact = moment.find(keyspace, window, how.until)
+            revision, exact = moment.find(keyspace, window, how.until, account)
             if revision > certain:
                 _uncertain(keyspace, certain, revision, how.drop_uncertain, account)
                 if how.drop_uncertain:
@@ -88,6 +90,7 @@ def _replay(keyspace: Keyspace, log: Replay, last: int) -> None:
             if at == index and revision != keyspace.revision:
                 said = f"at entry {index}, a member has revision {revision}, but the replay has {keyspace.revision}"
                 raise Refused(said, reference="wal-of-other-cluster")
+            keyspace.confirmed = revision if at == index else keyspace.confirmed
 
 
 def _granted(entries: Entries) -> dict[int, int]:
@@ -114,6 +117,12 @@ def _describe(keyspace: Keyspace, window: moment.Window, exact: str, how: Recove
     before, after = window.around(revision)
     when = f"; written between {before} and {after}" if before and after else f"; about {before}" if before else ""
     account.note("moment", f"restores revision {revision}: {exact}{when}", revision=revision, times=[before, after])
+    if how.base and keyspace.confirmed <= window.first < revision:
+        saw = "no member and no client confirms the revisions after the snapshot"
+        account.note("unconfirmed", saw, "make sure that the cluster was not set up anew after the snapshot")
+    if window.skew > CLOCKS_AGREE:
+        saw = f"the nodes' clocks differ by {window.skew} s; until=TIME goes by the fastest one"
+        account.note("skew", saw, "to be exact, take a revision from `runbook history`", seconds=window.skew)
     if how.until:
         account.note("window", f"this source can restore {window}", first=window.first, last=window.last)
     if how.base and (kept := [key for _, key in moment.changes_between(keyspace, window.first, revision)]):

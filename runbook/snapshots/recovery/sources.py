@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import IO
 
 from runbook.base.errors import Refused
@@ -14,9 +14,10 @@ from runbook.snapshots import scratch
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.disks import Disk, in_parallel
-from runbook.snapshots.recovery.election import Election, choose
+from runbook.snapshots.recovery.election import Election, choose, note_damage
 from runbook.snapshots.recovery.rebuild import Replay, opened, rebuild
 from runbook.snapshots.wal.remote_reader import Unreadable
+from runbook.snapshots.wal.summary import Tail
 
 
 def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> Account:
@@ -59,8 +60,7 @@ def from_snapshot(base: IO[bytes], disks: Sequence[Disk], how: Recovery, out: IO
     database = opened(base)
     members = {key for key, *_ in database.newest_first(b"members")}
     failures = []
-    for disk in sorted(disks, key=lambda disk: -disk.applied):
-        disk.read_log(database.applied())
+    for disk in _intact_first(disks, database.applied()):
         try:
             if not disk.log:
                 raise Refused(disk.why, reference="member-data-unreadable")
@@ -68,7 +68,8 @@ def from_snapshot(base: IO[bytes], disks: Sequence[Disk], how: Recovery, out: IO
             known = any(b"%x" % member in members for member in (disk.log.node_id, *(disk.log.voters or ())))
             if not known or disk.log.last_term < term or disk.log.last_index < database.applied():
                 raise Refused("its log does not continue this snapshot", reference="wal-of-other-cluster")
-            account = Account(disk.name)
+            account = Account(disk.name, complete=disk.log.tail is not Tail.CORRUPT)
+            note_damage(disk, account)
             account.note("log", f"applies the log of {disk.name} to the snapshot of revision {database.revision()}")
             committed = min(max(disk.applied, disk.log.known_commit), disk.log.last_index)
             out.truncate(out.seek(0))
@@ -78,6 +79,18 @@ def from_snapshot(base: IO[bytes], disks: Sequence[Disk], how: Recovery, out: IO
             error.message = f"{disk.name}: {error.message}"
             failures.append(error)
     raise min(failures, key=lambda error: error.reference == "member-data-unreadable")
+
+
+def _intact_first(disks: Sequence[Disk], after: int) -> Iterator[Disk]:
+    """Read one log after the other, the newest first. Yield damaged ones last."""
+    damaged = []
+    for disk in sorted(disks, key=lambda disk: -disk.applied):
+        disk.read_log(after)
+        if disk.log and disk.log.tail is Tail.CORRUPT:
+            damaged.append(disk)
+        else:
+            yield disk
+    yield from sorted(damaged, key=lambda disk: -disk.entries.last)
 
 
 def _landmarks(disks: Sequence[Disk]) -> tuple[tuple[int, int], ...]:

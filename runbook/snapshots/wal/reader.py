@@ -214,6 +214,7 @@ class _Raft:
             tail=tail,
             why=why,
             files=files,
+            member_changes=len(self._changes),
             uncertain=self.writes.uncertain(self.last_index) if self.writes else Uncertain(),
         )
 

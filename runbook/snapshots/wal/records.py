@@ -161,7 +161,7 @@ def snapshot(data: bytes) -> tuple[int, int, Members | None]:
     index, term = numbers(data, 1, 2)
     state = next((value for number, value in fields(data) if number == 3), None)
     if isinstance(state, int):  # an entry or a state with a damaged type, which the checksum does not cover
-        raise ValueError("no snapshot")
+        raise ValueError("no snapshot")  # noqa: TRY004 - bad data, not a bad argument
     if state is None:
         return index, term, Members() if index == 0 else None
     ids: tuple[set[int], set[int], set[int]] = (set(), set(), set())
@@ -269,6 +269,8 @@ def _bytes(field: int, value: bytes) -> bytes:
 
 def written(value: int) -> bytes:
     """Return a number as protobuf writes it."""
+    if value < 0x80:
+        return value.to_bytes()
     found = bytearray()
     while value > 0x7F:
         found.append(value & 0x7F | 0x80)

@@ -70,6 +70,7 @@ class Log:
     why: str
     files: tuple[str, ...]
     uncertain: Uncertain
+    member_changes: int = 0
 
     @property
     def known_commit(self) -> int:

@@ -91,6 +91,9 @@ case $action in
       created=$target
       like=$target/member
     fi
+    if [ -n "$created" ] && [ -d "$aside/member" ] && [ ! -L "$aside" ]; then
+      chmod --reference="$aside" -- "$created"
+    fi
     if [ -e "$real_staging/member" ]; then mv -T -- "$real_staging/member" "$target/member"; fi
     test -d "$target/member/snap" ;;
   leave)

@@ -129,8 +129,36 @@ def test_a_member_that_started_empty_never_wins(members: list[Member]) -> None:
         first.snapshot().unlink()
     finally:
         first.kill()
-    assert refusal(members) == "members-disagree"
+    assert noted(recover(members))["other-history"] == {"name": "m1"}
+    assert built(members) == ALL
+    assert not recover(members, member="m1").complete
     assert refusal([first], 3, base) == "wal-of-other-cluster"
+
+
+def test_a_survivor_that_was_forced_into_a_new_cluster_must_be_named(members: list[Member]) -> None:
+    survivor = members[2]
+    survivor.start([survivor], "--force-new-cluster")
+    survivor.wait()
+    survivor.put("/doubt")
+    survivor.snapshot().unlink()
+    survivor.kill()
+    assert refusal(members) == "members-disagree"
+    recover(members, member="m3")
+    assert "/doubt" in built(members)  # --force-new-cluster itself may have dropped /late
+    shutil.rmtree(survivor.data / "member/wal")
+    assert refusal(members) == "members-disagree", "a newer database without its log"
+
+
+def test_a_hole_is_not_a_torn_tail(members: list[Member]) -> None:
+    for _ in range(2):
+        append(members[1])
+    with next(members[1].data.glob("member/wal/*.wal")).open("r+b") as file:
+        file.seek(file.read(1 << 20).index(b"/doubt") + 100)
+        file.write(bytes(1100))
+    account = recover(members[:2])
+    assert (account.complete, "damaged" in noted(account)) == (False, True)
+    (base,) = members[0].box.directory.glob("????????.db")
+    assert recover(members[1:], 3, base).member == "m3"
 
 
 def test_a_resumed_run_gets_the_same_bytes() -> None:
@@ -156,7 +184,11 @@ def test_a_purged_log() -> None:
         new, revision = member.snapshot(), member.put("/late")
         member.kill()
         assert recover([member], revision, old).revision == revision
-        min(member.data.glob("member/wal/*.wal")).unlink()
+        with (oldest := min(member.data.glob("member/wal/*.wal"))).open("r+b") as file:
+            file.seek(5000)
+            file.write(b"damage")
+        assert recover([member]).revision == revision
+        oldest.unlink()
         assert refusal([member], revision, old) == "wal-gap"
         recover([member], revision, new)
         assert built([member]) == ALL

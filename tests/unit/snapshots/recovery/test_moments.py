@@ -41,12 +41,12 @@ def story() -> Iterator[Story]:
             member.put(key)
         at = {"snapshot": tick("14:00")}
         base = member.snapshot()
-        tick("19:00")  # a node with a wrong clock
         at["14:01"] = tick("14:01")
         at["intact"] = member.put("/registry/configmaps/shop/kept")
         at["marked"] = member.put(NAMESPACE, json.dumps({"metadata": {"deletionTimestamp": "2026-04-09T14:01:30Z"}}))
         member.delete(WEB)
         tick("14:02")
+        tick("13:50")  # a node with a slow clock
         member.put("/registry/configmaps/shop/a", "new")
         member.delete(NAMESPACE)
         at["raw"] = member.put("/registry/configmaps/shop/late")
@@ -78,6 +78,7 @@ def test_what_is_kept_and_lost_is_named(story: Story) -> None:
     notes = noted(account)
     assert account.lost == {"created": 1, "changed": 1, "deleted": 4}
     assert (notes["created"]["names"], notes["kept"]["count"]) == (["configmaps/shop/late"], 1)
+    assert (notes["skew"], "unconfirmed" in notes) == ({"seconds": 720}, False)
     assert notes["window"] == {"first": story.at["snapshot"], "last": story.at["compacted"] + 1}
     assert notes["moment"]["times"] == ["2026-04-09T14:01:00Z", "2026-04-09T14:02:00Z"]
 
@@ -110,7 +111,7 @@ def test_the_history_finds_the_deletion(story: Story) -> None:
     )
     assert len(deleted) == 5
     assert [e.verb for e in filter(Selection("ns/payments"), found)] == ["put", "terminate", "delete"]
-    assert list(filter(Selection(since=first.time + 1, deleted=True), found)) == deleted[2:]
+    assert list(filter(Selection(since=first.time, deleted=True), found)) == deleted[:2]
 
 
 def test_the_history_infers_outcomes_and_revisions_in_a_purged_log() -> None:
