@@ -10,13 +10,15 @@ COPY runbook.pyz /tmp/
 RUN PEX_TOOLS=1 python3 /tmp/runbook.pyz venv --compile /opt/runbook
 
 FROM ${PYTHON}
-# The directories with etcd's releases 3.5 and 3.6, below the context.
+# The directories with etcd's releases 3.5, 3.6 and 3.7, below the context.
 ARG ETCD_3_5
 ARG ETCD_3_6
-# Which of the two is on PATH.
+ARG ETCD_3_7
+# Which of the three is on PATH.
 ARG ETCD=3.6
 COPY --chmod=0755 ${ETCD_3_5}/etcd ${ETCD_3_5}/etcdctl ${ETCD_3_5}/etcdutl /opt/etcd/3.5/
 COPY --chmod=0755 ${ETCD_3_6}/etcd ${ETCD_3_6}/etcdctl ${ETCD_3_6}/etcdutl /opt/etcd/3.6/
+COPY --chmod=0755 ${ETCD_3_7}/etcd ${ETCD_3_7}/etcdctl ${ETCD_3_7}/etcdutl /opt/etcd/3.7/
 COPY --from=build /opt/runbook /opt/runbook
 ENV PATH=/opt/runbook/bin:/opt/etcd/${ETCD}:$PATH
 USER 65532:65532

@@ -10,6 +10,7 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test lint test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
+	test-lab-3.7 lab-test-3.7 etcd-3.7 \
 	faults coverage mutation sweep acks oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 help: ## list the targets
@@ -19,7 +20,7 @@ demo: setup tools ## boot a lab, restore it, kill the engine half-way, resume, p
 	$(BIN)/python tests/demo.py
 
 test: setup tools ## what CI runs: lint, and all tests but the longest
-	if command -v go > /dev/null; then $(BIN)/python -m runbook.lab.etcdbuild; fi & etcd=$$!; \
+	if command -v go > /dev/null; then $(BIN)/python -m runbook.lab.etcdbuild 3.6; fi & etcd=$$!; \
 	$(BIN)/python -m tests.stores.building; \
 	wait $$etcd
 	sh tests/all.sh $(BIN)
@@ -51,6 +52,11 @@ test-lab: setup tools ## all tests on the lab, also the long ones that make test
 
 test-lab-3.6: setup tools etcd-3.6 ## the same with etcd 3.6
 	RUNBOOK_LAB_ETCD=3.6 $(BIN)/pytest -q -n 3 --dist loadfile -m "lab and not sweep" tests/lab
+
+test-lab-3.7: setup tools etcd-3.7 ## the same with etcd 3.7
+	RUNBOOK_LAB_ETCD=3.7 $(BIN)/pytest -q -n 3 --dist loadfile -m "lab and not sweep" tests/lab
+
+lab-test-3.7: test-lab-3.7 ## another name of test-lab-3.7
 
 test-faults: setup tools ## everything that is known to go wrong, on the lab, as a table (20 minutes)
 	$(BIN)/python -m tests.faults.table --sessions 4
@@ -127,7 +133,10 @@ kube-apiserver: setup ## build the kube-apiserver that drills and their tests us
 	$(BIN)/python -m tests.real apiserver
 
 etcd-3.6: setup ## build etcd 3.6 from its Go modules (needs Go)
-	$(BIN)/python -m runbook.lab.etcdbuild
+	$(BIN)/python -m runbook.lab.etcdbuild 3.6
+
+etcd-3.7: setup ## the same for etcd 3.7; tests skip that series until it is built
+	$(BIN)/python -m runbook.lab.etcdbuild 3.7
 
 # Of each release the hashes of all files, for every Python and machine that pyproject.toml allows.
 LOCK = $(BIN)/uv pip compile --quiet --universal --python-version 3.11 --generate-hashes --no-annotate \

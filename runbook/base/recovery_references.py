@@ -29,6 +29,10 @@ RECOVERY: Mapping[str, tuple[str, str]] = {
         "etcd has already removed the part of its log that follows the snapshot.",
         "Use a newer snapshot, or `member://freshest?until=`, or this snapshot without `until=`.",
     ),
+    "wal-ambiguous": (
+        "The log does not show whether etcd applied a request during an alarm.",
+        "Use `member://freshest`, a snapshot from after the alarm, or any snapshot without `until=`.",
+    ),
     "wal-needs-auth": (
         "With etcd's own users and roles, the log does not show which requests were refused.",
         "Restore a snapshot without `until=`.",

@@ -90,7 +90,10 @@ def lab(context: click.Context, name: str | None) -> None:
     "--disk", default="6g", show_default=True, help="Maximum disk size of each host. Uses memory as it fills."
 )
 @click.option(
-    "--etcd", default="", metavar="3.6|DIR", help="Another etcd: 3.6 (built with Go), or the programs in DIR."
+    "--etcd",
+    default="",
+    metavar="3.6|3.7|DIR",
+    help="Another etcd: 3.6 or 3.7 (built with Go), or the programs in DIR.",
 )
 @OUTPUT
 @click.pass_context

@@ -26,7 +26,7 @@ peer-auto-tls peer-client-cert-auth peer-skip-client-san-verification pre-vote s
 strict-reconfig-check unsafe-no-fsync version
 """
 ETCD_BOOLEANS = frozenset(_ETCD_BOOLEANS.split())
-"""etcd's boolean flags (3.4 to 3.6): without ``=`` they do not use the next word as their value."""
+"""etcd's boolean flags (3.4 to 3.7): without ``=`` they do not use the next word as their value."""
 _ETCD_VALUES = """
 advertise-client-urls auth-token auth-token-ttl auto-compaction-mode auto-compaction-retention backend-batch-interval
 backend-batch-limit backend-bbolt-freelist-type bcrypt-cost bootstrap-defrag-threshold-megabytes cert-file

@@ -1,7 +1,7 @@
 """Pure parsers for the output of etcdctl and etcdutl.
 
 Each returns typed, frozen data, and raises only :class:`ParseError`, with a text for the responder. The formats are
-those of etcd 3.5 and 3.6; ``tests/support/samples`` has real output of known versions.
+those of etcd 3.5 to 3.7; ``tests/support/samples`` has real output of known versions.
 """
 
 from __future__ import annotations

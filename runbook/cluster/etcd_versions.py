@@ -15,9 +15,14 @@
 * Restored data with a WAL of the old cluster that begins with that cluster's first entries: 3.5 takes the members from
   the WAL and is healthy, as the old cluster. 3.6 takes them from the data, finds an unknown member in the WAL, and
   panics ("failed to update; member unknown") at every start. The verification accepts neither; the swap moves both.
+* The tools of 3.7 are used like those of 3.6. Its server has no new flags.
+* 3.7 reads no ``.snap`` file, and starts from the last snapshot record in the WAL. So a rollback copies a member's
+  database and WAL together.
+* 3.7.5 refuses ``--force-new-cluster`` if the database is ahead of the WAL. A rollback then takes the database alone.
+* ``snapshots.recovery.keyspace`` has the differences in what an alarm stops.
 
 Sources: etcd's CHANGELOG-3.5.md and CHANGELOG-3.6.md, kubeadm's ``etcd/local.go``, for the members ``Recover`` in
-etcd's ``membership/cluster.go``; tested with 3.5.16 and 3.6.16.
+etcd's ``membership/cluster.go``; tested with 3.5.16, 3.6.16 and 3.7.5.
 """
 
 from __future__ import annotations
@@ -53,7 +58,9 @@ def faults(*versions: Version) -> list[str]:
 
 def better(version: Version) -> Version:
     """Return a version of the series without any bug in :data:`BAD`; 3.5.26 is also the one to upgrade to 3.6 from."""
-    return (3, 6, 5) if version[:2] >= (3, 6) else (3, 5, 26)
+    if version >= (3, 7, 0):
+        return version
+    return (3, 6, 5) if version[:2] == (3, 6) else (3, 5, 26)
 
 
 def release(version: Version, machine: str) -> tuple[str, str]:

@@ -49,7 +49,7 @@ def etcd(directory: Path | None, series: str) -> Program:
     for place in places:
         if found := _of_series(place, series):
             return found
-    if not directory and series in ("3.5", etcdbuild.SERIES):
+    if not directory and series in ("3.5", *etcdbuild.SERIES):
         try:
             if found := _of_series(toolchain.cached_etcd(series), series):
                 return found

@@ -187,7 +187,7 @@ class RollbackRestore:
             lacking = {name: why for name, said in read.items() if (why := _lacks(said))}
             log = self._decided(winner, log, known, lacking)
         gently = bool(kept_data.living(live.hosts, live.executor.nodes, live.procedure.etcd_status))
-        live.journal.append("source", {"source": winner, "cut": kept_data.cut_of(log, facts.series, gently=gently)})
+        live.journal.append("source", {"source": winner, "cut": kept_data.cut_of(log, facts, gently=gently)})
         live.learned()
 
     def _facts(self, winner: str) -> DatabaseFacts:

@@ -1,11 +1,12 @@
-"""Build etcd 3.6 from its Go modules into the project's cache: `python -m runbook.lab.etcdbuild`, `make etcd-3.6`.
+"""Build etcd from its Go modules into the project's cache: `python -m runbook.lab.etcdbuild 3.6`, `make etcd-3.6`.
 
-``etcdsource/`` has the Go module that pins etcd and all its dependencies; its ``go.sum`` verifies the downloads. No
-release binary is needed, nothing is installed, and a second call reuses the first build.
+``etcdsource/`` has a Go module for each series, which pins etcd and all its dependencies; its ``go.sum`` verifies the
+downloads. No release binary is needed, nothing is installed, and a second call reuses the first build.
 """
 
 from __future__ import annotations
 
+import argparse
 import hashlib
 import json
 import os
@@ -18,7 +19,7 @@ from pathlib import Path
 from runbook.lab.errors import Missing
 from runbook.lab.programs import cache_dir, locked, on_path
 
-SERIES = "3.6"
+SERIES = ("3.6", "3.7")
 SOURCE = Path(__file__).with_name("etcdsource")
 PACKAGES = {
     "etcd": "go.etcd.io/etcd/server/v3",
@@ -29,42 +30,42 @@ LONGEST = 1800
 """Maximum seconds for one program; it takes a minute on two cores."""
 
 
-def built(cache: Path) -> dict[str, Path] | None:
+def built(cache: Path, series: str) -> dict[str, Path] | None:
     """Return the programs, if this module's exact versions were built before."""
-    home = cache / f"etcd-{SERIES}"
+    home = cache / f"etcd-{series}"
     try:
-        same = json.loads((home / ".stamp.json").read_text()) == _stamp()
+        same = json.loads((home / ".stamp.json").read_text()) == _stamp(series)
     except (OSError, ValueError):
         return None
     return {name: home / "usr/bin" / name for name in PACKAGES} if same else None
 
 
-def compiler() -> Path:
+def compiler(series: str) -> Path:
     """Return the Go compiler. Raises Missing if there is none."""
     go = on_path("go")
     if go is None:
         raise Missing(
-            f"etcd {SERIES} is built from its Go modules, but go is not on PATH: install Go "
-            f"(go.mod requires {_wants()}), or use a directory that has the programs of etcd {SERIES}."
+            f"etcd {series} is built from its Go modules, but go is not on PATH: install Go "
+            f"(go.mod requires {_wants(series)}), or use a directory that has the programs of etcd {series}."
         )
     return go
 
 
-def ensure(cache: Path) -> dict[str, Path]:
+def ensure(cache: Path, series: str) -> dict[str, Path]:
     """Build the programs if necessary. Raises Missing; the caller holds the cache's lock."""
-    if found := built(cache):
+    if found := built(cache, series):
         return found
-    go = compiler()
-    print(f"runbook lab: building etcd {SERIES} from its Go modules (a few minutes, once)", file=sys.stderr)
-    home = cache / f"etcd-{SERIES}"
+    go = compiler(series)
+    print(f"runbook lab: building etcd {series} from its Go modules (a few minutes, once)", file=sys.stderr)
+    home = cache / f"etcd-{series}"
     with tempfile.TemporaryDirectory(dir=cache, prefix=".build-") as work:
         tree = Path(work, "tree")
         (tree / "usr/bin").mkdir(parents=True)
         module = Path(work, "module")  # go may write next to go.mod, where this program may not
-        shutil.copytree(SOURCE, module)
+        shutil.copytree(SOURCE / series, module)
         for name, package in PACKAGES.items():
             _build(go, module, package, tree / "usr/bin" / name)
-        (tree / ".stamp.json").write_text(json.dumps(_stamp()))
+        (tree / ".stamp.json").write_text(json.dumps(_stamp(series)))
         if home.exists():
             home.rename(Path(work, "old"))
         tree.rename(home)
@@ -83,22 +84,25 @@ def _build(go: Path, module: Path, package: str, target: Path) -> None:
         raise Missing(f"`go build {package}` failed: {last}")
 
 
-def _stamp() -> dict[str, str]:
-    texts = (SOURCE / "go.mod").read_bytes() + (SOURCE / "go.sum").read_bytes()
+def _stamp(series: str) -> dict[str, str]:
+    texts = (SOURCE / series / "go.mod").read_bytes() + (SOURCE / series / "go.sum").read_bytes()
     return {"module": hashlib.sha256(texts).hexdigest()}
 
 
-def _wants() -> str:
-    lines = (SOURCE / "go.mod").read_text().splitlines()
+def _wants(series: str) -> str:
+    lines = (SOURCE / series / "go.mod").read_text().splitlines()
     return next((line for line in lines if line.startswith("go ")), "go")
 
 
 def main() -> int:
     """Build the programs and print their paths; exit 1 with one sentence if that is not possible."""
+    parser = argparse.ArgumentParser(prog="python -m runbook.lab.etcdbuild")
+    parser.add_argument("series", choices=SERIES)
+    series = parser.parse_args().series
     cache = cache_dir()
     try:
         with locked(cache):
-            programs = ensure(cache)
+            programs = ensure(cache, series)
     except Missing as missing:
         print(f"runbook lab: {missing}", file=sys.stderr)
         return 1

@@ -35,7 +35,7 @@ class Lab(LabHandle):
         """Build and boot a lab, and wait until it is healthy (at most `wait` seconds; 0: do not wait).
 
         `wal_dir` gives etcd a separate WAL directory, with its parent as the volume; `disk` limits each host's disk
-        (memory, allocated as it fills); `etcd` is "3.6", or a directory with other programs. Raises LabUsageError if a
+        (memory, allocated as it fills); `etcd` is "3.6", "3.7" or a directory of programs. Raises LabUsageError if a
         lab of that name is up; LabError if it does not boot (then nothing is left) or does not become healthy (then it
         stays).
 

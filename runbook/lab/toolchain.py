@@ -84,33 +84,33 @@ def is_good_kubectl(program: Path | None) -> bool:
 def ensure(etcd: str = "") -> Toolchain:
     """Find or download every program; raises `Missing` with one plain sentence.
 
-    `etcd`: "3.6" to build that series, or a directory with the three programs. For "", RUNBOOK_LAB_ETCD decides in the
-    same way; if that is not set, use PATH or the distribution's packages (3.5).
+    `etcd`: "3.6" or "3.7" to build that series, or a directory with the three programs. For "", RUNBOOK_LAB_ETCD
+    decides in the same way; if that is not set, use PATH or the distribution's packages (3.5).
     """
     if sys.platform != "linux":
         raise Missing(f"the lab needs Linux (namespaces, overlay file system); this is {sys.platform}.")
     cache = cache_dir()
     wanted = etcd or os.environ.get(CHOICE, "")
-    build = wanted == etcdbuild.SERIES
+    build = wanted in etcdbuild.SERIES
     with locked(cache):
-        if build and not etcdbuild.built(cache):
-            etcdbuild.compiler()
+        if build and not etcdbuild.built(cache, wanted):
+            etcdbuild.compiler(wanted)
         programs = {} if build else _etcd(cache, wanted)
         kubectl = _kubectl_on_path()
         programs["kubectl"] = kubectl if kubectl and is_good_kubectl(kubectl) else _ensure_kubectl(cache)
         layer = _ensure_layer(cache, {name for name in HOST_PROGRAMS if on_path(name) is None})
         if build:  # last: it takes minutes, and other missing programs are found in seconds
-            programs |= etcdbuild.ensure(cache)
+            programs |= etcdbuild.ensure(cache, wanted)
     for name in HOST_PROGRAMS:
         programs[name] = on_path(name) or _in_layer(layer, name) or Path(name)
     return Toolchain(programs, layer)
 
 
 def cached_etcd(series: str) -> Path:
-    """Return the directory with the lab's own etcd 3.5 or 3.6, which is downloaded or built once. Raises Missing."""
+    """Return the directory with the lab's own etcd 3.5 to 3.7, which is downloaded or built once. Raises Missing."""
     cache = cache_dir()
     with locked(cache):
-        return (etcdbuild.ensure(cache) if series == etcdbuild.SERIES else _ensure_etcd(cache))["etcd"].parent
+        return (etcdbuild.ensure(cache, series) if series in etcdbuild.SERIES else _ensure_etcd(cache))["etcd"].parent
 
 
 def _etcd(cache: Path, wanted: str) -> dict[str, Path]:
@@ -118,7 +118,7 @@ def _etcd(cache: Path, wanted: str) -> dict[str, Path]:
         programs = {name: Path(wanted).expanduser().absolute() / name for name in ETCD}
         lacking = [name for name, path in programs.items() if not os.access(path, os.X_OK)]
         if lacking:
-            known = f"{etcdbuild.SERIES}, or a directory with the programs {', '.join(ETCD)}"
+            known = f"{', '.join(etcdbuild.SERIES)}, or a directory with the programs {', '.join(ETCD)}"
             raise Missing(f"{wanted} has no {' and no '.join(lacking)}: choose {known}.")
         return programs
     programs = {name: found for name in ETCD if (found := on_path(name))}

@@ -69,7 +69,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         pytest.skip("needs a real kube-apiserver: make kube-apiserver")
     keys = encryption(tmp_path_factory.mktemp("keys") / "encryption.yaml")
     with socket.create_server(("127.0.0.1", 0)) as webhook:
-        with source() as etcd:
+        with source(programs.series_of(toolchain.ensure().etcd_version())) as etcd:
             etcd.etcdctl("del", "--prefix", "/")
             url = level_api.start(etcd.box, etcd.tls, programs.cached_apiserver(), etcd.url, keys, locked=False)
             objects = [

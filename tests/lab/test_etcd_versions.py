@@ -1,4 +1,4 @@
-"""Other versions of etcd than the distribution's 3.5: a whole restore on 3.6, and what is refused."""
+"""Other versions of etcd than the distribution's 3.5: a whole restore on 3.6 and 3.7, and what is refused."""
 
 from __future__ import annotations
 
@@ -12,17 +12,14 @@ from pathlib import Path
 
 import pytest
 
-from runbook.lab import Lab, etcdbuild, toolchain
-from runbook.lab.programs import cache_dir, on_path
+from runbook.lab import Lab, toolchain
+from runbook.lab.programs import cache_dir
 from tests.lab.kit import BUMP, Desk, mentions
 from tests.lab.test_restore import begins
+from tests.support.series import BUILT
 
 pytestmark = pytest.mark.lab
 OLD = "3.5.1"
-needs_go = pytest.mark.skipif(
-    on_path("go") is None and etcdbuild.built(cache_dir()) is None,
-    reason="etcd 3.6 is built with Go, which is not here",
-)
 
 
 @pytest.fixture(scope="session")
@@ -49,19 +46,19 @@ def old_etcd() -> Path:
     return home
 
 
-@needs_go
-def test_a_cluster_that_runs_etcd_3_6(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+@pytest.mark.parametrize("series", BUILT)
+def test_a_cluster_that_runs_a_newer_etcd(fresh_lab: Callable[..., Lab], tmp_path: Path, series: str) -> None:
     """Tools of 3.5 are refused there; with its own it is restored, killed in the outage and resumed."""
-    lab = fresh_lab(etcd="3.6")
+    lab = fresh_lab(etcd=series)
     desk = Desk(lab, tmp_path)
-    assert "etcdutl version: 3.6." in lab.exec("m1", ["etcdutl", "version"], check=True).stdout
+    assert f"etcdutl version: {series}." in lab.exec("m1", ["etcdutl", "version"], check=True).stdout
     revision = desk.take_snapshot()
     other = toolchain.ensure("").programs["etcdutl"].parent
     if "version: 3.5" in subprocess.run([str(other / "etcdutl"), "version"], capture_output=True, text=True).stdout:
         desk.write_plan(tools={"upload": str(other)})
         before = desk.tree()
         refused = desk.runbook("run", desk.plan, "--yes", code=3)
-        assert mentions(refused.stderr, " 3.5.", " 3.6.")
+        assert mentions(refused.stderr, " 3.5.", f" {series}.")
         assert desk.tree() == before
     desk.write_plan()
     desk.kill_at(("run", desk.plan, "--yes"), begins("StartEtcd", "m1"))

@@ -57,7 +57,7 @@ def test_without_go_it_says_in_one_sentence_what_etcd_3_6_needs(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """That etcd is built, not downloaded: apt is no matter to it."""
-    monkeypatch.setenv(toolchain.CHOICE, etcdbuild.SERIES)
+    monkeypatch.setenv(toolchain.CHOICE, "3.6")
     said = says_what_is_missing(tmp_path, capsys)
     assert "etcd 3.6 is built from its Go modules" in said
     assert "install Go" in said
@@ -69,7 +69,7 @@ def test_what_is_quickly_found_missing_is_told_before_etcd_3_6_is_built(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The build takes minutes: kubectl, which cannot be downloaded without apt, is asked for before it."""
-    monkeypatch.setenv(toolchain.CHOICE, etcdbuild.SERIES)
+    monkeypatch.setenv(toolchain.CHOICE, "3.6")
     monkeypatch.setattr(etcdbuild, "on_path", Path)
     monkeypatch.setattr(etcdbuild, "_build", lambda *_: pytest.fail("it is built before"))
     said = says_what_is_missing(tmp_path, capsys)

@@ -14,8 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.lab import etcdbuild, toolchain
-from runbook.lab.programs import cache_dir
+from runbook.lab import toolchain
 from runbook.model.step import Result
 from runbook.procedures import kept_data
 from runbook.procedures.kubeadm import scripts
@@ -25,15 +24,15 @@ from runbook.snapshots.wal.reader import Reader
 from runbook.snapshots.wal.remote_database import DatabaseFacts, read_database
 from runbook.snapshots.wal.source import Source, source_of
 from runbook.snapshots.wal.summary import Log, Tail, highest_revision
+from tests.support.series import EVERY
 from tests.unit.snapshots.test_wal_remote import Local
 
 pytestmark = pytest.mark.lab
-SERIES = ["3.5", *(["3.6"] if etcdbuild.built(cache_dir()) else [])]
 
 
-@pytest.fixture(params=SERIES)
+@pytest.fixture(params=EVERY)
 def programs(request: pytest.FixtureRequest) -> dict[str, Path]:
-    return toolchain.ensure("3.6" if request.param == "3.6" else "").programs
+    return toolchain.ensure("" if request.param == "3.5" else request.param).programs
 
 
 @dataclass
@@ -70,7 +69,7 @@ class Member:
 
     def ctl(self, *argv: str, check: bool = True, user: str = "") -> subprocess.CompletedProcess[str]:
         words = [str(self.programs["etcdctl"]), "--endpoints=unix://client:1", "--command-timeout=10s"]
-        words += [f"--user={user}"] if user else []
+        words += [f"--user={user}", "--dial-timeout=30s"] if user else []  # bcrypt is slow on a busy machine
         return subprocess.run([*words, *argv], cwd=self.home, capture_output=True, text=True, check=check, timeout=60)
 
     def write(self, count: int, size: int = 20, prefix: str = "/k/") -> None:
@@ -99,9 +98,15 @@ class Member:
             reader.finish()
         return reader.log()
 
+    def applied(self) -> int:
+        facts = read_database(Local(), "m1", str(self.data))
+        assert isinstance(facts, DatabaseFacts)
+        return facts.applied
+
     def source(self, log: Log, **how: bool) -> Source:
         return source_of(
             log,
+            applied=self.applied(),
             data=str(self.data),
             wal=self.wal,
             work=str(self.home / ".work"),

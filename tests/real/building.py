@@ -57,12 +57,12 @@ class Parts:
     etcd_version: str
 
 
-def ensure(etcd: str = etcdbuild.SERIES) -> Parts:
+def ensure(etcd: str = "3.6") -> Parts:
     """Build what is not there yet; `etcd` is the series, 3.6 or 3.5. Raises Missing with one sentence."""
     home = cache_dir() / "real"
     _room(home)
     # The lab's own: etcd of that series, ssh and what else the hosts need. It has a lock of its own.
-    tools = toolchain.ensure(etcd if etcd == etcdbuild.SERIES else "")
+    tools = toolchain.ensure(etcd if etcd in etcdbuild.SERIES else "")
     etcd_version = tools.etcd_version()
     if not etcd_version.startswith(f"{etcd}."):
         raise Missing(f"etcd {etcd} is wanted for the real cluster, and the one on PATH is {etcd_version or 'no etcd'}")

@@ -14,6 +14,7 @@ class Workload:
         self.member, self.chance = member, random.Random(seed)  # noqa: S311 - test data
         self.revision = member.state()[0]
         self.hashes: dict[int, int] = {}
+        self.no_space = False
 
     def run(self, count: int, *, compact: bool = True) -> None:
         pick, call = self.chance.randint, self.member.call
@@ -24,12 +25,13 @@ class Workload:
             elif kind <= 45:
                 call("kv/deleterange", **self._range())
             elif kind <= 80:
-                call("kv/txn", **self._txn(2))
+                call("kv/txn", **self._txn(0 if self.no_space else 2))  # nested, the outcome depends on the version
             elif kind <= 87:
                 call("lease/grant", ID=pick(1, 4), TTL=3600)
             elif kind <= 91:
                 call("lease/revoke", ID=pick(1, 4))
             elif kind <= 98:
+                self.no_space = kind == 98
                 call(
                     "maintenance/alarm", action="ACTIVATE" if kind == 98 else "DEACTIVATE", memberID=1, alarm="NOSPACE"
                 )

@@ -1,6 +1,6 @@
 """Apply log entries to a database as etcd does, and keep every revision. The database is only read.
 
-Sources: etcd's server/etcdserver/apply.go (3.6: apply/, txn/), mvcc/kvstore_txn.go and lease/lessor.go.
+Sources: etcd's server/etcdserver/apply.go (since 3.6: apply/, txn/), mvcc/kvstore_txn.go and lease/lessor.go.
 ``tests/unit/snapshots/recovery`` compares the result with real servers, by revision and hash.
 """
 
@@ -21,7 +21,8 @@ from runbook.snapshots.wal import requests as pb
 from runbook.snapshots.wal.records import MOST, sparse
 
 _LONGEST_TTL = 9_000_000_000
-_RELATIONS = (operator.eq, operator.gt, operator.lt, operator.ne)
+_RELATIONS = dict(enumerate((operator.eq, operator.gt, operator.lt, operator.ne)))
+_CHANGING = (pb.PUT, pb.DELETE, pb.TXN, pb.COMPACT, pb.GRANT, pb.REVOKE)
 _REVISION = struct.Struct(">QcQ")
 
 
@@ -78,6 +79,9 @@ class Keyspace:
         self.applied, self.revision = database.applied(), database.revision()
         self.compactions = [(0, database.compacted())]
         self.alarms = {_pair(key) for key, *_ in database.newest_first(b"alarm")}
+        self._is_3_5 = (database.value(b"cluster", b"clusterVersion") or b"3.5.").startswith(b"3.5.")
+        self._obeyed = set(self.alarms)
+        """The alarms that a member obeys if it was not restarted."""
         self.ttls = dict(_pair(value) for _, value, *_ in database.newest_first(b"lease"))
         self._granted = set(self.ttls)
         self._attached: dict[int, set[bytes]] = defaultdict(set)
@@ -95,14 +99,14 @@ class Keyspace:
             yield Change(name, stored)
 
     def apply(self, data: bytes) -> None:
-        """Apply the next entry. A request that etcd would refuse changes nothing."""
+        """Apply the next entry. A request that etcd would refuse changes nothing. Raises Refused."""
         self.applied += 1
         kind, body = pb.request(data)
         if kind == pb.ENABLE_AUTH:
             raise _no_auth()
         if kind == pb.ALARM:
-            pb.change_alarms(self.alarms, body)
-        elif pb.refused(self.alarms, kind, body):
+            self._alarm(body)
+        elif kind not in _CHANGING or self._stopped(kind, body):
             return
         elif kind in (pb.PUT, pb.DELETE, pb.TXN):
             self._write(list(pb.operations(kind, body, self._holds)))
@@ -116,6 +120,30 @@ class Keyspace:
         elif kind == pb.REVOKE and (lease := _pair(body)[0]) in self._granted:
             self._granted.remove(lease)
             self._write([(pb.DELETE, {pb.KEY: key}) for key in sorted(self._attached[lease])])
+
+    def _alarm(self, body: bytes) -> None:
+        before = set(self.alarms)
+        pb.change_alarms(self.alarms, body)
+        if {alarm for _, alarm in before} != {alarm for _, alarm in self.alarms}:
+            # 3.5 obeys only the kind that was raised last, and none after any kind is disarmed.
+            self._obeyed = self.alarms - before if self._is_3_5 else set(self.alarms)
+
+    def _stopped(self, kind: int, body: bytes) -> bool:
+        """Return True if an alarm stops the request. Raises Refused if the log does not show that.
+
+        A wrong guess would shift all later revisions, so the later updates would fail their comparisons.
+        """
+        if not self.alarms:
+            return False
+        stopped = pb.refused(self.alarms, kind, body)
+        if stopped != pb.refused(self._obeyed, kind, body):
+            why = "follows two kinds of alarm, and etcd 3.5 obeys both only after a restart"
+        elif not stopped and pb.has_put(kind, body):
+            # Applied by 3.5.16, 3.6.5 and 3.7.0; refused by 3.5.37, 3.6.16 and 3.7.5. The data names only the series.
+            why = "is a nested transaction during a NOSPACE alarm, which only some versions of etcd apply"
+        else:
+            return stopped
+        raise Refused(f"entry {self.applied} (after revision {self.revision}) {why}", reference="wal-ambiguous")
 
     def _load(self) -> None:
         deleted = {b""}
@@ -143,7 +171,10 @@ class Keyspace:
         return sorted(key for key in self._live if pb.in_range(key, start, end))
 
     def _holds(self, compare: pb.Message) -> bool:
-        target, relation = compare.get(pb.TARGET, 0), _RELATIONS[compare.get(pb.RELATION, 0)]
+        """As in etcd, an unknown relation holds, and an unknown target equals its operand."""
+        target, relation = compare.get(pb.TARGET, 0), _RELATIONS.get(compare.get(pb.RELATION, 0), lambda *_: True)
+        if target > pb.BY_LEASE:
+            return bool(relation(0, 0))
         keys = self._keys(compare.get(pb.COMPARED_KEY, b""), compare.get(pb.COMPARED_END, b""))
         if target == pb.BY_VALUE:  # never true of a missing key
             value = compare.get(pb.OPERANDS + target, b"")

@@ -4,7 +4,7 @@ A WAL file is a list of frames: eight bytes of length (little-endian; the low 56
 ``0x80 | padding``), one record, zeros up to a multiple of eight bytes. A length of zero ends the records of a file: the
 rest was only preallocated. A record is a protobuf message of type, checksum and data; the checksum is the crc32c of the
 data of all records so far, over all files. Source: go.etcd.io/etcd server/storage/wal (encoder.go, decoder.go, wal.go),
-server/storage/wal/walpb/record.proto, raftpb/raft.proto. The same in etcd 3.4 to 3.6.
+server/storage/wal/walpb/record.proto, raftpb/raft.proto. The same in etcd 3.4 to 3.7.
 
 Pure: bytes in, numbers out. Functions that read raise IndexError or ValueError for bytes that are not a valid message.
 """

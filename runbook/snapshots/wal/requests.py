@@ -67,8 +67,17 @@ def refused(alarms: set[tuple[int, int]], kind: int, body: bytes) -> bool:
         return CORRUPT in active
     if kind != TXN:
         return kind in (PUT, GRANT)
+    return any(inner == PUT for inner, _ in _in_branches(body))
+
+
+def has_put(kind: int, body: bytes) -> bool:
+    """Return True if there is a put in any branch, also of a nested transaction."""
+    return kind == PUT or (kind == TXN and any(has_put(*inner) for inner in _in_branches(body)))
+
+
+def _in_branches(body: bytes) -> Iterator[tuple[int, bytes]]:
     parts = (part for number, part in fields(body) if number != _COMPARE and isinstance(part, bytes))
-    return any(_IN_TXN.get(number) == PUT for part in parts for number in message(part))
+    return ((_IN_TXN.get(number, 0), inner) for part in parts for number, inner in message(part).items())
 
 
 def in_range(key: bytes, start: bytes, end: bytes) -> bool:

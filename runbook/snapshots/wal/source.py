@@ -41,12 +41,25 @@ class Source:
 
 
 def source_of(
-    log: Log, *, data: str, wal: str, work: str, out: str, server: str, quota: int = QUOTA, gently: bool = True
+    log: Log,
+    *,
+    applied: int = 0,
+    data: str,
+    wal: str,
+    work: str,
+    out: str,
+    server: str,
+    quota: int = QUOTA,
+    gently: bool = True,
 ) -> Source:
-    """Return the source with the entries of this log up to its ``cut``. Raises ValueError for a log without entries."""
+    """Return the source with the entries of this log up to its ``cut``. Raises ValueError for a log without entries.
+
+    ``applied`` is the last entry in the database. If the log has lost that entry, ``record`` is "": the log adds
+    nothing, and newer versions of etcd refuse to start on it.
+    """
     if not log.cut.file or not log.cut.index:
         raise ValueError("the log has no entry")
-    record = "".join(f"\\0{byte:03o}" for byte in commit_record(log))
+    record = "" if applied > log.cut.index else "".join(f"\\0{byte:03o}" for byte in commit_record(log))
     cut = log.cut
     beyond = log.beyond(cut)
     return Source(

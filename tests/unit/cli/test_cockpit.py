@@ -85,12 +85,12 @@ def test_a_run_that_completes_while_status_looks_has_not_halted(desk: Desk) -> N
         desk.type("status", "--exit-code")
 
 
-def test_the_cronjob_names_the_image_with_both_etcd_versions(desk: Desk) -> None:
+def test_the_cronjob_names_the_image_with_all_etcd_versions(desk: Desk) -> None:
     recipe, page = (ROOT / "Containerfile").read_text(), (ROOT / "docs/install.md").read_text()
     assert (
         re.findall(r"^ARG (\w+)$", recipe, re.MULTILINE)
         == re.findall(r"--build-arg (\w+)=etcd", page)
-        == ["ETCD_3_5", "ETCD_3_6"]
+        == ["ETCD_3_5", "ETCD_3_6", "ETCD_3_7"]
     )
     (image,) = re.findall(r"podman push (\S+)", page)
     assert image in desk.type("snapshot", "schedule", str(ROOT / "plans/backup.yaml")).out

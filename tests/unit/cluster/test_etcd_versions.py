@@ -25,14 +25,14 @@ def test_known_faults(version: Version) -> None:
     golden(*faults(version))
 
 
-@pytest.mark.parametrize("version", [(3, 5, 24), (3, 5, 26), (3, 6, 5), (3, 6, 16), (3, 4, 34)])
+@pytest.mark.parametrize("version", [(3, 5, 24), (3, 5, 26), (3, 6, 5), (3, 6, 16), (3, 7, 0), (3, 4, 34)])
 def test_no_known_fault(version: Version) -> None:
     assert faults(version) == []
 
 
 def test_each_fault_is_told_once_and_what_is_better_has_none() -> None:
     assert len(faults((3, 5, 1), (3, 5, 2))) == len(set(faults((3, 5, 1)))) == 3
-    for version in ((3, 5, 1), (3, 6, 0)):
+    for version in ((3, 5, 1), (3, 6, 0), (3, 7, 0)):
         assert faults(better(version)) == []
         assert better(version)[:2] == version[:2]
 

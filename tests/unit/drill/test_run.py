@@ -20,11 +20,10 @@ import pytest
 from runbook.drill import level_data, programs
 from runbook.drill.metrics import METRICS
 from runbook.drill.sandbox import PREFIX, sandbox
-from runbook.lab import etcdbuild
 from runbook.lab.guest.jsonhttp import Client
-from runbook.lab.programs import cache_dir
 from tests.lab.conftest import eventually
 from tests.support.drills import DATA, Drills, source
+from tests.support.series import EVERY
 from tests.support.snapshot_file import snapshot
 from tests.support.store import IDENTITY, PUBLIC, SAMPLE
 
@@ -149,10 +148,8 @@ def test_an_etcd_with_other_data_fails_both_comparisons(drills: Drills) -> None:
     assert ended["drill"]["failedTests"] == ["hash", "counts"]
 
 
-@pytest.mark.parametrize("series", ["3.5", "3.6"])
+@pytest.mark.parametrize("series", EVERY)
 def test_snapshots_after_compactions_a_bump_and_with_authentication(drills: Drills, series: str) -> None:
-    if series == "3.6" and not etcdbuild.built(cache_dir()):
-        pytest.skip("needs etcd 3.6: make etcd-3.6")
     taken = []
     with source(series) as etcd:
         etcd.etcdctl("del", "--prefix", "/registry/leases/")

@@ -4,9 +4,9 @@
 #
 # The original is never written to: symbolic links are followed when it is copied. An existing snapshot is complete,
 # because it gets its name last. Leftovers of an earlier attempt are removed first, also its etcd, which is found by its
-# data directory. etcd 3.6 and 3.5 name the socket by the URL's host and port, relative to their working directory, so
+# data directory. etcd 3.5 to 3.7 name the socket by the URL's host and port, relative to their working directory, so
 # its length does not matter. ``--force-new-cluster`` drops entries that are not committed on disk, so the record
-# commits them.
+# commits them. Without a record, the database is ahead of the log, and is taken alone.
 # shellcheck disable=SC2062 # the pattern is quoted; the paths after it are meant to expand
 # shellcheck disable=SC2086 # `calm` is a command with options or empty
 
@@ -43,6 +43,30 @@ fail() {
 ask() {
   env -i PATH="$PATH" HOME=/ "$etcdctl" --endpoints=unix://client:1 --dial-timeout=2s "$@"
 }
+# A snapshot is the used pages of a database, followed by their SHA-256.
+seal() {
+  db=$1
+  page=$(od -An -t u4 -j 24 -N 4 "$db" | tr -d ' ')
+  pages=$(od -An -t u8 -j 56 -N 8 "$db" | tr -d ' ')
+  if [ "$(od -An -t u8 -j $(( page + 64 )) -N 8 "$db" | tr -d ' ')" -gt \
+    "$(od -An -t u8 -j 64 -N 8 "$db" | tr -d ' ')" ]; then
+    pages=$(od -An -t u8 -j $(( page + 56 )) -N 8 "$db" | tr -d ' ')
+  fi
+  head -c $(( page * pages )) -- "$db" > "$out.taking"
+  [ "$(stat -c %s -- "$out.taking")" -eq $(( page * pages )) ] || fail "the database is shorter than it says"
+  sum=$(sha256sum < "$out.taking")
+  bytes=$(printf '%s' "${sum%% *}" | sed 's/../\\0x&/g; s/\\0x/ /g')
+  for byte in $bytes; do
+    printf '%b' "\\0$(printf '%o' "0x$byte")" >> "$out.taking"
+  done
+}
+publish() {
+  trap - EXIT
+  chmod 600 -- "$out.taking"
+  sync -- "$out.taking"
+  mv -T -- "$out.taking" "$out"
+  sync -- "${out%/*}"
+}
 stop
 rm -f -- "$out.taking" "$out.taking.part"
 [ ! -e "$out" ] || exit 0
@@ -70,6 +94,12 @@ need=$copied
 if [ "$(stat -L -c %d -- "${work%/*}")" = "$(stat -L -c %d -- "${out%/*}")" ]; then need=$(( copied + database )); fi
 [ "$(room "${work%/*}")" -ge "$need" ] || fail "no room for a copy in ${work%/*}: $need bytes are needed" 28
 [ "$(room "${out%/*}")" -ge "$database" ] || fail "no room for the snapshot in ${out%/*}: $database bytes are needed" 28
+
+if [ -z "$record" ]; then
+  seal "$data/member/snap/db"
+  publish
+  exit 0
+fi
 
 # The copy, its log cut, and the record that commits all entries before the cut.
 mkdir -m 700 -- "$work"
@@ -125,24 +155,7 @@ else
   wait "$etcd" || ended=$?
   etcd=
   case $ended in 0 | 143) ;; *) fail "the etcd that read the old data did not end in order ($ended)" ;; esac
-  db=$work/data/member/snap/db
-  page=$(od -An -t u4 -j 24 -N 4 "$db" | tr -d ' ')
-  pages=$(od -An -t u8 -j 56 -N 8 "$db" | tr -d ' ')
-  if [ "$(od -An -t u8 -j $(( page + 64 )) -N 8 "$db" | tr -d ' ')" -gt \
-    "$(od -An -t u8 -j 64 -N 8 "$db" | tr -d ' ')" ]; then
-    pages=$(od -An -t u8 -j $(( page + 56 )) -N 8 "$db" | tr -d ' ')
-  fi
-  head -c $(( page * pages )) -- "$db" > "$out.taking"
-  [ "$(stat -c %s -- "$out.taking")" -eq $(( page * pages )) ] || fail "the database is shorter than it says"
-  sum=$(sha256sum < "$out.taking")
-  bytes=$(printf '%s' "${sum%% *}" | sed 's/../\\0x&/g; s/\\0x/ /g')
-  for byte in $bytes; do
-    printf '%b' "\\0$(printf '%o' "0x$byte")" >> "$out.taking"
-  done
+  seal "$work/data/member/snap/db"
   stop
 fi
-trap - EXIT
-chmod 600 -- "$out.taking"
-sync -- "$out.taking"
-mv -T -- "$out.taking" "$out"
-sync -- "${out%/*}"
+publish

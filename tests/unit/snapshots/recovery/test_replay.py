@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import pytest
 
-from runbook.base.errors import Unavailable
+from runbook.base.errors import Refused, Unavailable
 from runbook.drill import programs
 from tests.bench import acks, wal_fuzz
 from tests.support.members import b64, cluster, recover
+from tests.support.series import EVERY
 from tests.support.workload import Workload
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.fixture(params=["3.5", "3.6", "3.7"])
+@pytest.fixture(params=EVERY)
 def series(request: pytest.FixtureRequest) -> str:
     try:
         programs.etcd(None, request.param)
@@ -59,6 +60,52 @@ def test_the_result_is_a_database_like_any_other(series: str) -> None:
             recover([second])
         with member.restored() as third:
             assert third.state() == state
+
+
+def test_comparisons_with_unknown_numbers(series: str) -> None:
+    """Etcd does not validate them."""
+    with cluster(1, series) as (member,):
+        base = member.snapshot()
+        for target, result in ((0, 9), (9, 0), (9, 1), (3, 9), (-1, -1)):
+            compare = {"key": b64("/none"), "target": target, "result": result}
+            put = {"request_put": {"key": b64(f"/{target}/{result}")}}
+            assert "header" in member.call("kv/txn", compare=[compare], success=[put])
+        state = member.state()
+        member.kill()
+        recover([member], state[0], base)
+        with member.restored() as restored:
+            assert restored.state() == state
+
+
+def test_a_nested_put_without_space_is_not_guessed(series: str) -> None:
+    """The first assertion shows that etcd's versions disagree."""
+    with cluster(1, series) as (member,):
+        base = member.snapshot()
+        revision = member.put("/a")
+        member.call("maintenance/alarm", action="ACTIVATE", memberID=1, alarm="NOSPACE")
+        answer = member.call("kv/txn", success=[{"request_txn": {"success": [{"request_put": {"key": b64("/b")}}]}}])
+        seen = {"3.5.16": True, "3.6.16": False, "3.7.5": False}
+        assert seen.get(programs.version_of(member.program)) in ("header" in answer, None)
+        member.kill()
+        with pytest.raises(Refused) as caught:
+            recover([member], revision, base)
+        assert caught.value.reference == "wal-ambiguous"
+
+
+def test_a_write_after_one_of_two_alarms_is_disarmed(series: str) -> None:
+    with cluster(1, series) as (member,):
+        base = member.snapshot()
+        revision = member.put("/a")
+        for action, alarm in (("ACTIVATE", "NOSPACE"), ("ACTIVATE", "CORRUPT"), ("DEACTIVATE", "CORRUPT")):
+            member.call("maintenance/alarm", action=action, memberID=1, alarm=alarm)
+        assert ("header" in member.call("kv/put", key=b64("/b"))) == (series == "3.5")
+        member.kill()
+        if series == "3.5":
+            with pytest.raises(Refused) as caught:
+                recover([member], revision, base)
+            assert caught.value.reference == "wal-ambiguous"
+        else:
+            assert recover([member], revision, base).lost["created"] == 0
 
 
 @pytest.mark.parametrize("rounds", [10, pytest.param(100, marks=pytest.mark.sweep)])
