@@ -21,6 +21,16 @@ from tests.lab.kit import BUMP, Desk
 
 pytestmark = pytest.mark.lab
 NAMESPACE, VALUE = "/registry/namespaces/payments", "never-to-be-shown"
+MANY_WRITES = """
+import http.client, ssl
+pki = "/etc/kubernetes/pki/etcd/"
+tls = ssl.create_default_context(cafile=pki + "ca.crt")
+tls.load_cert_chain(pki + "peer.crt", pki + "peer.key")
+link = http.client.HTTPSConnection("127.0.0.1", 2379, context=tls)
+for _ in range(300):
+    link.request("POST", "/v3/kv/put", '{"key": "YWdl"}')
+    assert b"revision" in link.getresponse().read()
+"""
 
 
 def notes(desk: Desk) -> dict[str, Any]:
@@ -93,6 +103,8 @@ def test_a_running_member_streams_its_database(desk: Desk, monkeypatch: pytest.M
 @pytest.mark.long
 def test_one_disk_of_three_with_its_own_wal_directory(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     desk = Desk(lab := fresh_lab(nodes=3, wal_dir=WAL_DIR), tmp_path)
+    # m1 will start an empty cluster, whose revision would overtake that of a young lab within seconds.
+    lab.exec("m3", ["python3", "-c", MANY_WRITES], check=True, timeout=180)
     desk.etcdctl("m3", "put", "era", "kept")
     kill_etcd(lab, "m3")
     for host in ("m1", "m2"):
