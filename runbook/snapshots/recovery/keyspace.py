@@ -11,7 +11,7 @@ import os
 import struct
 from array import array
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import IO, NamedTuple
 
 from runbook.base.errors import Refused
@@ -172,9 +172,10 @@ class Keyspace:
 
     def _holds(self, compare: pb.Message) -> bool:
         """As in etcd, an unknown relation holds, and an unknown target equals its operand."""
-        target, relation = compare.get(pb.TARGET, 0), _RELATIONS.get(compare.get(pb.RELATION, 0), lambda *_: True)
+        target = compare.get(pb.TARGET, 0)
+        relation: Callable[..., bool] = _RELATIONS.get(compare.get(pb.RELATION, 0), lambda *_: True)
         if target > pb.BY_LEASE:
-            return bool(relation(0, 0))
+            return relation(0, 0)
         keys = self._keys(compare.get(pb.COMPARED_KEY, b""), compare.get(pb.COMPARED_END, b""))
         if target == pb.BY_VALUE:  # never true of a missing key
             value = compare.get(pb.OPERANDS + target, b"")
