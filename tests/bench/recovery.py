@@ -66,7 +66,7 @@ def restores(desk: Desk) -> None:
     desk.take_snapshot()
     desk.lab.in_operator(lambda: fill(desk.lab, 5000, 1))
     print(f"history: {measured('-m', 'runbook', 'history', desk.write_plan())}")
-    seconds = []
+    seconds: list[float] = []
     for option in (f"?until={desk.revision('m1') - 100}", ""):
         plan = desk.write_plan(
             snapshot={"from": f"snapshot.db{option}"}, cluster={"bumpRevision": 10 ** (9 + len(seconds))}
