@@ -97,6 +97,7 @@ bench: setup tools ## measure the figures of docs/figures.md on this machine
 	$(BIN)/python -m tests.bench.shipping --over-ssh
 	$(BIN)/python -m tests.bench.verifying
 	$(BIN)/python -m tests.bench.objectstores
+	$(BIN)/python -m tests.bench.following
 	$(BIN)/python -m tests.bench.drills
 	$(BIN)/python -m tests.bench.fleet report
 	$(BIN)/python -m tests.bench.fleet drill

@@ -11,7 +11,7 @@ spec:
   store:
     url: s3://example-backups/prod-eu1
   snapshot:
-    choose: latest-verified       # or random, with `within: 168h`
+    choose: latest-verified       # or random, with `within: 168h`; or follow, optionally with `until: "MOMENT"`
     identityFile: /etc/runbook/age-identity.txt
   level: api                      # data, api or cluster
   verify:

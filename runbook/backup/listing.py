@@ -8,7 +8,7 @@ from typing import Any
 
 from runbook.backup.arguments import Where, told
 from runbook.base.errors import NextStep
-from runbook.base.text import columns, duration, size, stamp
+from runbook.base.text import columns, duration, size, stamp, utc
 from runbook.model.cron import longest_gap
 from runbook.snapshots import catalogue
 from runbook.snapshots.selection import aged
@@ -21,7 +21,7 @@ def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
     document = {
         "store": at.store.url,
         "newest": newest.name if (newest := found.newest(at.cluster)) else None,
-        "snapshots": [_document(item, now) for item in found.items],
+        "snapshots": [_document(item, now) | {"segments": len(found.segments(item.name))} for item in found.items],
         "orphans": [s.name for s in found.orphans],
         "foreign": list(found.foreign),
     }
@@ -54,7 +54,8 @@ def _table(found: catalogue.Catalogue, at: Where, now: datetime) -> str:
         sealed = "age" if side and side.stored.recipients else ("?" if side is None else "no")
         rows.append(("+" if item.good else "-", *seen, verified, sealed, item.name))
     problems = [f"{i.name}: {i.why or 'never verified'}" for i in found.items if not i.good]
-    return "\n".join([*columns(rows), *([""] if problems else []), *problems])
+    notes = problems + [f"{base}: followed until {utc(log[-1].at)}" for base, log in found.logs.items()]
+    return "\n".join([*columns(rows), *([""] if notes else []), *notes])
 
 
 def _warnings(found: catalogue.Catalogue, at: Where, now: datetime) -> list[str]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import base64
 import re
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 
@@ -95,6 +95,17 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
         how = f"{abs(skew):.0f} s {'ahead of' if skew > 0 else 'behind'}"
         warns.append(f"the clock of {best.target.name} is {how} this machine's clock")
     return Chosen(best.target, best.status, best.kubernetes, best.fingerprints, tuple(warns))
+
+
+def described(
+    backup: Backup, n: Target, ask: Callable[[Sequence[Command]], Sequence[Result]]
+) -> tuple[str, dict[str, str]]:
+    """Return one host's Kubernetes version and CA fingerprints, as far as known. Raises HostLocked during a restore."""
+    lock, facts, certs = ask(_questions(n)[:3])
+    _free(backup, n, lock)
+    found = _Heard(n)
+    _certificates(found, certs)
+    return _kubernetes(facts.out.rpartition("api ")[2].strip()), found.fingerprints
 
 
 def _last(heard: _Heard) -> tuple[bool, bool]:

@@ -21,10 +21,11 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
     gone: list[str] = []
     with told([at.typed("list")], "snapshots that were reported as removed are gone; all others are unchanged"):
         judged = pruning.judge(catalogue.read(at.store, now), backup.name, backup.keep, now)
-        if not dry_run and (judged.goes or judged.orphans):
+        if not dry_run and (judged.goes or judged.orphans or judged.segments):
             names = [v.name for v in judged.goes] + [f"{name}.json (its snapshot is gone)" for name in judged.orphans]
             many = f"{len(judged.goes)} of {len(judged.goes) + len(judged.kept)} snapshots of {backup.name}"
             many += f" and {len(judged.orphans)} sidecar files without a snapshot" if judged.orphans else ""
+            many += f" and {len(judged.segments)} log segments" if judged.segments else ""
             confirm("\n".join([f"  {name}" for name in names] + [f"Remove these ({many}) from {at.store.url}?"]))
             for name in pruning.carry_out(at.store, judged):
                 tell(f"removed {name}")

@@ -8,12 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from runbook.model.retention import Keep, Taken, reasons
 from runbook.snapshots.catalogue import Catalogue
-from runbook.snapshots.sidecar import SUFFIX
+from runbook.snapshots.sidecar import SUFFIX, cluster_of
 from runbook.snapshots.stores.base import Store
+
+ACTIVE = timedelta(days=1)
+"""A log that has grown within this time may have newer data than any snapshot, so its base is kept."""
 
 
 @dataclass(frozen=True)
@@ -28,11 +31,12 @@ class Verdict:
 
 @dataclass(frozen=True)
 class Pruning:
-    """Snapshots to keep, snapshots to remove, and sidecars without a snapshot."""
+    """Snapshots to keep, snapshots to remove, sidecars without a snapshot, and log segments to remove."""
 
     kept: tuple[Verdict, ...]
     goes: tuple[Verdict, ...]
     orphans: tuple[str, ...] = ()
+    segments: tuple[str, ...] = ()
 
 
 def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
@@ -43,11 +47,17 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
     own = [i for i in found.items if i.sidecar and i.sidecar.cluster == cluster]
     taken = [Taken(i.name, i.sidecar.taken, i.good) for i in own if i.sidecar and not i.why]
     why = reasons(taken, keep, now)
+    if (base := found.followed(cluster)) and base.name in why and now - found.logs[base.name][-1].at < ACTIVE:
+        why[base.name].append("base of the followed log")
     verdicts = [
         Verdict(i.name, i.entry.size, i.sidecar.at, (i.why,) if i.why else tuple(why[i.name])) for i in own if i.sidecar
     ]
     orphans = tuple(s.name for s in found.orphans if s.cluster == cluster)
-    return Pruning(tuple(v for v in verdicts if v.why), tuple(v for v in verdicts if not v.why), orphans)
+    goes = tuple(v for v in verdicts if not v.why)
+    stay = {i.name for i in found.items} - {v.name for v in goes}
+    baseless = (name for name in found.logs if cluster_of(name) == cluster and name not in stay)
+    segments = tuple(segment for name in baseless for segment in found.segments(name))
+    return Pruning(tuple(v for v in verdicts if v.why), goes, orphans, segments)
 
 
 def carry_out(store: Store, pruning: Pruning) -> Iterator[str]:
@@ -58,3 +68,5 @@ def carry_out(store: Store, pruning: Pruning) -> Iterator[str]:
         yield verdict.name
     for name in pruning.orphans:
         store.remove(name + SUFFIX)
+    for name in sorted(pruning.segments, reverse=True):  # from the end, so that an interruption leaves no gap
+        store.remove(name)

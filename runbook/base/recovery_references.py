@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from runbook.base.follow_references import FOLLOW
+
 RECOVERY: Mapping[str, tuple[str, str]] = {
+    **FOLLOW,
     "deletion-not-found": (
         "The source has no deletion of this object.",
         "Take the name from `runbook history --deleted`. For an earlier deletion, use an older snapshot with `until=`.",

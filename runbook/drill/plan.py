@@ -9,6 +9,7 @@ from runbook.base.errors import UsageError
 from runbook.base.redaction.typed import masked
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Place
+from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import SEALED, parse_reference
 from runbook.planfile.drill import NO_HOSTS
 from runbook.planfile.load import load_drill
@@ -28,6 +29,8 @@ def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
         word = f"{store_of(directory)}?{choice}"
     if "://" in word:
         try:
+            if (how := parse_recovery(word)) and how.from_store:
+                return Drill(Place(store_of(word.partition("?")[0])), follow=True, until=how.until)
             reference = parse_reference(word)
         except ValueError as error:
             raise _invalid(word, str(error)) from error

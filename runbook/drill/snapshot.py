@@ -7,7 +7,7 @@ import secrets
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 from runbook.base.age_keys import IDENTITY, NoKey, identities_of
 from runbook.base.errors import Refused, UsageError
@@ -17,6 +17,7 @@ from runbook.model.drill_plan import Drill
 from runbook.model.snapshot_url import Reference
 from runbook.snapshots import catalogue, scratch
 from runbook.snapshots.download import Coming, bring
+from runbook.snapshots.followed import restoring
 from runbook.snapshots.format import content
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_file
@@ -57,17 +58,14 @@ def identities(drill: Drill) -> list[Any]:
 
 def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Verified:
     """Put the plain snapshot into ``directory``. Raises Refused for a bad backup, StoreTrouble, and OSError."""
+    if drill.follow:
+        return _followed(drill, store, keys, directory, record)
     with record.phase("select"):
         found, newest = _chosen(drill, store, record)
     scratch.require_room(str(directory.parent), 2 * found.plain_size + scratch.RESERVE)  # file, data directory, WAL
     path = directory / "snapshot.db"
     with record.phase("fetch"), open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-        try:
-            bring(store, found, keys, file, str(directory), Coming(found.name, found.size))
-        except Locked as error:
-            raise Refused(str(error), reference="snapshot-locked") from error
-        except Unsealable as error:
-            raise Refused(f"{found.name}: {error}", reference="snapshot-altered") from error
+        _fetch(store, found, keys, file)
     with record.phase("verify"):
         verified = _verified(drill, path, found, record)
     # A file without a sidecar has only the time of its last copy, which says nothing about its data.
@@ -84,6 +82,49 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
         record.snapshot["taken"] = rfc3339(taken)
         record.rpo = max(0, round((record.began - (newest or taken)).total_seconds()))
     return verified
+
+
+def _fetch(store: Store, found: Found, keys: list[Any], file: IO[bytes]) -> None:
+    try:
+        bring(store, found, keys, file, scratch.place(), Coming(found.name, found.size))
+    except Locked as error:
+        raise Refused(str(error), reference="snapshot-locked") from error
+    except Unsealable as error:
+        raise Refused(f"{found.name}: {error}", reference="snapshot-altered") from error
+
+
+def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Verified:
+    """Build the snapshot from a followed log. The end of that log decides the RPO."""
+    with record.phase("select"):
+        try:
+            bases = restoring.bases(store, drill.name, drill.until, followed=True)
+        except NoneFits as error:
+            raise Refused(str(error), reference="drill-no-snapshot") from error
+    path = directory / "snapshot.db"
+    with record.phase("fetch"), open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600), "w+b") as out:
+        for base in bases:
+            found = _accepted(drill, store, base.sidecar.name, record)
+            log = restoring.StoredLog(base, keys, drill.signed_by)
+            try:
+                with scratch.room(3 * found.plain_size) as file:
+                    _fetch(store, found, keys, file)
+                    account = log.build(file, drill.until, out)
+                break
+            except Refused as error:
+                if base is bases[-1] or error.reference not in restoring.TOO_NEW:
+                    raise
+    for note in account.notes:
+        if note["id"] in ("followed", "broken", "moment"):  # the others name objects, which evidence must not
+            record.note(note["id"], "failed" if note["do"] else "passed", note["saw"])
+    if drill.signed_by:
+        record.note("signed", "passed", "a key in signedBy has signed the sidecar and each segment that was used")
+    end = datetime.fromtimestamp(log.end, UTC)
+    _not_ahead(f"the log of {found.name}", end)
+    name = f"{found.name}?until={account.revision}"
+    record.snapshot |= {"name": name, "taken": rfc3339(end), "bytes": path.stat().st_size}
+    record.rpo = max(0, round((record.began - end).total_seconds()))
+    with record.phase("verify"):
+        return _verified(drill, path, Found(name), record)
 
 
 def _chosen(drill: Drill, store: Store, record: Record) -> tuple[Found, datetime | None]:

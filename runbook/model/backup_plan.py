@@ -46,6 +46,16 @@ class Schedule:
 
 
 @dataclass(frozen=True)
+class Follow:
+    """Settings for ``runbook snapshot follow``, in seconds. ``wanted``: the plan has ``spec.follow``."""
+
+    every: float = 5.0
+    base: float = 6 * 3600.0
+    keep: float = 48 * 3600.0
+    wanted: bool = False
+
+
+@dataclass(frozen=True)
 class Backup:
     """A valid backup plan. ``name`` is the cluster's, used in snapshot names; ``recipients`` are age public keys.
 
@@ -59,6 +69,7 @@ class Backup:
     recipients: tuple[str, ...] = ()
     keep: Keep = KEEP
     schedule: Schedule = Schedule()
+    follow: Follow = Follow()
     metrics: Path | None = None
     sign: Path | None = None
     ticket: str = ""

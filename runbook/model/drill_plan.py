@@ -38,6 +38,9 @@ class Drill:
     snapshot: str = ""
     at: str = ""
     random_within: float = 0.0
+    follow: bool = False
+    """Restore the followed log: to its end, or to the moment ``until``."""
+    until: str = ""
     identity_file: Path | None = None
     signed_by: tuple[str, ...] = ()
     level: str = "data"

@@ -127,6 +127,8 @@ class Recovery:
     until: str = ""
     drop_uncertain: bool = False
     force: bool = False
+    from_store: bool = False
+    """The URL names only a store. The moment decides the base, and its followed log is used if it has one."""
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,7 @@ import re
 from urllib.parse import unquote
 
 from runbook.model.plan import Recovery
-from runbook.model.snapshot_url import moment
+from runbook.model.snapshot_url import SCHEMES, is_store, moment
 
 FRESHEST = "freshest"
 BEFORE_DELETE = "before-delete:"
@@ -32,6 +32,9 @@ def parse_recovery(text: str) -> Recovery | None:
         return Recovery("", unquote(place.removeprefix("file://")), "", *how)
     if own and "until" not in own:
         raise ValueError(f"has {next(iter(own))}=, which is only for member:// or together with until=")
+    latest = others == ["latest"] and place.startswith(tuple(f"{scheme}://" for scheme in SCHEMES))
+    if latest or (own and not others and is_store(place)):
+        return Recovery("", "", f"{place}?latest=verified", *how, from_store=True)
     return Recovery("", "", f"{place}?{'&'.join(others)}" if others else place, *how) if own else None
 
 

@@ -77,6 +77,12 @@ def is_reference(text: str) -> bool:
     return scheme in OBJECTS or "?" in rest or rest.endswith(SEALED)
 
 
+def is_store(text: str) -> bool:
+    """Return True if a URL without options looks like a store, and not like one snapshot."""
+    scheme, _, rest = text.partition("://")
+    return scheme in SCHEMES and bool(rest) and not ("/" in rest and _FILE.search(rest.rpartition("/")[2]))
+
+
 def parse_reference(text: str) -> Reference:
     """Parse the store and the snapshot from a URL. The store's own URL is not validated here.
 

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from runbook.model.backup_plan import KEEP, Backup, Place, Schedule
-from runbook.model.durations import parse_duration
+from runbook.model.backup_plan import KEEP, Backup, Follow, Place, Schedule
+from runbook.model.durations import parse_age, parse_duration
 from runbook.model.plan import Plan, Snapshot, Timeouts
 from runbook.model.retention import Keep
 from runbook.planfile.builder import Values, built_node, built_tools, local
@@ -90,6 +90,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
         recipients=tuple(spec.get("encrypt", {}).get("recipients", ())),
         keep=Keep(**{f: spec.get("keep", {}).get(f, getattr(KEEP, f)) for f in Keep.__dataclass_fields__}),
         schedule=_schedule(spec.get("schedule", {})),
+        follow=Follow(**{k: parse_age(v) for k, v in spec.get("follow", {}).items()}, wanted="follow" in spec),
         sign=local(spec["sign"], base) if spec.get("sign") else None,
         metrics=local(metrics, base) if metrics else None,
         file=file,

@@ -9,6 +9,7 @@ from typing import Any
 from runbook.model.drill_plan import Drill, DrillSchedule
 from runbook.model.durations import parse_age
 from runbook.model.plan import OwnCheck, Place
+from runbook.model.recovery_url import check_until
 from runbook.planfile.builder import Values, local
 from runbook.planfile.rules import SPEC, Complaint, View
 
@@ -23,6 +24,13 @@ def errors(view: View) -> Iterator[Complaint]:
     name = view.get((*SPEC, "snapshot", "name"), "")
     if name and view.get((*SPEC, "snapshot", "choose"), ""):
         yield (*SPEC, "snapshot", "choose"), "name and choose exclude each other; remove one of them"
+    if until := view.get((*SPEC, "snapshot", "until"), ""):
+        if view.get((*SPEC, "snapshot", "choose"), "") != "follow":
+            yield (*SPEC, "snapshot", "until"), "until needs choose: follow; set both, or remove until"
+        try:
+            check_until(str(until))
+        except ValueError as error:
+            yield (*SPEC, "snapshot", "until"), f"the plan {error}"
     if "/" in str(name):
         yield (*SPEC, "snapshot", "name"), "found a path; give only the name, and the rest in spec.store.url"
 
@@ -49,6 +57,8 @@ def build(data: Values, file: Path, text: bytes) -> Drill:
         name=data["metadata"]["name"],
         snapshot=snapshot.get("name", ""),
         random_within=parse_age(snapshot.get("within", "168h")) if snapshot.get("choose") == "random" else 0.0,
+        follow=snapshot.get("choose") == "follow",
+        until=str(snapshot.get("until", "")),
         identity_file=path(snapshot, "identityFile"),
         signed_by=tuple(snapshot.get("signedBy", ())),
         level=spec.get("level", "data"),

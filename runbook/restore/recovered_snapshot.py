@@ -15,6 +15,7 @@ from runbook.model.plan import Plan, Recovery, Snapshot
 from runbook.model.step import Binding, Target
 from runbook.runs import directory as runs
 from runbook.snapshots import scratch
+from runbook.snapshots.followed.restoring import StoredLog
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_open, inspect_source
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.recovery import sources
@@ -22,13 +23,16 @@ from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.disks import CopiedDisk, HostDisk, host_disks
 
 
-def built(plan: Plan, how: Recovery, base: Snapshot | None, held: contextlib.ExitStack) -> Plan:
+def built(plan: Plan, how: Recovery, base: Snapshot | None, held: contextlib.ExitStack, log: StoredLog | None) -> Plan:
     """Return the plan with its snapshot, until ``held`` is closed. A ``base`` from a store is fetched already.
 
-    Raises Refused, SourceTrouble and OSError.
+    With a ``log`` from the store, no host is asked. Raises Refused, SourceTrouble, StoreTrouble and OSError.
     """
     out, path = held.enter_context(scratch.held(0, runs.state_dir))
-    if how.directory:
+    if base and log:
+        with base.path.open("rb") as file:
+            account = log.build(file, how.until, out)
+    elif how.directory:
         with contextlib.closing(CopiedDisk(Path(how.directory))) as disk:
             disk.read_position()
             account = sources.from_members([disk], how, out)

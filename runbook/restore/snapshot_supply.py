@@ -33,10 +33,11 @@ from runbook.runs import directory as runs
 from runbook.runs.run_state import FOUND, RECOVERED
 from runbook.snapshots import catalogue, scratch
 from runbook.snapshots.download import Coming, bring
+from runbook.snapshots.followed import restoring
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_source
 from runbook.snapshots.provenance import is_signed
 from runbook.snapshots.sealing import Unsealable
-from runbook.snapshots.selection import NoneFits, aged, find
+from runbook.snapshots.selection import Found, NoneFits, aged, find
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.registry import open_store
 from runbook.view.progress import waiting
@@ -44,7 +45,6 @@ from runbook.view.progress import waiting
 if TYPE_CHECKING:
     from runbook.model.step import Step
     from runbook.runs.run_state import Replay
-    from runbook.snapshots.selection import Found
     from runbook.snapshots.stores.base import Store
 
 
@@ -184,15 +184,40 @@ def _building() -> Iterator[None]:
         yield
     except Refused as error:
         raise _Amiss(error.message, ERRORS[error.reference][1], reference=error.reference) from error
+    except StoreTrouble as error:
+        raise _Amiss(error.what, error.do) from error
     except (OSError, SourceTrouble) as error:
         raise _Amiss(f"cannot build the snapshot: {error}", "no partial copy was kept") from error
 
 
-def _built(plan: Plan, how: Recovery, held: contextlib.ExitStack, stream: TextIO | None) -> Plan:
+def _from_store(plan: Plan, source: Snapshot, how: Recovery, held: contextlib.ExitStack, stream: TextIO | None) -> Plan:
+    """Build on the newest base that has the moment: with its followed log, or else with the hosts' log."""
+    with _building():
+        bases = restoring.bases(_open(replace(plan, snapshot=source)), plan.name, how.until, source.name)
+    failures: list[_Amiss] = []
+    for base in bases:
+        name, log = base.sidecar.name, None
+        if base.segments or how.until in ("", str(base.sidecar.revision)):
+            identities, _ = _identities(source, Found(name, base.sidecar), f"{base.store.url}/{name}")
+            log = restoring.StoredLog(base, identities, source.signed_by)
+        try:
+            chosen = replace(plan.snapshot, base=replace(source, name=name))
+            built = _built(replace(plan, snapshot=chosen), how, held, stream, log)
+            return replace(built, snapshot=replace(built.snapshot, base=source))
+        except _Amiss as error:
+            failures.append(error)
+            if error.reference not in restoring.TOO_NEW:
+                break
+    raise _Amiss("; ".join(error.saw for error in failures), failures[0].do, failures[0].next, failures[0].reference)
+
+
+def _built(
+    plan: Plan, how: Recovery, held: contextlib.ExitStack, stream: TextIO | None, log: restoring.StoredLog | None = None
+) -> Plan:
     with contextlib.ExitStack() as briefly:
         base = plan.snapshot.base and _fetched(replace(plan, snapshot=plan.snapshot.base), briefly, stream).snapshot
         with _building(), waiting.busy(stream, "reading the write-ahead log") if stream else contextlib.nullcontext():
-            return recovered_snapshot.built(plan, how, base, held)
+            return recovered_snapshot.built(plan, how, base, held, log)
 
 
 @contextlib.contextmanager
@@ -280,6 +305,8 @@ def _fetched(plan: Plan, held: contextlib.ExitStack, stream: TextIO | None, boun
     """Return the plan with its snapshot on this machine while ``held`` is open. Raises _Amiss."""
     source = plan.snapshot
     if source.recovery and not source.fetched:
+        if source.base and source.recovery.from_store:
+            return _from_store(plan, source.base, source.recovery, held, stream)
         return _built(plan, source.recovery, held, stream)
     if source.store is None or source.fetched:
         return plan

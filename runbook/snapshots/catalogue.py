@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 
-from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, NoSidecar, Sidecar, is_name
+from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, NoSidecar, Sidecar, base_of, is_name
 from runbook.snapshots.stores.base import Entry, NotThere, Store
 
 EVIDENCE = ".drill."
@@ -46,6 +46,18 @@ class Catalogue:
     items: tuple[Item, ...]
     orphans: tuple[Sidecar, ...] = ()
     foreign: tuple[str, ...] = ()
+    logs: Mapping[str, Sequence[Entry]] = field(default_factory=dict)
+    """The segments of each followed log, oldest first, by the name of its base snapshot."""
+
+    def segments(self, base: str) -> list[str]:
+        """Return the names of a snapshot's segments, oldest first."""
+        return [entry.name for entry in self.logs.get(base, ())]
+
+    def followed(self, cluster: str) -> Item | None:
+        """Return the cluster's newest snapshot that has a log, even if the snapshot is damaged."""
+        own = [(i.sidecar, i) for i in self.items if i.sidecar and i.name in self.logs and not i.ahead]
+        own.sort(key=lambda pair: (pair[0].taken, pair[0].revision, pair[0].name), reverse=True)
+        return next((item for sidecar, item in own if sidecar.cluster == cluster), None)
 
     def newest(self, cluster: str = "") -> Item | None:
         """Return the newest good snapshot of ``cluster`` ("": of any cluster), or None."""
@@ -69,8 +81,13 @@ def read(store: Store, now: datetime) -> Catalogue:
         items = list(pool.map(lambda e: _item(store, e, sizes.get(e.name + SUFFIX), now), ours))
         orphans = [s for s in pool.map(lambda name: _orphan(store, name), lone) if s]
     known = {e.name for e in ours} | theirs | {o.name + SUFFIX for o in orphans}
+    logs: dict[str, list[Entry]] = {}
+    for entry in sorted(entries, key=lambda e: e.name):
+        if base := base_of(entry.name):
+            logs.setdefault(base, []).append(entry)
+            known.add(entry.name)
     foreign = [e.name for e in entries if e.name not in known and EVIDENCE not in e.name]
-    return Catalogue(tuple(_sorted(items)), tuple(orphans), tuple(foreign))
+    return Catalogue(tuple(_sorted(items)), tuple(orphans), tuple(foreign), logs)
 
 
 def _item(store: Store, entry: Entry, octets: int | None, now: datetime) -> Item:

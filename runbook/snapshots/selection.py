@@ -71,8 +71,15 @@ def find(store: Store, reference: Reference, now: datetime, cluster: str = "") -
     """
     if reference.name:
         return _named(store, reference.name)
-    seen = _of_cluster(store, catalogue.read(store, now).items, cluster)
-    until = reference.moment
+    newest = usable(store, catalogue.read(store, now), reference.moment, now, cluster)[0]
+    return Found(newest.name, newest, newest.stored.size, newest.taken)
+
+
+def usable(
+    store: Store, listed: catalogue.Catalogue, until: datetime | None, now: datetime, cluster: str
+) -> list[Sidecar]:
+    """Return the cluster's good snapshots up to a time, newest first. Raises NoneFits instead of returning none."""
+    seen = _of_cluster(store, listed.items, cluster)
     good = [i.sidecar for i in seen if i.good and i.sidecar and (until is None or i.sidecar.taken <= until)]
     if not good:
         before = f" taken up to {utc(until)}" if until else ""
@@ -84,8 +91,7 @@ def find(store: Store, reference: Reference, now: datetime, cluster: str = "") -
         raise NoneFits(
             what, "compare `date -u` on this machine and where snapshots are taken, or choose a snapshot by name"
         )
-    newest = max(good, key=lambda sidecar: (sidecar.taken, sidecar.name))
-    return Found(newest.name, newest, newest.stored.size, newest.taken)
+    return sorted(good, key=lambda sidecar: (sidecar.taken, sidecar.revision, sidecar.name), reverse=True)
 
 
 def _of_cluster(store: Store, seen: Sequence[catalogue.Item], cluster: str) -> Sequence[catalogue.Item]:

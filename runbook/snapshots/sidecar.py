@@ -46,6 +46,17 @@ def is_name(text: str) -> bool:
     return _NAME.fullmatch(text) is not None
 
 
+def segment_name(base: str, number: int) -> str:
+    """Return the name of a segment of the log that follows the snapshot ``base``. Numbers begin at 0."""
+    return f"{base}.{number:08}.log"
+
+
+def base_of(name: str) -> str:
+    """Return the snapshot that a segment belongs to; "" for any other file."""
+    found = re.fullmatch(r"(.+)\.[0-9]{8}\.log", name)
+    return found[1] if found and is_name(found[1]) else ""
+
+
 def cluster_of(name: str) -> str:
     """Return the cluster from a snapshot's name; "" if the name is not one of runbook's."""
     found = _NAME.fullmatch(name)

@@ -15,7 +15,7 @@ from runbook.view.units import calendar, quote
 
 
 def units(it: Facts, program: Path) -> str:
-    """Return both units, each below the path of its file. ``program`` is the executable that the service starts."""
+    """Return the units, each below the path of its file. ``program`` is the executable that the service starts."""
     values = it.values | {
         "program": program,
         "plan_file": it.backup.file.absolute(),
@@ -23,4 +23,7 @@ def units(it: Facts, program: Path) -> str:
         "calendar": calendar(parse_cron(it.backup.schedule.when)),
         "delay": min(300, int(it.shortest / 10)),
     }
-    return "\n".join(fill(__package__, f"snapshot.{kind}", values, quote) for kind in ("service", "timer"))
+    files = [["snapshot.service", "sandbox.service"], ["snapshot.timer"]]
+    if it.backup.follow.wanted:
+        files.append(["follow.service", "sandbox.service"])
+    return "\n".join("".join(fill(__package__, part, values, quote) for part in parts) for parts in files)

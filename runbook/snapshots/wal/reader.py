@@ -67,6 +67,16 @@ class Reader:
         """True if no further file can be used."""
         return self._bad is not None
 
+    @property
+    def offset(self) -> int:
+        """The end of the last valid record, in bytes from the beginning of the current file."""
+        return self._offset
+
+    def rewind(self) -> int:
+        """Forget what followed the last valid record, because the file still grows. Return where to feed from."""
+        self._buffer, self._at, self._over, self._bad = b"", 0, False, None
+        return self._offset
+
     def begin(self, name: str) -> None:
         """Begin a file; ``name`` is without directory. Raises ValueError if it does not follow the previous file."""
         if self._files and name <= self._files[-1]:

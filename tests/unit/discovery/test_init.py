@@ -422,7 +422,7 @@ def test_a_manifest_that_lies_aside_is_put_back_by_the_next_command(desk: Desk) 
         [*ALL, "--snapshot", "."],
         [*ALL, "--snapshot", "sftp://a/b"],
         [*ALL, "--snapshot", "s3://backups/prod"],
-        [*ALL, "--snapshot", "s3://backups/prod?latest"],
+        [*ALL, "--snapshot", "s3://backups/prod?latest=any"],
         [*ALL, "--snapshot", "etcd.db.part"],
         [*ALL, "--snapshot", "host://m1/../x"],
         [*ALL, "--snapshot", "host://m9/x.db"],

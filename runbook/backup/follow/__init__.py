@@ -1,0 +1,1 @@
+"""``runbook snapshot follow``: a base snapshot, then the write-ahead log every few seconds."""

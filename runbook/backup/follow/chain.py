@@ -1,0 +1,90 @@
+"""A base snapshot and its log in the store. The store is the follower's only state."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+
+from runbook.backup.follow.member import Member, Status
+from runbook.base.errors import Refused
+from runbook.base.sshsig import Key
+from runbook.model.backup_plan import Backup
+from runbook.runs import directory as runs
+from runbook.snapshots import catalogue, scratch, upload
+from runbook.snapshots.followed import segment
+from runbook.snapshots.followed.segment import Header
+from runbook.snapshots.format import content
+from runbook.snapshots.recovery.rebuild import opened
+from runbook.snapshots.sealing import PIECE, Unsealable
+from runbook.snapshots.sidecar import Sidecar, segment_name
+from runbook.snapshots.stores.base import Store
+
+
+@dataclass
+class Chain:
+    """``head`` is the newest of ``count`` headers. ``fault`` says why no segment can be added, or is ""."""
+
+    store: Store
+    key: Key | None
+    base: Sidecar
+    head: Header
+    count: int = 0
+    fault: str = ""
+
+    def append(self, header: Header, entries: Sequence[bytes]) -> None:
+        """Store the next segment. Raises StoreTrouble; AlreadyThere if another follower was faster."""
+        header = replace(header, previous=self.head.sha256 if self.count else self.base.sha256)
+        made = segment.seal(header, entries, self.base.stored.recipients, self.key)
+        self.store.write(segment_name(self.base.name, self.count), made.pieces())
+        self.head, self.count = made.header, self.count + 1
+
+
+def newest(backup: Backup, store: Store, key: Key | None) -> Chain | None:
+    """Return the cluster's newest chain, if there is one. Raises StoreTrouble."""
+    listed = catalogue.read(store, datetime.now(UTC))
+    item = listed.followed(backup.name)
+    names = listed.segments(item.name) if item else []
+    if not (item and item.sidecar and (head := segment.newest_header(store, names))):
+        return None
+    chain = Chain(store, key, item.sidecar, head, len(names))
+    chain.fault = item.why or _fault(backup, chain, names[-1])
+    return chain
+
+
+def _fault(backup: Backup, chain: Chain, last: str) -> str:
+    if last != segment_name(chain.base.name, chain.count - 1):
+        return "a segment is missing"
+    try:
+        found = segment.read(chain.store, last)
+    except Unsealable as error:
+        return f"{last} {error}"
+    if not (found.is_signed([chain.key.public_key()]) if chain.key else not found.signature):
+        return f"the signature of {last} does not match spec.sign"
+    return "" if chain.base.stored.recipients == backup.recipients else "the recipients have changed"
+
+
+def begin(backup: Backup, store: Store, key: Key | None, member: Member, status: Status) -> Chain:
+    """Store a new base. Unlike `snapshot save`, this needs no file on the host.
+
+    Raises the errors of the member and of the store, and Refused for an empty database.
+    """
+    kubernetes, fingerprints = member.describe(backup)
+    store.trial()
+    at = datetime.now(UTC)
+    with scratch.held(0, runs.state_dir) as (file, path):
+        member.copy_database(file)
+        with path.open("rb") as copy:
+            file.write(hashlib.file_digest(copy, "sha256").digest())
+        file.flush()
+        database, found = opened(file), content.read(path)
+        if not found.keys:
+            raise Refused(f"the database of {member.name} has no keys", reference="snapshot-empty")
+        head = Header(database.applied(), "", int(at.timestamp()), database.revision())
+        origin = (status.version, kubernetes, member.name, status.cluster_id, fingerprints)
+        facts = upload.Facts(backup.name, at, head.revision, dict(found.kinds), *origin)
+        file.seek(0)
+        pieces = iter(lambda: file.read(PIECE), b"")
+        base = upload.ship(store, pieces, facts, backup.recipients, compress=backup.compress, sign=key)
+    return Chain(store, key, base, head)

@@ -1,0 +1,197 @@
+"""One round of following: ship what is new, change the member if necessary, and take a new base when one is due."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+
+from runbook.backup.follow import chain as chains
+from runbook.backup.follow.chain import Chain
+from runbook.backup.follow.member import Member, Status
+from runbook.backup.follow.tail import BATCH, Broken, OtherHistory, Tail, mark
+from runbook.base.errors import Refused, RunbookError, Unavailable
+from runbook.hosts.upload import SourceTrouble
+from runbook.model.backup_plan import Backup
+from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.format.reader import beside
+from runbook.snapshots.format.trailer import NotASnapshot
+from runbook.snapshots.signing_key import load_key
+from runbook.snapshots.stores.base import AlreadyThere, Store, StoreTrouble
+from runbook.snapshots.wal.remote_reader import Unreadable
+
+IDLE = 60
+"""Seconds without a write after which an empty segment shows that the log is still current."""
+REST = 300.0
+"""Seconds until a failed base is tried again, while the previous log continues."""
+MARGIN = 100
+"""Entries by which the index in a database may be behind the member's status."""
+
+
+@contextlib.contextmanager
+def unavailable() -> Iterator[None]:
+    """Turn the errors of stores, hosts and this machine's disk into Unavailable."""
+    try:
+        yield
+    except StoreTrouble as error:
+        raise Unavailable(str(error), reference="store-failed") from error
+    except (Unreadable, SourceTrouble, NotBolt, NotASnapshot, OSError) as error:
+        raise Unavailable(f"cannot follow the cluster: {error}", reference="follow-unavailable") from error
+
+
+class Follower:
+    """``revision`` is the newest that a member has reported. The store has all writes up to the time ``current``."""
+
+    def __init__(self, backup: Backup, store: Store, members: Sequence[Member], tell: Callable[[str], None]) -> None:
+        """Raises UsageError for an unusable signing key."""
+        self._backup, self._store, self._members, self._tell = backup, store, members, tell
+        self._key = load_key(backup.sign) if backup.sign else None
+        self.chain: Chain | None = None
+        self.tail: Tail | None = None
+        self.revision, self.current, self._retry = 0, 0.0, 0.0
+
+    def look(self) -> None:
+        """Learn from the store where to continue. Raises StoreTrouble."""
+        found = chains.newest(self._backup, self._store, self._key)
+        if found:
+            if not self.chain or found.head.last < self.chain.head.last:
+                self.tail, self.current = None, found.head.at
+            self.chain = found
+        elif self.chain:
+            self.chain.fault = "the store no longer has the log"
+
+    def round(self) -> None:
+        """Bring the store up to date. Raises RunbookError."""
+        with unavailable():
+            try:
+                self._round()
+            except AlreadyThere:  # from another follower, or from a write that only seemed to fail
+                self.look()
+
+    def _round(self) -> None:
+        tail = self.tail
+        if self.chain and tail:
+            try:
+                self._continue(self.chain, tail, tail.member.status())
+                return
+            except Unreadable as error:
+                self._tell(f"warning: {tail.member.name}: {error}")
+                self.tail = None
+        try:
+            self._choose()
+        except (Unreadable, Refused):
+            # The cluster is down. Its last commits may still be on the disk.
+            if self.chain and tail:
+                with contextlib.suppress(Unreadable):
+                    self._ship(self.chain, tail, None)
+            raise
+
+    def _choose(self) -> None:
+        """Continue with any member that can. Only if none can, take a new base."""
+        fit, failed = self._statuses()
+        broken = []
+        for member, status in fit:
+            try:
+                if not self.chain:
+                    raise Broken("there is no log to continue")
+                self._continue(self.chain, Tail(member, self.chain.head.last), status)
+                return
+            except Unreadable as error:
+                self.tail = None
+                failed.append(f"{member.name}: {error}")
+                broken += [(member, status, error)] if isinstance(error, Broken) else []
+        safe = [(member, status, why) for member, status, why in broken if self._has_the_data(status, why)]
+        for member, status, why in safe:
+            try:
+                tail = Tail(member, status.applied - MARGIN)
+                while tail.read(status):  # first, because a base is wasted if the log is unreadable
+                    pass
+                self._ship(self._new_base(tail, status, str(why)), tail, member.status())
+                return
+            except (Unreadable, SourceTrouble, NotBolt) as error:
+                failed.append(f"{member.name}: {error}")
+        if broken and not safe:
+            raise Refused(f"the cluster may have lost its data; {'; '.join(failed)}", reference="follow-other-history")
+        raise Unreadable("; ".join(failed))
+
+    def _statuses(self) -> tuple[list[tuple[Member, Status]], list[str]]:
+        """Return the fit members, the most advanced first, and the problems of the others."""
+        fit, failed = [], []
+        for member, asked in [(member, beside(member.status)) for member in self._members]:
+            try:
+                fit.append((member, asked.result()))
+            except Unreadable as error:
+                failed.append(f"{member.name}: {error}")
+        return sorted(fit, key=lambda pair: -pair[1].applied), failed
+
+    def _has_the_data(self, status: Status, why: Broken) -> bool:
+        """Members that lose their disks start an empty cluster. Its base must not become what ``?latest`` restores.
+
+        An entry adds at most one revision, so only a restored cluster has more revisions than entries.
+        """
+        if isinstance(why, OtherHistory) and status.revision <= status.applied:
+            return False
+        return not self.chain or status.revision >= self.chain.head.revision
+
+    def _continue(self, chain: Chain, tail: Tail, status: Status) -> None:
+        behind = status.applied < chain.head.last or status.revision < chain.head.revision
+        if behind or status.cluster_id != chain.base.cluster_id:
+            now = f"cluster {status.cluster_id} is at revision {status.revision}"
+            raise OtherHistory(f"{now}, and the stored log of {chain.base.cluster_id} at {chain.head.revision}")
+        self._ship(chain, tail, status)
+        if time.time() < max(self._retry, chain.base.taken.timestamp() + self._backup.follow.base):
+            return
+        try:
+            with unavailable():
+                new = self._new_base(tail, status, "spec.follow.base has passed")
+        except RunbookError as error:
+            self._retry = time.time() + REST
+            self._tell(f"warning: no new base, so the previous log continues: {error.message}")
+            return
+        status = tail.member.status()
+        self._ship(chain, tail, status)  # the logs overlap, so that every revision can be restored
+        self._ship(new, tail, status)
+
+    def _new_base(self, tail: Tail, status: Status, why: str) -> Chain:
+        self._tell(f"taking a base snapshot from {tail.member.name}: {why}")
+        self.chain = chains.begin(self._backup, self._store, self._key, tail.member, status)
+        self._tell(f"stored {self.chain.base.name} at revision {self.chain.base.revision}")
+        return self.chain
+
+    def _ship(self, chain: Chain, tail: Tail, status: Status | None) -> None:
+        """Append all committed entries up to ``status``. Raises Unreadable and StoreTrouble."""
+        self.revision = status.revision if status else self.revision
+        more = True
+        while more:
+            more = tail.read(status)
+            if tail.committed < chain.head.last:
+                continue
+            if chain.head.mark not in ("", mark(tail.entry(chain.head.last))):
+                raise OtherHistory(f"entry {chain.head.last} differs from the one in the store")
+            if chain.fault:
+                raise Broken(chain.fault)
+            if status and self.tail is not tail:
+                self.tail = tail
+                self._tell(f"following {tail.member.name} after entry {chain.head.last} of {chain.base.name}")
+            idle = status and not more and status.at >= chain.head.at + IDLE
+            while chain.head.last < tail.committed or not chain.count or idle:
+                _append(chain, tail, status)
+                idle = False
+            if chain is self.chain:
+                tail.forget(chain.head.last - MARGIN)
+        if status and chain.head.last >= status.applied and not chain.fault:
+            self.current = status.at
+
+
+def _append(chain: Chain, tail: Tail, status: Status | None) -> None:
+    """Store one segment of limited size."""
+    entries, size, last = [], 0, chain.head.last
+    while last < tail.committed and size < BATCH:
+        last += 1
+        entries.append(tail.entry(last).data)
+        size += len(entries[-1])
+    header = replace(chain.head, last=last, mark=mark(tail.entry(last)))
+    if status and last >= status.applied:
+        header = replace(header, at=int(status.at), revision=status.revision)
+    chain.append(header, entries)

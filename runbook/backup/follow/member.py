@@ -1,0 +1,87 @@
+"""Everything that the follower asks of a host. All of it only reads."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import time
+from dataclasses import dataclass
+from typing import IO
+from urllib.parse import urlsplit
+
+from runbook.backup.member_choice import described
+from runbook.base.shell import load
+from runbook.hosts import remote_command
+from runbook.hosts.address import Address
+from runbook.hosts.connection import Link
+from runbook.model.backup_plan import Backup
+from runbook.model.step import Command, Result, Target
+from runbook.snapshots.recovery.disks import HostDisk
+from runbook.snapshots.wal import remote_reader
+from runbook.snapshots.wal.remote_reader import Unreadable
+
+STATUS = load(__file__, "member_status", "member.STATUS")
+TIME = 15.0
+"""Seconds for the status, which shows a dead member. Reads get more, because they yield to a busy host."""
+
+
+@dataclass(frozen=True)
+class Status:
+    """A member with a leader. ``applied`` and ``term`` are its newest applied entry's; ``at``: seconds since 1970."""
+
+    cluster_id: str
+    revision: int
+    applied: int
+    term: int
+    version: str
+    at: float
+
+
+class Member:
+    """One node, over its own SSH connection. Methods raise Unreadable."""
+
+    def __init__(self, n: Target) -> None:
+        self.name, self._target, self._link = n.name, n, Link(Address.of(n))
+        self._logs = n.node.paths.wal_dir or f"{n.node.paths.data_dir}/member/wal"
+
+    def status(self) -> Status:
+        """Return the status of a member that is fit to be followed."""
+        node, at = self._target.node, time.time()
+        access = (node.paths.etcd_ca, node.paths.etcd_cert, node.paths.etcd_key)
+        result = self._run(STATUS, urlsplit(node.client_urls[0]).netloc, *access)
+        try:
+            said = json.loads(result.out[result.out.index("{") :])
+            if not said.get("leader") or said.get("isLearner") or "CORRUPT" in str(said.get("errors")):
+                raise Unreadable("etcd has no leader, is a learner, or has the alarm CORRUPT")
+            cluster, revision = int(said["header"]["cluster_id"]), int(said["header"]["revision"])
+            applied, term = int(said["raftAppliedIndex"]), int(said["raftTerm"])
+            return Status(f"{cluster:x}", revision, applied, term, str(said["version"]), at)
+        except (ValueError, KeyError, TypeError):
+            raise Unreadable(f"etcd does not answer: {result.tail(2)}") from None
+
+    def files(self) -> list[str]:
+        """Return the names of the log's files, oldest first."""
+        return sorted(remote_reader.sizes(self._run(remote_reader.LIST, self._logs), self._logs))
+
+    def piece(self, name: str, offset: int, length: int) -> bytes:
+        """Return at most ``length`` bytes of a file of the log."""
+        result = self._run(remote_reader.PIECE, self._logs, name, str(offset + 1), str(length))
+        return remote_reader.piece(remote_reader.checked(result, name), name, length)
+
+    def describe(self, backup: Backup) -> tuple[str, dict[str, str]]:
+        """Return the Kubernetes version and the CAs' fingerprints. Raises HostLocked during a restore."""
+        return described(backup, self._target, lambda commands: remote_command.ask(self._link, commands))
+
+    def copy_database(self, out: IO[bytes]) -> None:
+        """Also raises SourceTrouble, NotBolt and OSError."""
+        with contextlib.closing(HostDisk(self._target)) as disk:
+            disk.copy_database(out)
+
+    def close(self) -> None:
+        """Drop the connection."""
+        self._link.drop()
+
+    def _run(self, script: str, *words: str) -> Result:
+        limit = TIME if script == STATUS else remote_reader.TIME
+        command = Command(("nice", "sh", "-c", script, "runbook", *words), limit, changes=False)
+        return remote_command.ask(self._link, [command])[0]

@@ -1,0 +1,103 @@
+"""Read the growing end of a member's log, and hand out only entries that no new leader can replace."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import replace
+
+from runbook.backup.follow.member import Member, Status
+from runbook.snapshots.wal import records, requests
+from runbook.snapshots.wal.reader import AHEAD, Reader
+from runbook.snapshots.wal.remote_reader import Unreadable
+
+LONGEST = 2 << 20
+"""Bytes of one read on the host."""
+BATCH = 8 << 20
+"""Bytes to read before the entries are shipped. This limits the memory while the follower catches up."""
+_HEADER = 100
+"""The field of a request with its unique ID."""
+
+
+class Broken(Unreadable):
+    """The member answers, but its log does not continue the followed log."""
+
+
+class OtherHistory(Broken):
+    """The member's log is not the one that was followed: the cluster was restored, or has started again empty."""
+
+
+def mark(entry: records.Entry) -> str:
+    """Identify an entry. The mark is not encrypted, so it must not allow anybody to test guesses of a value."""
+    return hashlib.sha256(repr((entry.term, requests.message(entry.data).get(_HEADER))).encode()).hexdigest()
+
+
+class Tail:
+    """A member's entries from the index ``first`` on, in memory. ``committed`` is the last one that is final."""
+
+    def __init__(self, member: Member, first: int) -> None:
+        self.member, self.committed, self._first = member, 0, first
+        self._entries: dict[int, records.Entry] = {}
+        self._reader, self._file, self._usual = Reader(sink=self), "", 0
+
+    def add(self, entry: records.Entry) -> None:
+        """Take an entry from the reader. Changes of members are kept as empty entries."""
+        if entry.index >= self._first:
+            self._entries[entry.index] = entry if entry.kind == records.NORMAL else replace(entry, data=b"")
+
+    def truncate(self, last: int) -> None:
+        """Drop the entries above ``last``: a new leader has replaced them."""
+        self._entries = {index: entry for index, entry in self._entries.items() if index <= last}
+
+    def forget(self, first: int) -> None:
+        """Drop the entries below ``first``."""
+        self._first = first
+        self._entries = {index: entry for index, entry in self._entries.items() if index >= first}
+
+    def entry(self, index: int) -> records.Entry:
+        """Return an entry that was read. Raises Broken."""
+        if index not in self._entries:
+            raise Broken(f"the log no longer has entry {index}")
+        return self._entries[index]
+
+    def read(self, status: Status | None) -> bool:
+        """Read one batch. Return True if the log has more up to ``status``, which is None for a dead etcd.
+
+        Raises Unreadable.
+        """
+        more = self._batch()
+        log = self._reader.log()
+        # Stop at the status, so that a member that is behind the store later must have lost something.
+        limit = min(status.applied, log.last_index) if status else log.last_index
+        self.committed = max(self.committed, min(log.known_commit, limit))
+        if not status:
+            return more
+        # etcd records a commit only with the next write. Index and term identify the applied entry, and all before it.
+        if (applied := self._entries.get(status.applied)) and applied.term == status.term:
+            self.committed = max(self.committed, status.applied)
+        if not more and log.last_index < status.applied:
+            raise Broken(f"etcd has applied entry {status.applied}, but its log ends at {log.why or log.last_index}")
+        return more and self.committed < status.applied
+
+    def _batch(self) -> bool:
+        """The files are listed first: a file that has a successor then is complete."""
+        names = self.member.files()
+        if names and not self._file:
+            self._begin(max((name for name in names if int(name[17:33], 16) <= self._first), default=names[0]))
+        if self._file not in names:
+            raise Broken(f"the log has no file {self._file or '*.wal'}")
+        start = offset = self._reader.rewind()
+        # Most of the newest file is zeros, so ask for little more than the last time.
+        length = min(LONGEST, self._usual * 5 // 4 + 2 * AHEAD)
+        while self._reader.feed(data := self.member.piece(self._file, offset, length)) and len(data) == length:
+            offset, length = offset + length, min(LONGEST, 2 * length)
+            if self._reader.offset - start >= BATCH:
+                return True
+        self._usual = self._reader.offset - start
+        if self._file == names[-1] or self._reader.broken:
+            return False
+        self._begin(names[names.index(self._file) + 1])
+        return True
+
+    def _begin(self, name: str) -> None:
+        self._file = name
+        self._reader.begin(name)

@@ -1,0 +1,45 @@
+"""Ship etcd's log to the store continuously."""
+
+from __future__ import annotations
+
+import click
+
+from runbook.backup.arguments import plan_of, typed
+from runbook.backup.follow import service
+from runbook.base.errors import Interrupted, RunbookError
+from runbook.cli.explained import explain
+from runbook.cli.log_options import logged
+from runbook.cli.snapshot.options import OUTPUT, PLAN
+from runbook.cli.snapshot.output import show, tell
+
+KEPT = "no host was changed, and the store keeps what was shipped"
+
+
+@click.command(epilog="Example: runbook snapshot follow backup.yaml")
+@PLAN
+@click.option("--once", is_flag=True, help="Bring the store up to date, then exit.")
+@click.option(
+    "--new-base", is_flag=True, help="Start with a new snapshot, even if the cluster seems to have lost data."
+)
+@OUTPUT
+@logged
+def follow(plan: str, once: bool, new_base: bool, output: str) -> None:
+    """Take a snapshot, then ship the write-ahead log to the store every few seconds, encrypted.
+
+    Continues where the store ends, and writes nothing on any host. A restore plan reads the result as STORE?latest or
+    STORE?until=MOMENT. Exit code 8: the store or the cluster did not answer.
+    """
+    backup, again = plan_of(plan, "follow", tell), typed("follow", plan)
+    try:
+        chain = service.follow(backup, tell, once=once, new_base=new_base)
+    except KeyboardInterrupt:
+        means = "new writes are not shipped until the command runs again"
+        raise Interrupted("interrupted", reference="interrupted", true=KEPT, means=means, next=(again,)) from None
+    except RunbookError as error:
+        if not error.true:
+            explain(error, again, "after fixing the problem")
+            error.true = KEPT
+        raise
+    url, base, revision = chain.store.url, chain.base.name, chain.head.revision
+    document = {"store": url, "base": base, "segments": chain.count, "revision": revision}
+    show(document, f"{url}/{base}\nits log has reached revision {revision}", output)

@@ -1,0 +1,152 @@
+"""Choose the base for a moment, verify its followed log, and build the snapshot. No host is needed."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import partial
+from typing import IO, Any
+
+from runbook.base.errors import Refused
+from runbook.model.plan import Recovery
+from runbook.model.recovery_url import BEFORE_DELETE
+from runbook.model.snapshot_url import moment
+from runbook.snapshots import catalogue
+from runbook.snapshots.followed import segment
+from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.format.reader import beside
+from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.moment import rfc3339
+from runbook.snapshots.recovery.rebuild import Replay, opened, rebuild
+from runbook.snapshots.sealing import Unsealable
+from runbook.snapshots.selection import usable
+from runbook.snapshots.sidecar import Sidecar, segment_name
+from runbook.snapshots.stores.base import Store
+from runbook.snapshots.wal import records
+from runbook.snapshots.wal.entries import Entries
+
+AT_ONCE = 8
+"""Segments that are read in parallel. A log of six hours has 4,320."""
+TOO_NEW = ("deletion-not-found", "moment-outside-window")
+"""After these errors, an older base may have the moment."""
+
+
+@dataclass(frozen=True)
+class Base:
+    """A snapshot, and the names of its log's segments in the store; none if it was not followed."""
+
+    store: Store
+    sidecar: Sidecar
+    segments: Sequence[str]
+
+    def covers(self, later: Sidecar) -> bool:
+        """Return True if the log reaches a later snapshot. Raises StoreTrouble."""
+        end = segment.newest_header(self.store, self.segments)
+        return bool(end and end.revision >= later.revision and end.at >= (later.taken - catalogue.AHEAD).timestamp())
+
+
+def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: bool = False) -> list[Base]:
+    """Return the bases to try for a moment, newest first; only the one with that ``name``, if given.
+
+    Only a deletion needs more than one try. ``followed`` leaves out snapshots without a log.
+    Raises StoreTrouble, and Refused if no snapshot is old enough.
+    """
+    now = datetime.now(UTC)
+    listed = catalogue.read(store, now)
+    every = [Base(store, one, listed.segments(one.name)) for one in usable(store, listed, None, now, cluster)]
+    if followed and not (every := [base for base in every if base.segments]):
+        raise Refused(f"no snapshot in {store.url} has a followed log", reference="followed-log-missing")
+    early = [base for base in every if (base.sidecar.name == name if name else _is_before(base.sidecar, until))]
+    if name and not early:
+        raise Refused(f"{store.url} no longer has an intact {name}", reference="snapshot-unavailable")
+    if not early:
+        oldest = every[-1].sidecar
+        said = f"until={until} is before the oldest base in {store.url}, from {oldest.at}"
+        raise Refused(f"{said}; the nearest point is until={oldest.revision}", reference="moment-outside-window")
+    found = _not_covered(early)
+    return list(found) if until.startswith(BEFORE_DELETE) else [next(found)]
+
+
+def _is_before(sidecar: Sidecar, until: str) -> bool:
+    if until.isdecimal():
+        return sidecar.revision <= int(until)
+    return not until or until.startswith(BEFORE_DELETE) or sidecar.taken < moment(until)
+
+
+def _not_covered(newest_first: Sequence[Base]) -> Iterator[Base]:
+    """A scheduled `snapshot save` must not hide the log of an older base that goes further."""
+    for number, base in enumerate(newest_first):
+        followed = next((older for older in newest_first[number:] if older.segments), base)
+        if followed is base or not followed.covers(base.sidecar):
+            yield base
+
+
+@dataclass
+class StoredLog:
+    """The log of a base, and the keys for it. After :meth:`build`, ``end`` is its time in seconds since 1970."""
+
+    base: Base
+    identities: Sequence[Any]
+    signed_by: Sequence[str]
+    end: int = 0
+
+    def build(self, snapshot: IO[bytes], until: str, out: IO[bytes]) -> Account:
+        """Apply the log to the verified ``snapshot`` of the base. Raises Refused, StoreTrouble and OSError.
+
+        The part before a bad segment can be restored, but only by asking for a moment in that part.
+        """
+        account, name = Account(complete=False), self.base.sidecar.name
+        with contextlib.closing(Entries()) as entries:
+            try:
+                fault = self._load(opened(snapshot).applied(), entries)
+                self._note(account, fault)
+                rebuild(snapshot, Replay(entries, entries.last), Recovery(base=name, until=until), out, account)
+            except NotBolt as error:
+                raise Refused(f"{name} {error}", reference="snapshot-invalid") from error
+            except Refused as error:
+                if fault and error.reference in TOO_NEW:
+                    raise Refused(f"{fault}; {error.message}", reference="followed-log-broken") from error
+                raise
+        if fault and not until:
+            said = f"{fault}; the intact part ends at until={account.revision} ({rfc3339(self.end)})"
+            raise Refused(said, reference="followed-log-broken")
+        return account
+
+    def _load(self, index: int, entries: Entries) -> str:
+        """Add the entries after ``index``. Return what is wrong with the first bad segment, or ""."""
+        sidecar, keys = self.base.sidecar, segment.public_keys(self.signed_by)
+        previous, self.end, good = sidecar.sha256, int(sidecar.taken.timestamp()), 0
+        try:
+            for found in self._segments():
+                if self.signed_by and not found.is_signed(keys):
+                    raise Unsealable("is not signed by a key in signedBy")
+                data = list(found.entries(self.identities))
+                if (found.header.previous, found.header.last) != (previous, index + len(data)):
+                    raise Unsealable("does not continue the log")
+                for number, one in enumerate(data, index + 1):
+                    entries.add(records.Entry(number, 0, records.NORMAL, one))
+                previous, index, self.end, good = found.header.sha256, found.header.last, found.header.at, good + 1
+        except Unsealable as error:
+            return f"{self.base.store.url}/{segment_name(sidecar.name, good)} {error}"
+        return ""
+
+    def _segments(self) -> Iterator[segment.Segment]:
+        """Read by number, not by the store's list, so that a gap shows."""
+        store = self.base.store
+        names = [segment_name(self.base.sidecar.name, number) for number in range(len(self.base.segments))]
+        for start in range(0, len(names), AT_ONCE):
+            reads = [beside(partial(segment.read, store, name)) for name in names[start : start + AT_ONCE]]
+            yield from (read.result() for read in reads)
+
+    def _note(self, account: Account, fault: str) -> None:
+        name, end = self.base.sidecar.name, rfc3339(self.end)
+        if self.base.segments:
+            saw = f"applies the followed log to {name}; the log has the writes up to {end}"
+            account.note("followed", saw, end=end, segments=len(self.base.segments))
+        else:
+            saw = f"{name} has no followed log, so the data ends at {end}"
+            account.note("not-followed", saw, "if a member's disk is left, member://freshest has newer data", end=end)
+        if fault:
+            account.note("broken", f"{fault}; later changes are unknown", "find out who changed the store")

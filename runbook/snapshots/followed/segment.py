@@ -1,0 +1,134 @@
+"""One file of a followed log: a header line (JSON), a signature line (hex, or empty), and a body.
+
+The body has committed entries, each after four bytes of length, compressed with zstd and encrypted with age. The header
+is plain, because the follower must resume without a private key. It has the hashes of the body and of the previous
+header, so a segment is valid at only one place of one log.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import json
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import asdict, dataclass, replace
+from typing import Any
+
+import pyrage
+import zstandard
+from cryptography.exceptions import InvalidSignature
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
+from cryptography.hazmat.primitives.serialization import load_ssh_public_key
+
+from runbook.base import sshsig, untrusted
+from runbook.snapshots.sealing import Sealed, Unsealable
+from runbook.snapshots.stores.base import NotThere, Store
+
+NAMESPACE = "runbook-log"
+MOST = 64 << 20
+"""Bytes of a segment, packed or unpacked."""
+_YEAR_3000 = 32_503_680_000
+
+
+@dataclass(frozen=True)
+class Header:
+    """``last`` is the index of the log's last entry so far, and ``mark`` tells that entry from one of another history.
+
+    The log has all writes up to the time ``at`` (seconds since 1970), when the member reported ``revision``.
+    ``previous`` is the :attr:`sha256` of the previous header, or of the base snapshot. ``body`` is the body's SHA-256.
+    """
+
+    last: int = 0
+    mark: str = ""
+    at: int = 0
+    revision: int = 0
+    previous: str = ""
+    body: str = ""
+
+    @property
+    def line(self) -> bytes:
+        """The bytes that are stored, hashed and signed."""
+        return json.dumps(asdict(self), sort_keys=True).encode()
+
+    @property
+    def sha256(self) -> str:
+        """In hex."""
+        return hashlib.sha256(self.line).hexdigest()
+
+
+@dataclass(frozen=True)
+class Segment:
+    """A segment whose body matches its header."""
+
+    header: Header
+    signature: bytes
+    body: bytes
+
+    def pieces(self) -> list[bytes]:
+        """Return the file."""
+        return [self.header.line, b"\n", self.signature.hex().encode(), b"\n", self.body]
+
+    def is_signed(self, keys: Sequence[Ed25519PublicKey]) -> bool:
+        """Return True if one of the keys has signed. ssh-keygen would take a minute for a log of six hours."""
+        for key in keys:
+            with contextlib.suppress(InvalidSignature):
+                key.verify(self.signature, sshsig.message(self.header.line, NAMESPACE))
+                return True
+        return False
+
+    def entries(self, identities: Sequence[Any]) -> Iterator[bytes]:
+        """Yield the data of each entry. Raises Unsealable."""
+        try:
+            packed = pyrage.decrypt(self.body, list(identities))
+            plain = zstandard.ZstdDecompressor().stream_reader(packed).read(MOST)
+        except (pyrage.DecryptError, zstandard.ZstdError, OSError):
+            raise Unsealable("cannot be decrypted and unpacked") from None
+        end = 0
+        while end < len(plain):
+            start = end + 4
+            end = start + int.from_bytes(plain[end:start], "big")
+            if end > len(plain):
+                raise Unsealable("has a truncated entry")
+            yield plain[start:end]
+
+
+def seal(header: Header, entries: Iterable[bytes], recipients: Sequence[str], key: sshsig.Key | None) -> Segment:
+    """Encrypt the entries, complete the header, and sign it."""
+    body = b"".join(Sealed((len(data).to_bytes(4, "big") + data for data in entries), recipients))
+    header = replace(header, body=hashlib.sha256(body).hexdigest())
+    return Segment(header, key.sign(sshsig.message(header.line, NAMESPACE)) if key else b"", body)
+
+
+def read(store: Store, name: str) -> Segment:
+    """Raises StoreTrouble, and Unsealable with a message that continues a sentence after the name."""
+    data = bytearray()
+    try:
+        for piece in store.read(name):
+            data += piece
+            if len(data) > MOST:
+                break
+        line, signature, body = bytes(data).split(b"\n", 2)
+        values: Any = untrusted.load(line)
+        found = Segment(Header(**values), bytes.fromhex(signature.decode()), body)
+    except NotThere:
+        raise Unsealable("is missing") from None
+    except (ValueError, TypeError):
+        raise Unsealable("has no valid header") from None
+    typed = all(type(values.get(key)) is type(value) for key, value in asdict(Header()).items())
+    if not typed or not 0 <= found.header.at < _YEAR_3000 or found.header.body != hashlib.sha256(body).hexdigest():
+        raise Unsealable("is damaged")
+    return found
+
+
+def newest_header(store: Store, names: Sequence[str]) -> Header | None:
+    """Return the header of the last readable segment. No signature is checked. Raises StoreTrouble."""
+    for name in reversed(names):
+        with contextlib.suppress(Unsealable):
+            return read(store, name).header
+    return None
+
+
+def public_keys(texts: Sequence[str]) -> list[Ed25519PublicKey]:
+    """Return those of a plan's SSH public keys that runbook can have signed with."""
+    keys = (load_ssh_public_key(text.encode()) for text in texts if text.startswith("ssh-ed25519 "))
+    return [key for key in keys if isinstance(key, Ed25519PublicKey)]

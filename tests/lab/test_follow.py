@@ -1,0 +1,104 @@
+"""`runbook snapshot follow` over SSH, and restores from its store, as a responder types them."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import subprocess
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from runbook.backup.follow.service import METRICS
+from runbook.lab import Lab
+from runbook.lab.errors import LabError
+from tests.lab.conftest import eventually
+from tests.lab.kit import BUMP
+from tests.lab.test_recovery import kill_etcd, notes
+from tests.lab.test_snapshot_save import Keeper
+
+pytestmark = [pytest.mark.lab, pytest.mark.long]
+
+
+@contextlib.contextmanager
+def following(desk: Keeper) -> Iterator[subprocess.Popen[str]]:
+    """Ends with SIGKILL."""
+    process = desk.popen("snapshot", "follow", desk.backup)
+    try:
+        yield process
+    finally:
+        process.kill()
+        print(process.communicate()[1])
+
+
+def metric(desk: Keeper, name: str) -> float:
+    return METRICS.read(METRICS.file(desk.home, "test")).get(name, 0)
+
+
+def shipped(desk: Keeper, host: str) -> None:
+    revision = desk.revision(host)
+    eventually("the store has the revision", lambda: metric(desk, "revision") >= revision)
+
+
+def test_all_disks_are_lost(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    desk = Keeper(lab := fresh_lab(nodes=3), tmp_path)
+    desk.store.mkdir()
+    desk.write_backup(follow={"every": "1s"}, metrics=str(tmp_path))
+    before, once = desk.tree(), ("snapshot", "follow", desk.backup, "--once", "--output=json")
+    base = json.loads(desk.runbook(*once).stdout)["base"]
+    with following(desk):
+        desk.put("era", "first")
+        shipped(desk, "m1")
+        away = desk.store.rename(tmp_path / "away")
+        desk.put("era", "second")
+        eventually("the lag shows", lambda: metric(desk, "lag_revisions") and metric(desk, "lag_seconds") > 2)
+        away.rename(desk.store)
+        shipped(desk, "m1")
+    assert desk.tree() == before
+    desk.put("era", "third")
+    with following(desk) as process:
+        assert process.stderr
+        said = process.stderr.readline().split()
+        followed, other, _ = sorted(("m1", "m2", "m3"), key=lambda host: host not in said)
+        lab.crash(followed)
+        eventually("a leader takes writes", lambda: _put(desk, other))
+        shipped(desk, other)
+        process.terminate()
+        assert process.wait(60) == 130
+    lab.boot(followed)
+    lab.wait_healthy(120)
+    for host in lab.nodes:
+        kill_etcd(lab, host.name, "rm -rf /var/lib/etcd/member")
+    assert json.loads(desk.runbook(*once, code=8).stdout)["reference"] == "follow-unavailable"
+    for host in lab.nodes:
+        lab.exec(host.name, ["systemctl", "start", "kubelet"], check=True)
+
+    plan = desk.write_plan(snapshot={"from": f"file://{desk.store}?latest", "identityFile": str(desk.identity)})
+    desk.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "CheckEverything")
+    desk.runbook("resume")
+    desk.assert_restored(BUMP)
+    assert desk.lines()[0]["recovered"]["base"] == base
+    assert json.loads(desk.runbook(*once).stdout)["revision"] > BUMP
+    listed = desk.listed()
+    assert ([bool(one["fingerprints"]) for one in listed["snapshots"]], listed["foreign"]) == ([True, True], [])
+
+
+def _put(desk: Keeper, host: str) -> str:
+    with contextlib.suppress(LabError):
+        return desk.etcdctl(host, "put", "era", "kept")
+    return ""
+
+
+def test_a_store_without_a_log_uses_the_hosts_log(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    desk = Keeper(fresh_lab(nodes=1), tmp_path)
+    desk.store.mkdir()
+    desk.write_backup()
+    older = desk.saved()["name"]
+    desk.put("era", "kept")
+    source = f"file://{desk.store}?until={desk.revision('m1')}"
+    desk.put("after", "the moment")
+    desk.save()
+    desk.runbook("run", desk.write_plan(snapshot={"from": source, "identityFile": str(desk.identity)}), "--yes")
+    desk.assert_restored(BUMP)
+    assert (desk.lines()[0]["recovered"]["base"], "log" in notes(desk)) == (older, True)

@@ -1,0 +1,193 @@
+"""Follow real etcd members, and restore from the store alone."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from runbook.backup.follow import service
+from runbook.base.errors import RunbookError
+from runbook.restore.recovered_snapshot import pinned
+from runbook.restore.snapshot_supply import at_hand
+from runbook.snapshots.followed import segment
+from runbook.snapshots.upload import rfc3339
+from tests.support import wal
+from tests.support.drills import Drills
+from tests.support.following import Site
+from tests.support.members import cluster
+from tests.support.store import PUBLIC
+from tests.support.workload import Workload
+
+pytestmark = pytest.mark.slow
+KEY, AT_ONCE = "/registry/configmaps/shop/a", {"base": "1s"}
+
+
+@pytest.fixture
+def site(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Site]:
+    with cluster(*getattr(request, "param", ())) as members:
+        members[0].put(KEY)
+        yield Site(tmp_path, members)
+
+
+def failure(work: Callable[[], object]) -> tuple[int, str]:
+    with pytest.raises(RunbookError) as raised:
+        work()
+    return raised.value.code, raised.value.reference
+
+
+def assert_latest_is(site: Site, state: tuple[int, int]) -> None:
+    site.build()
+    with site.members[0].restored() as new:
+        assert new.state() == state
+
+
+@pytest.mark.parametrize("site", [(1, "3.5"), pytest.param((1, "3.6"), marks=pytest.mark.long)], indirect=True)
+def test_followers_that_take_turns_keep_one_exact_log(site: Site) -> None:
+    first, work = site.follow(), Workload(site.members[0], 5)
+    for ship in (first.round, site.follow, first.round, first.round):
+        work.run(40, compact=False)
+        ship()
+    assert len(site.files(".age")) == 1
+    assert_latest_is(site, site.members[0].state())
+    revision = sorted(work.hashes)[len(work.hashes) // 2]
+    site.build(f"until={revision}")
+    with site.members[0].restored() as new:
+        assert new.state() == (revision, work.hashes[revision])
+
+
+def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: Site) -> None:
+    etcd, follower = site.members[0], site.follow()
+    deleted = etcd.delete(KEY)
+    follower.round()
+    with at_hand(plan := site.plan("latest"), "again", None) as built:
+        data, account = built.snapshot.path.read_bytes(), json.loads(built.snapshot.account)
+        assert built.digest() == plan.digest()
+    etcd.call("kv/compaction", revision=(last := etcd.put("later")), physical=True)
+    time.sleep(1)
+    site.follow(follow=AT_ONCE)
+    assert (site.build()["revision"], site.build()["base"]) == (last, site.files(".age")[1].name)
+    with at_hand(replace(plan, snapshot=pinned(plan.snapshot, account)), "again", None) as again:
+        assert again.snapshot.path.read_bytes() == data
+    assert site.build("until=before-delete:configmap/shop/a")["revision"] == deleted - 1
+    assert failure(lambda: site.build("until=1")) == (3, "moment-outside-window")
+    assert failure(lambda: site.build(f"until={last + 1}")) == (3, "moment-outside-window")
+
+
+def test_no_bad_segment_is_restored(site: Site) -> None:
+    follower, revisions = site.follow(), []
+    for key in "abc":
+        revisions.append(site.members[0].put(key))
+        follower.round()
+    second, third = site.files(".log")[-2:]
+    two, three = second.read_bytes(), third.read_bytes()
+    real = segment.read(site.shelf.store, third.name)
+    forged = replace(segment.seal(real.header, [wal.put("evil")], [PUBLIC], None), signature=real.signature)
+    for contents in ((three, two), (two, two), (two[:-1], three), (two, b"[]\n\n"), (two, b"".join(forged.pieces()))):
+        second.write_bytes(contents[0])
+        third.write_bytes(contents[1])
+        assert failure(site.build) == (3, "followed-log-broken")
+    third.write_bytes(three)
+    second.unlink()
+    assert failure(lambda: site.build(f"until={revisions[1]}")) == (3, "followed-log-broken")
+    assert "broken" in {note["id"] for note in site.build(f"until={revisions[0]}")["notes"]}
+    follower.look()
+    follower.round()
+    assert (site.build()["revision"], len(site.files(".age"))) == (revisions[-1], 2)
+
+
+@pytest.mark.parametrize("site", [(3,)], indirect=True)
+def test_another_member_continues_the_log(site: Site) -> None:
+    follower = site.follow()
+    assert follower.tail
+    name = follower.tail.member.name
+    dead, *others = sorted(site.members, key=lambda member: member.name != name)
+    dead.process.terminate()  # hands over the leadership, so that the next write does not wait for a timeout
+    dead.process.wait()
+    others[0].wait()
+    others[0].put("after")
+    follower.round()
+    assert_latest_is(site, others[0].state())
+    assert len(site.files(".age")) == 1
+    last = [others[0].put(key) for key in "abc"]
+    for member in others:
+        member.kill()
+    assert failure(follower.round) == (8, "follow-unavailable")
+    assert site.build()["revision"] in last
+
+
+def test_an_empty_cluster_does_not_hide_the_log_and_a_restored_one_gets_a_base(site: Site) -> None:
+    etcd, follower = site.members[0], site.follow()
+    before = site.files("")
+    etcd.kill()
+    shutil.rmtree(etcd.data)
+    etcd.start([etcd])
+    etcd.wait()
+    assert failure(follower.round) == (3, "follow-other-history")
+    for key in "abcdef":  # now the same cluster ID has more entries, and a higher revision
+        etcd.put(key)
+    assert failure(site.follow) == (3, "follow-other-history")
+    assert site.files("") == before
+    site.build()
+    with etcd.restored("--bump-revision=1000", "--mark-compacted") as new:
+        site.members = [new]
+        site.follow()
+        assert site.build()["revision"] == new.state()[0] > 1000
+
+
+def test_a_log_goes_with_its_base_and_no_other_snapshot_hides_it(site: Site) -> None:
+    for _ in range(3):
+        site.follow(follow=AT_ONCE)
+        time.sleep(1)
+    bases = site.files(".age")
+    saved = site.shelf.put(hours=0, now=datetime.now(UTC), revision=2)
+    last = site.members[0].put("newer")
+    site.follow()
+
+    def logs() -> set[str]:
+        return {path.name.rsplit(".", 2)[0] for path in site.files(".log")}
+
+    service.prune(site.backup(keep={"last": 3}), print)
+    assert logs() == {base.name for base in bases[-2:]}
+    service.prune(site.backup(follow={"keep": "1s"}), print)
+    assert (logs(), site.files(".age")) == ({bases[-1].name}, bases[-2:])
+    service.prune(site.backup(keep={"last": 1}), print)
+    assert (site.files(".age"), len(site.files(saved.name)), site.build()["revision"]) == (bases[-1:], 1, last)
+
+
+def test_a_drill_restores_a_moment(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    drills, follower = Drills(site.home, monkeypatch), site.follow()
+    times = [rfc3339(datetime.now(UTC) + timedelta(seconds=seconds)) for seconds in (10, 20, 30)]
+    leases = [site.members[0].put("/registry/leases/a/b", json.dumps({"spec": {"renewTime": at}})) for at in times]
+    follower.round()
+    drills.run(snapshot={"choose": "follow", "until": times[1], **site.keys})
+    (evidence,) = site.files(".drill.json")
+    assert json.loads(evidence.read_text())["predicate"]["snapshot"]["revision"] == leases[0]
+    site.files(".log")[0].unlink()
+    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(site.home / "age"))
+    assert "followed-log-broken" in json.dumps(drills.run(f"{site.shelf.url}?latest", code=3))
+
+
+@pytest.mark.long
+def test_the_log_crosses_files_and_a_purged_log_needs_a_new_base(site: Site) -> None:
+    etcd, follower = site.members[0], site.follow()
+
+    def fill_a_file() -> None:
+        for _ in range(70):
+            etcd.put("large", "x" * 1_000_000)
+
+    fill_a_file()
+    follower.round()
+    assert len(site.files(".age")) == 1
+    assert_latest_is(site, etcd.state())
+    fill_a_file()
+    for old in sorted(etcd.data.glob("member/wal/*.wal"))[:-1]:
+        old.unlink()
+    follower.round()
+    assert (len(site.files(".age")), site.build()["revision"]) == (2, etcd.state()[0])

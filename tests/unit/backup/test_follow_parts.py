@@ -1,0 +1,55 @@
+"""The parts of `snapshot follow` that need no etcd."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from runbook.backup.follow.member import Status
+from runbook.backup.follow.tail import Tail
+from runbook.model.recovery_url import parse_recovery
+from tests.support import wal
+from tests.support.backup_plan import backup, units
+from tests.support.drills import Drills
+from tests.support.following import LocalMember
+
+
+def test_an_entry_that_a_new_leader_replaces_is_never_handed_out(tmp_path: Path) -> None:
+    log = wal.begun().entry(2, 1, wal.put("a")).entry(3, 1, wal.put("lost")).state(1, 0, 2)
+    (file := tmp_path / "member/wal" / log.name).parent.mkdir(parents=True)
+    tail, status = Tail(LocalMember(backup(tmp_path), tmp_path), 1), Status("", 3, 3, 2, "", 0)
+    before = log.files[log.name]
+    after = log.entry(3, 2, wal.put("won")).files[log.name]
+    for data, committed in ((before, 2), (after[:-12], 2), (after, 3)):  # the second read meets half a record
+        file.write_bytes(data + bytes(200_000))
+        tail.read(status)
+        assert tail.committed == committed
+    assert tail.entry(3).data == wal.put("won")
+
+
+@pytest.mark.parametrize(
+    ("spec", "code", "reference"),
+    [
+        ({"encrypt": {}}, 2, "follow-needs-recipients"),
+        ({"store": {"url": "host://m1/backups"}}, 2, "follow-store-on-host"),
+        ({"store": {"url": "file:///not/mounted"}}, 8, "store-failed"),
+    ],
+)
+def test_refusals(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, spec: Any, code: int, reference: str) -> None:
+    said = Drills(tmp_path, monkeypatch).json("snapshot", "follow", backup(tmp_path, **spec).file, code=code)
+    assert said["reference"] == reference
+
+
+def test_urls_that_name_only_a_store() -> None:
+    stores = ["s3://b?latest", "s3://a.b?until=5", "file:///snapshots?until=5", "gs://b/v1.2?latest&until=5"]
+    others = ["s3://b?latest=verified", "s3://b?latest=verified&until=5", "file:///a.db?until=5", "file:///a/?until=5"]
+    assert [url for url in stores + others if (how := parse_recovery(url)) and how.from_store] == stores
+
+
+def test_a_plan_with_follow_gets_a_service(tmp_path: Path) -> None:
+    name = "runbook-follow-prod-eu1.service"
+    assert name not in units(backup(tmp_path))
+    start = f"ExecStart=/usr/local/bin/runbook snapshot follow {tmp_path}/backup.yaml"
+    assert {start, "Restart=always", "User=runbook"} <= set(units(backup(tmp_path, follow={}))[name].splitlines())
