@@ -17,6 +17,7 @@ from tests.lab.conftest import eventually
 from tests.lab.kit import BUMP
 from tests.lab.test_recovery import kill_etcd, notes
 from tests.lab.test_snapshot_save import Keeper
+from tests.lab.test_snapshot_stores import Shipper, place
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
@@ -102,3 +103,17 @@ def test_a_store_without_a_log_uses_the_hosts_log(fresh_lab: Callable[..., Lab],
     desk.runbook("run", desk.write_plan(snapshot={"from": source, "identityFile": str(desk.identity)}), "--yes")
     desk.assert_restored(BUMP)
     assert (desk.lines()[0]["recovered"]["base"], "log" in notes(desk)) == (older, True)
+
+
+def test_a_log_in_a_bucket(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    desk = Shipper(fresh_lab(nodes=1), tmp_path)
+    with place("s3", desk) as store:
+        once = ("snapshot", "follow", desk.write_backup(store=store), "--once")
+        desk.runbook(*once)
+        desk.put("era", "kept")
+        desk.runbook(*once)
+        desk.put("after", "the last segment")
+        snapshot = {"from": f"{store.pop('url')}?latest", "store": store, "identityFile": str(desk.identity)}
+        desk.runbook("run", desk.write_plan(snapshot=snapshot), "--yes")
+    desk.assert_restored(BUMP)
+    assert notes(desk)["followed"]["segments"] == 2

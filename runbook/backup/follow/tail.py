@@ -87,9 +87,11 @@ class Tail:
             raise Broken(f"the log has no file {self._file or '*.wal'}")
         start = offset = self._reader.rewind()
         # Most of the newest file is zeros, so ask for little more than the last time.
-        length = min(LONGEST, self._usual * 5 // 4 + 2 * AHEAD)
+        expected = start + self._usual * 9 // 8
+        length = min(LONGEST, expected - offset + 2 * AHEAD)
         while self._reader.feed(data := self.member.piece(self._file, offset, length)) and len(data) == length:
-            offset, length = offset + length, min(LONGEST, 2 * length)
+            offset += length
+            length = min(LONGEST, abs(expected - offset) + 2 * AHEAD)  # doubles once the guess was too small
             if self._reader.offset - start >= BATCH:
                 return True
         self._usual = self._reader.offset - start
