@@ -21,6 +21,7 @@ from runbook.snapshots.wal import remote_reader
 from runbook.snapshots.wal.remote_reader import Unreadable
 
 STATUS = load(__file__, "member_status", "member.STATUS")
+READ = load(__file__, "read_log", "member.READ")
 TIME = 15.0
 """Seconds for the status, which shows a dead member. Reads get more, because they yield to a busy host."""
 
@@ -65,7 +66,7 @@ class Member:
 
     def piece(self, name: str, offset: int, length: int) -> bytes:
         """Return at most ``length`` bytes of a file of the log."""
-        result = self._run(remote_reader.PIECE, self._logs, name, str(offset + 1), str(length))
+        result = self._run(READ, f"{self._logs}/{name}", str(offset), str(length))
         return remote_reader.piece(remote_reader.checked(result, name), name, length)
 
     def describe(self, backup: Backup) -> tuple[str, dict[str, str]]:

@@ -4,4 +4,4 @@
 set -u
 cd -- "$1" || exit 1
 [ -f "$2" ] || exit 2
-tail -c "+$3" -- "$2" | head -c "$4" | base64 -w 0
+tail -c "+$3" -- "$2" | head -c "$4" | base64 | tr -d '\n'

@@ -48,7 +48,9 @@ def assert_latest_is(site: Site, state: tuple[int, int]) -> None:
         assert new.state() == state
 
 
-@pytest.mark.parametrize("site", [(1, "3.5"), pytest.param((1, "3.6"), marks=pytest.mark.long)], indirect=True)
+@pytest.mark.parametrize(
+    "site", [(1, "3.5"), *(pytest.param((1, v), marks=pytest.mark.long) for v in ("3.6", "3.7"))], indirect=True
+)
 def test_followers_that_take_turns_keep_one_exact_log(site: Site) -> None:
     first, work = site.follow(), Workload(site.members[0], 5)
     for ship in (first.round, site.follow, first.round, first.round):

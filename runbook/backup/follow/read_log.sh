@@ -1,0 +1,5 @@
+# Arguments: file, offset, number of bytes. Prints these bytes in base64. This runs every few seconds, so it has one
+# read and one pipe.
+
+set -u
+dd if="$1" iflag=skip_bytes skip="$2" bs="$3" count=1 | base64 -w 0
