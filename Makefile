@@ -10,7 +10,7 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test lint test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
-	test-lab-3.7 lab-test-3.7 etcd-3.7 \
+	test-lab-3.7 lab-test-3.7 etcd-3.7 kubernetes-types \
 	faults coverage mutation sweep acks oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 help: ## list the targets
@@ -96,6 +96,7 @@ bench: setup tools ## measure the figures of docs/figures.md on this machine
 	$(BIN)/python -m tests.bench.shipping
 	$(BIN)/python -m tests.bench.shipping --over-ssh
 	$(BIN)/python -m tests.bench.verifying
+	$(BIN)/python -m tests.bench.extracting
 	$(BIN)/python -m tests.bench.objectstores
 	$(BIN)/python -m tests.bench.drills
 	$(BIN)/python -m tests.bench.fleet report
@@ -116,6 +117,9 @@ dist: setup ## build a release in dist/: wheel, source, one-file program, SBOM, 
 
 docs: setup ## write the generated pages of docs/
 	$(BIN)/python -m tests.docs
+
+kubernetes-types: setup ## generate the table that decodes Kubernetes objects (needs Go)
+	$(BIN)/python -m tests.kubernetes_types
 
 setup: $(READY) ## create the virtual environment in .venv
 

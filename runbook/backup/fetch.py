@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import IO
 
 from runbook.backup.arguments import Source, Tell
-from runbook.backup.verify import Proof, _naming, _reference, prove
+from runbook.backup.verify import Proof, naming, prove, reference_of
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.text import size
 from runbook.snapshots import selection
@@ -24,12 +24,12 @@ def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:
 
     The file gets its name only when it is complete, so an interrupted download leaves nothing.
     """
-    reference = _reference(source)
-    with _naming(source.word, source.listing()):
+    reference = reference_of(source)
+    with naming(source.word, source.listing()):
         store = source.store(reference.place_url)
         found = selection.find(store, reference, datetime.now(UTC), source.cluster)
         file = into or Path(found.name.removesuffix(".age").removesuffix(".zst"))
-        _free(file)
+        require_free(file)
         tell(f"fetching {found.name} from {store.url} ({size(found.size)}) to {file}")
         with _unnamed(file.parent) as (out, path):
             bring(store, found, source.identities, out, str(file.parent), Coming(found.name, found.size))
@@ -38,8 +38,20 @@ def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:
             try:
                 _name(path, file)
             except FileExistsError:
-                _free(file)
+                require_free(file)
     return file, proof
+
+
+def write_private(file: Path, content: bytes) -> None:
+    """Write a new file with mode 0600, which gets its name only when it is complete. Raises UsageError."""
+    try:
+        with _unnamed(file.parent) as (out, path):
+            out.write(content)
+            out.flush()
+            os.fsync(out.fileno())
+            _name(path, file)
+    except OSError as error:
+        raise UsageError(f"cannot write {file}: {error.strerror}", reference="file-unwritable") from error
 
 
 def _name(path: Path, file: Path) -> None:
@@ -74,8 +86,9 @@ def _unnamed(directory: Path) -> Iterator[tuple[IO[bytes], Path]]:
             path.unlink(missing_ok=True)
 
 
-def _free(file: Path) -> None:
-    if file.exists() or file.is_symlink():
+def require_free(file: Path) -> None:
+    """Raise UsageError if the file exists."""
+    if os.path.lexists(file):
         raise UsageError(
             f"{file} already exists",
             reference="file-exists",

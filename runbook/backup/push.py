@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 from runbook.backup.arguments import Tell, Where, told
 from runbook.backup.origin import Origin
-from runbook.backup.verify import PIECE, Proof, _naming, _sidecar_of, prove
+from runbook.backup.verify import PIECE, Proof, _sidecar_of, naming, prove
 from runbook.base.text import size
 from runbook.checks.preflight.data_loss import taken
 from runbook.model.plan import Place
@@ -27,7 +27,7 @@ def push(file: Path, at: Where, cluster: str, recipients: Sequence[str], known: 
     name = backup.name if backup else cluster
     with told([at.typed("list")]):
         at.store.trial()
-    with _naming(str(file), about("list", Place(f"file://{quote(str(file.absolute().parent))}"))):
+    with naming(str(file), about("list", Place(f"file://{quote(str(file.absolute().parent))}"))):
         proof = prove(file, str(file), _sidecar_of(file))
     tell(f"{file}: intact, {size(proof.facts.size)}, revision {proof.facts.revision}; storing it in {at.store.url}")
     facts = upload.Facts(  # the file has the cluster version, not the version of the etcd binary

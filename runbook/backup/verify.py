@@ -113,10 +113,10 @@ def verify(source: Source, tell: Tell) -> Proof:
     word = source.word
     if "://" not in word and not word.endswith(SEALED):
         path = Path(word)
-        with _naming(word, source.listing()):
+        with naming(word, source.listing()):
             return prove(path, str(path), _sidecar_of(path))
-    reference = _reference(source)
-    with _naming(word, source.listing()):
+    reference = reference_of(source)
+    with naming(word, source.listing()):
         store = source.store(reference.place_url)
         found = selection.find(store, reference, datetime.now(UTC), source.cluster)
         try:
@@ -163,7 +163,7 @@ def _sidecar_of(path: Path) -> Sidecar | None:
     return sidecar
 
 
-def _reference(source: Source) -> Reference:
+def reference_of(source: Source) -> Reference:
     """Parse the typed path or URL. Raises UsageError if it does not name a snapshot."""
     word = source.word
     url = word if "://" in word else f"file://{quote(str(Path(word).absolute()))}"
@@ -192,7 +192,7 @@ def opened(store: Store, found: selection.Found, identities: Sequence[Any], tell
 
 
 @contextlib.contextmanager
-def _naming(word: str, listing: str) -> Iterator[None]:
+def naming(word: str, listing: str) -> Iterator[None]:
     """Convert errors so that they name the snapshot as typed and suggest the command that lists the alternatives."""
     look = NextStep(listing, "look for another snapshot")
     with told([look]):

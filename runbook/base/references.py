@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from runbook.base.drill_references import DRILL
+from runbook.base.object_references import OBJECTS
 from runbook.base.recovery_references import RECOVERY
 from runbook.base.usage_references import USAGE
 
 ERRORS: Mapping[str, tuple[str, str]] = {
     **USAGE,
     **DRILL,
+    **OBJECTS,
     **RECOVERY,
     "absent-node-behind": (
         "The run continued without a node, and that node's steps are still pending.",
@@ -215,10 +217,6 @@ ERRORS: Mapping[str, tuple[str, str]] = {
     "nothing-to-return-to": (
         "There is no restored data to return to.",
         "`--to-restored` works only after `runbook rollback --discard-writes`.",
-    ),
-    "options-exclude-each-other": (
-        "Two options cannot be used together.",
-        "Leave one of them out.",
     ),
     "origin-invalid": (
         "An option about the origin of the snapshot is invalid.",

@@ -21,6 +21,10 @@ USAGE: Mapping[str, tuple[str, str]] = {
         "The question was not answered with yes.",
         "Type the command again when you are sure.",
     ),
+    "options-exclude-each-other": (
+        "Two options cannot be used together.",
+        "Leave one of them out.",
+    ),
     "output-unwritable": (
         "Standard output cannot be written, for example because the disk is full.",
         "Send the output to a place with room, then repeat the command.",

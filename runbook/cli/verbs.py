@@ -20,6 +20,7 @@ HELPERS = {
     "known_names",
     "log_options",
     "main",
+    "object_options",
     "options",
     "output",
     "verbs",

@@ -31,6 +31,7 @@ __all__ = [
     "load_backup",
     "load_drill",
     "load_fleet",
+    "load_hosts",
     "load_with_warnings",
     "parse_duration",
     "pinned_differences",
@@ -67,6 +68,13 @@ def read_backup(data: bytes, file: Path) -> tuple[Backup, tuple[Problem, ...]]:
     """Build a backup plan from the file's bytes, and return its warnings too. Raises PlanErrors like ``load``."""
     values, hints = _checked(data, file, BACKUP)
     return backup.build(values, file, data, file.parent.absolute()), hints
+
+
+def load_hosts(path: Path) -> Plan:
+    """Load the hosts of a restore plan or a backup plan. Raises PlanErrors like ``load``."""
+    data = _bytes(path)
+    is_backup = _checked(data, path, "")[0]["kind"] == BACKUP
+    return read_backup(data, path)[0].hosts if is_backup else read(data, path)[0]
 
 
 def load_drill(path: Path) -> tuple[Drill, tuple[Problem, ...]]:

@@ -16,7 +16,8 @@ class RestoreNeeded(Check):
     """The cluster needs a restore."""
 
     advice = (
-        "Restore only to undo a mistake, such as deleted objects. To replace one member, join it to the cluster again."
+        "Restore only to undo a mistake, such as deleted objects. To get one object back, use "
+        "`runbook snapshot extract`. To replace one member, join it to the cluster again."
     )
     at_first = True
     severity, order = Severity.WARNS, 29
@@ -44,7 +45,8 @@ class RestoreNeeded(Check):
             "all changes since the snapshot"
         )
         do = (
-            "restore only to undo a mistake, such as deleted objects. To replace one member instead: "
+            "restore only to undo a mistake, such as deleted objects. To get one object back without an outage: "
+            "`runbook snapshot extract`. To replace one member instead: "
             "`etcdctl member remove`, then `kubeadm join --control-plane`"
         )
         yield self.warns("", saw, do)

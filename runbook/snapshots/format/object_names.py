@@ -20,6 +20,12 @@ _OTHER_NAMES = {
     "serviceaccounts": ("sa",),
     "persistentvolumes": ("pv",),
     "persistentvolumeclaims": ("pvc",),
+    "pods": ("po",),
+    "cronjobs": ("cj",),
+    "horizontalpodautoscalers": ("hpa",),
+    "poddisruptionbudgets": ("pdb",),
+    "networkpolicies": ("netpol",),
+    "storageclasses": ("sc",),
     "customresourcedefinitions": ("crd",),
 }
 

@@ -23,7 +23,7 @@ _NAMES = 100_000
 _ALIKE = 20_000
 """At most this many names of the wanted kinds are compared with the wanted keys."""
 _SPECIAL = frozenset([b"leases", b"persistentvolumes", b"namespaces"])
-_ENCRYPTED = re.compile(rb"k8s:enc:([a-z0-9-]{1,32}):(v[0-9]{1,2}):([^:\x00-\x1f\x7f]{1,253}):")
+ENCRYPTED = re.compile(rb"k8s:enc:([a-z0-9-]{1,32}):(v[0-9]{1,2}):([^:\x00-\x1f\x7f]{1,253}):")
 """The beginning of a value that an API server encrypted: provider, version, and the name of the key or KMS plugin."""
 
 
@@ -167,7 +167,7 @@ class _Pass:
     def _encrypted(self, place: bytes, head: bytes, end: int) -> None:
         """Count a value that begins with the encryption prefix. Elsewhere in a value, the prefix means nothing."""
         start = value_at(head, end)
-        found = _ENCRYPTED.match(head, start) if start else None
+        found = ENCRYPTED.match(head, start) if start else None
         if found:
             provider, version, key = (g.decode("utf-8", "replace") for g in found.groups())
             name = f"kms {version}" if provider == "kms" else provider

@@ -1,0 +1,80 @@
+"""Open the sources of ``extract`` and ``diff``: a file, a stored snapshot, or the cluster of a plan."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import IO
+
+from runbook.backup import verify
+from runbook.backup.arguments import Source, Tell
+from runbook.base.errors import Refused
+from runbook.hosts.connecting import enter_lab
+from runbook.hosts.upload import SourceTrouble
+from runbook.model.plan import Plan
+from runbook.model.snapshot_url import SEALED
+from runbook.model.step import Binding, Target
+from runbook.planfile import load as planfile
+from runbook.snapshots import scratch, selection
+from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.format.integrity import inspect_file
+from runbook.snapshots.format.trailer import NotASnapshot
+from runbook.snapshots.objects.encryption import EncryptionKey
+from runbook.snapshots.objects.index import Index, Wanted
+from runbook.snapshots.recovery.disks import host_disks
+from runbook.snapshots.recovery.rebuild import opened
+from runbook.snapshots.wal.remote_reader import Unreadable
+
+
+@contextlib.contextmanager
+def indexed(source: Source, wanted: Wanted, keys: Sequence[EncryptionKey]) -> Iterator[Index]:
+    """Yield the wanted keys of a source. Copies have no name, and end with the block. Raises RunbookError."""
+    with contextlib.ExitStack() as held:
+        with verify.naming(source.word, source.listing()):
+            if "://" not in source.word and source.word.endswith((".yaml", ".yml")):
+                file = held.enter_context(scratch.room(0))
+                name = _copy_cluster(planfile.load_hosts(Path(source.word)), file, source.tell)
+            else:
+                name, path = _snapshot(source, held)
+                file = held.enter_context(path.open("rb"))
+            try:
+                index = Index(name, opened(file), wanted, keys)
+            except NotBolt as error:
+                raise NotASnapshot(f"{name}: the database {error}") from error
+        source.tell(f"{name}: revision {index.revision}")
+        yield index
+
+
+def _snapshot(source: Source, held: contextlib.ExitStack) -> tuple[str, Path]:
+    name, path = source.word, Path(source.word)
+    if "://" in name or name.endswith(SEALED):
+        reference = verify.reference_of(source)
+        store = source.store(reference.place_url)
+        found = selection.find(store, reference, datetime.now(UTC), source.cluster)
+        name, path = found.name, held.enter_context(verify.opened(store, found, source.identities, source.tell))
+    if not inspect_file(path, allow_missing_trailer=True, shown=name).has_trailer:
+        source.tell(f"warning: {name} has no checksum at its end, so damage may go unnoticed")
+    return name, path
+
+
+def _copy_cluster(plan: Plan, out: IO[bytes], tell: Tell) -> str:
+    """Copy the database of the member that is furthest ahead, and return its name for messages."""
+    enter_lab(plan)
+    failures = []
+    with host_disks([Target(plan, Binding(), node) for node in plan.nodes]) as disks:
+        for disk in sorted(disks, key=lambda disk: (-disk.revision, -disk.applied)):
+            try:
+                if disk.silent:
+                    raise Unreadable(disk.why)
+                tell(f"copying the database of {disk.name}")
+                out.truncate(out.seek(0))
+                disk.copy_database(out)
+            except (Unreadable, SourceTrouble, NotBolt) as error:
+                failures.append(f"{disk.name}: {'the database ' if isinstance(error, NotBolt) else ''}{error}")
+                continue
+            if not disk.has_quorum():
+                tell(f"warning: {disk.name} did not confirm a quorum, so its database may lack the newest writes")
+            return f"member {disk.name}"
+    raise Refused("; ".join(failures), reference="member-data-unreadable")

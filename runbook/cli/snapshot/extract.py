@@ -1,0 +1,37 @@
+"""Print objects of a snapshot as YAML."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from runbook.base.text import as_json
+from runbook.cli.log_options import logged
+from runbook.cli.snapshot.object_options import Request, shared_options
+from runbook.cli.snapshot.output import tell
+from runbook.snapshots.objects.extraction import extract as work
+from runbook.view import objects as view
+
+
+@click.command(epilog="Example: runbook snapshot extract etcd.db deployment/shop/web -o web.yaml")
+@click.argument("source")
+@click.option("--raw", is_flag=True, help="Strip no field, and leave no object out.")
+@click.option("--skip-unreadable", is_flag=True, help="Leave out objects that cannot be decrypted or decoded.")
+@shared_options
+@logged
+def extract(source: str, raw: bool, skip_unreadable: bool, **options: Any) -> None:
+    """Print objects of a snapshot as YAML for `kubectl apply`. No cluster is changed.
+
+    SOURCE is a file, STORE/NAME, STORE?latest=verified, or a plan (*.yaml) for its cluster's current data.
+    OBJECT is KIND/NAMESPACE/NAME, KIND/NAME or /KEY.
+    """
+    request = Request(**options)
+    if not (request.names or request.namespace):
+        raise click.UsageError("give objects, such as deployment/shop/web, or --namespace")
+    with request.opened(source) as (index,):
+        found = work(index, raw=raw, show_secrets=request.unmasked, skip_unreadable=skip_unreadable)
+        document = view.as_list(found) | {"source": index.name, "revision": index.revision}
+        request.deliver(f"{as_json(document, 2)}\n" if request.output == "json" else view.as_yaml(found))
+    for note in view.notes(found):
+        tell(note)

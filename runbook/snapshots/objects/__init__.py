@@ -1,0 +1,1 @@
+"""Kubernetes objects in a database: find, decrypt, decode, clean and compare them."""

@@ -1,0 +1,91 @@
+"""Strip the fields that keep an object from being created again, and mask the values of Secrets."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from runbook.snapshots.format.object_names import kind_of
+from runbook.snapshots.objects.decoding import Json
+
+Field = tuple[str, ...]
+MASK = "<masked>"
+"""Not base64, so an API server refuses a masked Secret instead of overwriting the real one."""
+ANNOTATIONS = ("metadata", "annotations")
+SENSITIVE = (("data",), ("stringData",), ANNOTATIONS)
+"""Of a Secret. kubectl, kapp and others copy the data into annotations."""
+BOOKKEEPING = (
+    *(("metadata", name) for name in ("resourceVersion", "generation", "managedFields", "selfLink")),
+    (*ANNOTATIONS, "kubectl.kubernetes.io/last-applied-configuration"),
+)
+_LIFE = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences")
+"""The garbage collector deletes an object whose owner has a new uid."""
+_BY_KIND: dict[str, tuple[Field, ...]] = {
+    "pods": (("spec", "nodeName"), ("spec", "ephemeralContainers")),
+    "secrets": ((*ANNOTATIONS, "kubernetes.io/service-account.uid"),),
+    "persistentvolumes": (("spec", "claimRef", "uid"), ("spec", "claimRef", "resourceVersion")),
+    "persistentvolumeclaims": (
+        (*ANNOTATIONS, "pv.kubernetes.io/bind-completed"),
+        (*ANNOTATIONS, "pv.kubernetes.io/bound-by-controller"),
+    ),
+}
+
+
+def at(body: Any, path: Field) -> Any:
+    """Return a field; None if it does not exist."""
+    for name in path:
+        body = body.get(name) if isinstance(body, dict) else None
+    return body
+
+
+def step(name: str) -> str:
+    """Return a field's name as a part of a path, in the notation of jq."""
+    return f".{name}" if name.isidentifier() else f"[{json.dumps(name)}]"
+
+
+def strip(body: Json, paths: Iterable[Field]) -> list[str]:
+    """Remove fields, and return the paths of those that existed."""
+    stripped = []
+    for path in paths:
+        if isinstance(parent := at(body, path[:-1]), dict) and path[-1] in parent:
+            del parent[path[-1]]
+            stripped.append("".join(map(step, path)).removeprefix("."))
+    if at(body, ANNOTATIONS) == {}:
+        del body["metadata"]["annotations"]
+    return stripped
+
+
+def assigned(key: bytes, body: Json) -> Iterator[Field]:
+    """Yield the fields that the cluster assigned to an object, and assigns again."""
+    kind = kind_of(key)
+    yield from (*(("metadata", name) for name in _LIFE), *BOOKKEEPING, *_BY_KIND.get(kind, ()))
+    # The status of a custom resource may be ordinary data.
+    if kind.partition(".")[2] in ("", "apiextensions.k8s.io", "apiregistration.k8s.io"):
+        yield ("status",)
+    if kind == "services" and at(body, ("spec", "clusterIP")) != "None":
+        yield from (("spec", "clusterIP"), ("spec", "clusterIPs"))
+    if kind == "jobs" and not at(body, ("spec", "manualSelector")):
+        yield ("spec", "selector")
+        for name in ("controller-uid", "batch.kubernetes.io/controller-uid"):
+            yield from (("metadata", "labels", name), ("spec", "template", "metadata", "labels", name))
+
+
+def is_secret(key: bytes, body: Json) -> bool:
+    """Return True for a Secret, also below another prefix than /registry."""
+    return kind_of(key) == "secrets" or (body.get("apiVersion"), body.get("kind")) == ("v1", "Secret")
+
+
+def masked(value: object) -> object:
+    """Return a value's mask. The names in a map stay."""
+    return dict.fromkeys(value, MASK) if isinstance(value, dict) else MASK
+
+
+def mask(secret: Json) -> bool:
+    """Mask a Secret in place. Return False if it has no values."""
+    paths = [path for path in SENSITIVE if at(secret, path)]
+    for path in paths:
+        at(secret, path[:-1])[path[-1]] = masked(at(secret, path))
+    if paths and not secret.get("data"):
+        secret["data"] = MASK  # or else the masked annotations could be applied
+    return bool(paths)

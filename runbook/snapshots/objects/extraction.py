@@ -1,0 +1,91 @@
+"""Choose the objects of ``snapshot extract``, in an order in which they can be applied."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from runbook.base.errors import Refused
+from runbook.base.text import listed
+from runbook.snapshots.format.object_names import RESTLESS, kind_of, matches
+from runbook.snapshots.objects import cleaning
+from runbook.snapshots.objects.decoding import Json
+from runbook.snapshots.objects.index import Index, label
+
+_FIRST = (
+    *("namespaces", "customresourcedefinitions.apiextensions.k8s.io", "priorityclasses", "runtimeclasses"),
+    *("networkpolicies", "serviceaccounts", "secrets", "configmaps", "persistentvolumes", "persistentvolumeclaims"),
+    *("clusterroles", "roles", "clusterrolebindings", "rolebindings", "services"),
+)
+_DERIVED = ("pods", "replicasets", "controllerrevisions", "endpointslices", "jobs")
+"""Their controllers create them again. A Secret or a claim stays even if it has a controller: it may be unique."""
+
+
+@dataclass
+class Extraction:
+    """All maps are by object name. ``left_out`` has the reason: transient, controlled, or an error's reference."""
+
+    objects: dict[str, Json] = field(default_factory=dict)
+    stripped: dict[str, list[str]] = field(default_factory=dict)
+    unknown_fields: dict[str, list[str]] = field(default_factory=dict)
+    left_out: dict[str, str] = field(default_factory=dict)
+    masked: list[str] = field(default_factory=list)
+
+
+def extract(index: Index, *, raw: bool, show_secrets: bool, skip_unreadable: bool) -> Extraction:
+    """Return the wanted objects. With ``raw``, nothing is stripped or left out. Raises Refused."""
+    result, choosy = Extraction(), bool(index.wanted.namespace) and not raw
+    for key in sorted(_keys(index), key=_order):
+        name = label(key)
+        if choosy and key.startswith(RESTLESS):
+            result.left_out[name] = "transient"
+            continue
+        try:
+            found = index.object(key)
+        except Refused as error:
+            if not skip_unreadable:
+                raise Refused(f"{name}: {error.message}", reference=error.reference) from None
+            result.left_out[name] = error.reference
+            continue
+        if choosy and kind_of(key) in _DERIVED and _is_controlled(found.body):
+            result.left_out[name] = "controlled"
+            continue
+        result.objects[name] = found.body
+        result.stripped[name] = [] if raw else cleaning.strip(found.body, cleaning.assigned(key, found.body))
+        if found.unknown:
+            result.unknown_fields[name] = sorted({path[1:] for path, _ in found.unknown})
+        if not show_secrets and cleaning.is_secret(key, found.body) and cleaning.mask(found.body):
+            result.masked.append(name)
+    return result
+
+
+def require_wanted(*indexes: Index) -> None:
+    """Raise Refused if a name or the namespace is in none of the databases, which is probably a typo."""
+    wanted, last = indexes[0].wanted, indexes[-1]
+    missing = [name for name in wanted.names if not any(index.named(name) for index in indexes)]
+    if wanted.namespace and not any(index.live for index in indexes):
+        missing = [f"namespace/{wanted.namespace}"]
+    if missing:
+        where = " or ".join(index.name for index in indexes)
+        lines = (f"{name} is not in {where}{_hint(name, last)}" for name in missing)
+        raise Refused("\n".join(lines), reference="object-not-found")
+
+
+def _hint(name: str, index: Index) -> str:
+    if revisions := [revision for key, revision in index.deleted.items() if matches(name, key)]:
+        return f": it was deleted at revision {max(revisions)}"
+    alike = sorted(other for other in map(label, index.namesakes) if other.endswith(name[name.rindex("/") :]))
+    return f"; similar: {listed(alike[:5])}" if alike else ""
+
+
+def _keys(index: Index) -> set[bytes]:
+    require_wanted(index)
+    return {key for name in index.wanted.names for key in index.named(name)} or set(index.live)
+
+
+def _order(key: bytes) -> tuple[int, bytes]:
+    return (_FIRST.index(kind) if (kind := kind_of(key)) in _FIRST else len(_FIRST)), key
+
+
+def _is_controlled(body: Json) -> bool:
+    owners = body["metadata"].get("ownerReferences")
+    return isinstance(owners, list) and any(cleaning.at(owner, ("controller",)) for owner in owners)

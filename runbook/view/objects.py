@@ -1,0 +1,95 @@
+"""The output of ``snapshot extract`` and ``snapshot diff``."""
+
+from __future__ import annotations
+
+import difflib
+import re
+import textwrap
+from collections import Counter
+from collections.abc import Iterator
+
+import yaml
+
+from runbook.base.text import as_json, listed, printable, visible
+from runbook.snapshots.objects.comparison import Comparison
+from runbook.snapshots.objects.decoding import Json
+from runbook.snapshots.objects.extraction import Extraction
+
+_AMBIGUOUS = re.compile(r"[yYnN]|[-+.0-9][-+.0-9_a-fA-FoOxX]*")
+"""Strings for PyYAML that kubectl may read as a boolean or a number: y, 1e3, 0o7, 089."""
+_WHY = {
+    "transient": "short-lived",
+    "controlled": "a controller creates them again",
+    "object-encrypted": "encrypted; give the right --encryption-config",
+    "object-needs-kms": "encrypted by a KMS plugin",
+    "object-undecodable": "runbook cannot decode the data",
+    "snapshot-invalid": "the entry is damaged",
+}
+
+
+class _Dumper(yaml.SafeDumper):
+    def string(self, text: str) -> yaml.ScalarNode:
+        quoted = _AMBIGUOUS.fullmatch(text) or not _harmless(text)
+        return self.represent_scalar("tag:yaml.org,2002:str", text, '"' if quoted else "|" if "\n" in text else None)
+
+
+_Dumper.add_representer(str, _Dumper.string)
+
+
+def _harmless(text: str) -> bool:
+    return text.replace("\n", "").isprintable()
+
+
+def as_yaml(found: Extraction) -> str:
+    """Return one document for each object, with comments on what it lacks. Control characters are escaped."""
+    documents = []
+    for name, body in found.objects.items():
+        comments = [printable(name)]
+        for title, paths in (("Stripped", found.stripped), ("MISSING, unknown to runbook", found.unknown_fields)):
+            if paths.get(name):
+                comments += textwrap.wrap(f"{title}: {listed(paths[name])}", 118, break_on_hyphens=False)
+        text = yaml.dump(body, Dumper=_Dumper, allow_unicode=True, width=1 << 30)
+        if not _harmless(text):
+            text = yaml.dump(body, Dumper=_Dumper, width=1 << 30)
+        documents.append("".join(f"# {line}\n" for line in comments) + text)
+    return "---\n".join(documents)
+
+
+def as_list(found: Extraction) -> Json:
+    """Return a List that kubectl can apply, with the notes as further keys."""
+    rest = {key: value for key, value in vars(found).items() if key != "objects"}
+    return {"apiVersion": "v1", "kind": "List", "items": list(found.objects.values()), **rest}
+
+
+def notes(found: Extraction) -> Iterator[str]:
+    """Yield what the responder must know, even if the objects go into a pipe."""
+    if stripped := dict.fromkeys(path for paths in found.stripped.values() for path in paths):
+        yield f"Stripped (--raw keeps them): {listed(stripped)}"
+    for reason in dict.fromkeys(found.left_out.values()):
+        kinds = Counter(name.partition("/")[0] or name for name, why in found.left_out.items() if why == reason)
+        yield f"Left out ({_WHY[reason]}): {listed(f'{kind}: {count}' for kind, count in kinds.items())}"
+    for name, paths in found.unknown_fields.items():
+        yield f"warning: {name} lacks fields that this version of runbook does not know: {listed(paths)}"
+    if found.masked:
+        yield "Secrets are masked, and cannot be applied. For their values, add -o FILE or --show-secrets."
+
+
+def differences(found: Comparison) -> str:
+    """Return one line for each object and each changed field, and the totals."""
+    lines = [*(f"- {name}" for name in found.removed), *(f"+ {name}" for name in found.added)]
+    for change in found.changed:
+        lines += [f"~ {change.object}", *(f"    {line}" for one in change.fields for line in _field(one))]
+        if change.unreadable:
+            lines.append(f"    the stored bytes differ: {_WHY[change.unreadable]} ({change.unreadable})")
+    totals = f"{len(found.removed)} removed, {len(found.added)} added, {len(found.changed)} changed"
+    ignored = f", {found.ignored} with routine changes (--all shows them)" if found.ignored else ""
+    return visible("\n".join([*lines, f"{totals}, {found.unchanged} unchanged{ignored}\n"]))
+
+
+def _field(one: Json) -> list[str]:
+    old, new = one.get("before"), one.get("after")
+    if isinstance(old, str) and isinstance(new, str) and "\n" in old and "\n" in new:
+        lines = list(difflib.unified_diff(old.split("\n"), new.split("\n"), n=1, lineterm=""))
+        return [f"{one['path']}:", *(f"  {line}" for line in lines[2:])]
+    old, new = (as_json(one[side]) if side in one else "(none)" for side in ("before", "after"))
+    return [f"{one['path']}: {old} -> {new}"]

@@ -1,0 +1,194 @@
+"""Kubernetes judges `snapshot extract`: by its published samples, and by a real API server with a real kubectl."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import json
+import os
+import re
+import shutil
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from runbook.drill import level_api, programs
+from runbook.lab.guest.jsonhttp import Client
+from runbook.snapshots.objects.decoding import Json, decode, table
+from tests import kubernetes_types
+from tests.lab.kit import Desk
+from tests.support.members import Member, cluster
+from tests.support.objects import answer, leaves, typed
+
+pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
+needs_go = pytest.mark.skipif(not shutil.which("go"), reason="needs Go")
+SHOP = Path(__file__).parents[1] / "support/samples/shop.yaml"
+ENCRYPTED = {"secrets": "aescbc", "configmaps": "secretbox", "widgets.example.com": "aesgcm"}
+STALE = ("batch.v2alpha1.", "discovery.k8s.io.v1alpha1.", "core.v1.EphemeralContainers.", "batch.v1.JobTemplate.")
+"""1.22 still has samples of these types, but not the types."""
+NAMESPACE = "etcdstoragepathtestnamespace"
+
+
+@needs_go
+def test_the_committed_table_is_the_generated_one() -> None:
+    assert kubernetes_types.generate() == table()
+
+
+@needs_go
+@pytest.mark.parametrize("version", kubernetes_types.VERSIONS)
+def test_the_samples_of_kubernetes(version: str) -> None:
+    """k8s.io/api has each kind with every field filled, as protobuf and as JSON."""
+    count = 0
+    for path in kubernetes_types.module("api", version).glob("testdata/HEAD/*.pb"):
+        if path.name.startswith(STALE):
+            continue
+        expected = json.loads(path.with_suffix(".json").read_bytes())
+        if "name" in expected.get("metadata", {}):  # the others are options of requests
+            found = decode(path.read_bytes())
+            assert (leaves(found.body), found.unknown) == (leaves(expected), []), path.name
+            count += 1
+    print(f"{version}: {count} samples")
+    assert count > 100
+
+
+class Api:
+    """A real API server with all API versions, and without controllers."""
+
+    def __init__(self, member: Member) -> None:
+        self.member, box = member, member.box
+        self.config = box.directory / "encryption.json"
+        entries = [
+            {"resources": [kind], "providers": [{provider: {"keys": [{"name": "one", "secret": secret}]}}]}
+            for kind, provider in ENCRYPTED.items()
+            for secret in [base64.b64encode(os.urandom(32)).decode()]
+        ]
+        header = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration"}
+        self.config.write_text(json.dumps({**header, "resources": entries}))
+        self.program, tls = programs.apiserver(None), box.credentials()
+        self.client = Client(
+            level_api.start(box, tls, self.program.path, member.url, self.config, locked=False), tls, 60
+        )
+
+    def kubectl(self, *words: object, text: str = "", code: int = 0) -> str:
+        argv = ["kubectl", "--kubeconfig=kubeconfig", "--cache-dir=cache", *map(str, words)]
+        done = subprocess.run(argv, input=text, cwd=self.member.box.directory, capture_output=True, text=True)
+        assert done.returncode == code, done.stderr
+        return done.stdout
+
+    def resources(self) -> Iterator[tuple[str, str, Json]]:
+        """Yield group, version and description of each resource that is stored."""
+        groups = self.client.request("GET", "/apis")[1]["groups"]
+        for group, version in [("", "v1"), *((g["name"], v["version"]) for g in groups for v in g["versions"])]:
+            listed = self.client.request("GET", f"/apis/{group}/{version}" if group else "/api/v1")[1]
+            yield from ((group, version, one) for one in listed.get("resources", ()) if "watch" in one["verbs"])
+
+    def open_shop(self) -> None:
+        definition, _, rest = SHOP.read_text().partition("\n---\n")
+        self.kubectl("apply", "-f-", text=definition)
+        self.kubectl("wait", "--for=condition=Established", "crd/widgets.example.com")
+        self.kubectl("apply", "-f-", text=rest)
+
+    def lose(self, keys: set[str]) -> None:
+        """No controller removes finalizers here, so objects are deleted in etcd."""
+        for key in keys:
+            self.member.delete(key)
+
+
+@pytest.fixture
+def api(monkeypatch: pytest.MonkeyPatch) -> Iterator[Api]:
+    if not (programs.cached_apiserver().exists() and shutil.which("kubectl")):
+        pytest.skip("needs kubectl and `make kube-apiserver`")
+    flags = [flag for flag in level_api.FLAGS if not re.match("--etcd-.*file", flag)]
+    gates = "--feature-gates=AllAlpha=true,AllBeta=true,CBORServingAndStorage=false,StorageVersionAPI=false"
+    monkeypatch.setattr(level_api, "FLAGS", (*flags, "--runtime-config=api/all=true", gates))
+    with cluster(1, "3.5", "--unsafe-no-fsync") as (member,):
+        made = Api(member)
+        with contextlib.closing(made.client):
+            yield made
+
+
+def stubs(version: str) -> dict[tuple[str, ...], Any]:
+    """Return a valid object of each resource, from Kubernetes' own test of its storage."""
+    go = (kubernetes_types.module("kubernetes", f"v{version}") / "test/integration/etcd/data.go").read_text()
+    go = go.replace("` + image + `", "busybox").replace("` + namespace + `", NAMESPACE)
+    found = re.findall(r'gvr\("([^"]*)", "(\w+)", "(\w+)"\)(?:: |\] = StorageData)\{[^`]*?Stub: +`(.*?)`,', go, re.S)
+    return {tuple(one[:3]): json.loads(re.sub(r"` \+\s+`", "", one[3])) for one in found}
+
+
+@needs_go
+def test_every_kind_is_what_kubectl_prints_and_can_be_applied(api: Api) -> None:
+    known, made, names = stubs(api.program.version), [], []
+    api.kubectl("create", "namespace", NAMESPACE)
+    api.kubectl("create", "serviceaccount", "default", "-n", NAMESPACE)
+    for group, version, resource in api.resources():
+        body = known[group, version, resource["name"]]
+        body |= {"apiVersion": f"{group}/{version}".lstrip("/"), "kind": resource["kind"]}
+        place = [NAMESPACE] if resource["namespaced"] else []
+        body["metadata"] |= {"namespace": NAMESPACE} if place else {}
+        if (name := "/".join([body["kind"], *place, body["metadata"]["name"]])) not in names:
+            made.append(body)
+            names.append(name)
+    api.kubectl("create", "--validate=false", "-f-", text="".join(map(json.dumps, made)))
+    api.kubectl("wait", "--for=condition=Established", "crd", "--all")
+    words = ("extract", api.member.snapshot(), *names, "--encryption-config", api.config, "--show-secrets")
+    assert assert_as_kubectl_prints(api, typed(*words, "--raw").stdout) == len(names) > 70
+    clean = typed(*words).stdout
+    endings = tuple(name[name.index("/") :] for name in names)
+    api.lose({key for key in api.member.keys() if key.endswith(endings)})  # noqa: SIM118
+    api.kubectl("apply", "-f-", text=re.sub(r"nodePort: \d+", "nodePort: 0", clean))  # etcd did not release the port
+    print(f"{len(names)} objects of {len({body['kind'] for body in made})} kinds")
+
+
+def assert_as_kubectl_prints(api: Api, text: str) -> int:
+    printed = json.loads(api.kubectl("get", "-f-", "-ojson", "--show-managed-fields", text=text))["items"]
+    for ours, theirs in zip(yaml.safe_load_all(text), printed, strict=True):
+        assert leaves(ours) == leaves(theirs), ours["kind"]
+    return len(printed)
+
+
+def test_a_lost_namespace_is_applied_again(api: Api, tmp_path: Path) -> None:
+    api.open_shop()
+    before, keys = api.member.snapshot(), ("--encryption-config", api.config)
+    assert all(f"k8s:enc:{provider}:".encode() in before.read_bytes() for provider in ENCRYPTED.values())
+    others = ("crd/widgets.example.com", "pv/shop")
+    for wanted in (("-n", "shop"), others):
+        assert_as_kubectl_prints(api, typed("extract", before, *wanted, *keys, "--raw", "--show-secrets").stdout)
+    for how in ((), ("--server-side", "--force-conflicts")):
+        api.kubectl("apply", *how, "-f-", text=typed("extract", before, "secret/shop/db", *keys).stdout, code=1)
+    api.kubectl("apply", "-f-", text=typed("extract", before, *others, "--output=json").stdout)
+
+    lost = {key for key in api.member.keys() if "/shop/" in key} | {"/registry/namespaces/shop"}  # noqa: SIM118
+    api.lose(lost)
+    assert len(answer("diff", before, api.member.snapshot(), "-n", "shop")["removed"]) == len(lost) > 10
+    typed("extract", before, "-n", "shop", *keys, "-o", tmp_path / "shop.yaml")
+    api.kubectl("apply", "-f", tmp_path / "shop.yaml")
+
+    after = api.member.snapshot()
+    assert typed("extract", after, "-n", "shop", *keys, "--show-secrets").stdout == (tmp_path / "shop.yaml").read_text()
+    assert answer("diff", before, after, "-n", "shop", *keys)["removed"] == ["pods/shop/web-1"]
+
+
+def test_a_snapshot_against_the_living_cluster(desk: Desk, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    (scratch := tmp_path / "scratch").mkdir()
+    monkeypatch.setenv("TMPDIR", str(scratch))
+    desk.put("/registry/configmaps/shop/a", json.dumps({"metadata": {}, "data": {"a": "1"}}))
+    desk.lab.snapshot(desk.snapshot)
+    desk.put("/registry/configmaps/shop/a", json.dumps({"metadata": {}, "data": {"a": "2"}}))
+    plan, backup = desk.write_plan(), tmp_path / "backup.yaml"
+    document = yaml.safe_load(plan.read_text())
+    spec = {key: document["spec"][key] for key in ("nodes", "ssh")} | {"store": {"url": f"file://{tmp_path}"}}
+    backup.write_text(yaml.safe_dump(document | {"kind": "EtcdBackup", "spec": spec}))
+
+    def compared(source: Path) -> str:
+        found = json.loads(desk.runbook("snapshot", "diff", desk.snapshot, source, "-nshop", "--output=json").stdout)
+        assert [one["fields"] for one in found["changed"]] == [[{"path": "data.a", "before": "1", "after": "2"}]]
+        return str(found["b"]["source"])
+
+    compared(backup)
+    desk.lab.crash("m1")
+    assert "m1" not in compared(plan)
+    assert not list(scratch.iterdir())

@@ -1,0 +1,1 @@
+"""Snapshots built from a log, judged by real etcd servers."""

@@ -1,0 +1,229 @@
+"""`snapshot extract` and `snapshot diff` on made objects. In tests/lab/test_objects.py, Kubernetes is the judge."""
+
+from __future__ import annotations
+
+import base64
+import json
+import random
+from pathlib import Path
+
+import pyrage
+import pytest
+import yaml
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from nacl.secret import SecretBox
+
+from runbook.base.errors import Refused, Unavailable
+from runbook.drill import programs
+from runbook.snapshots.objects.cleaning import MASK
+from runbook.snapshots.objects.decoding import decode
+from tests.support.golden import golden
+from tests.support.members import b64, cluster
+from tests.support.objects import answer, typed
+from tests.support.snapshot_file import keyspace, snapshot, text
+from tests.support.store import Shelf
+
+DB, PASSWORD, KEY = "secrets/shop/db", "hunter2-hunter2", bytes(range(32))
+
+
+def protobuf(kind: bytes, body: bytes) -> bytes:
+    return b"k8s\0" + text(1, text(1, b"v1") + text(2, kind)) + text(2, body)
+
+
+def secret(password: str = PASSWORD, more: bytes = b"") -> bytes:
+    pair = text(1, b"password") + text(2, password.encode())
+    metadata = text(1, b"db") + text(2, b"") + text(5, b"uid") + text(8, b"\x08\x3c") + text(12, pair)
+    return protobuf(b"Secret", text(1, metadata) + text(2, pair) + b"\x28\0" + more)
+
+
+def made(**body: object) -> bytes:
+    return json.dumps({"metadata": {}, **body}).encode()
+
+
+def saved(*writes: tuple[str, bytes | None], name: str = "a.db") -> Path:
+    history = [(number, f"/registry/{key}".encode(), value) for number, (key, value) in enumerate(writes, 2)]
+    Path(name).write_bytes(snapshot(keyspace(history)))
+    return Path(name)
+
+
+@pytest.fixture(autouse=True)
+def _own_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("runbook.base.process.hurry", lambda *_: None)
+
+
+def test_the_newest_value_is_decoded_and_stripped() -> None:
+    file = saved((DB, secret("old")), (DB, None), (DB, secret()), ("secrets/other/db", secret("other")))
+    found = answer("extract", file, "Secret/shop/db", "--show-secrets")
+    metadata = {"name": "db", "annotations": {"password": PASSWORD}}
+    body = {"apiVersion": "v1", "kind": "Secret", "data": {"password": b64(PASSWORD)}, "immutable": False}
+    assert found["items"] == [{**body, "metadata": metadata}]
+    own = {"uid": "uid", "creationTimestamp": "1970-01-01T00:01:00Z", "resourceVersion": "4"}
+    assert found["stripped"] == {DB: [f"metadata.{name}" for name in own]}
+    assert answer("extract", file, DB, "--raw", "--show-secrets")["items"][0]["metadata"] == metadata | own
+
+
+@pytest.mark.parametrize("output", ["text", "json"])
+@pytest.mark.parametrize(
+    "words", [f"extract a.db {DB}", "extract a.db -n shop --raw", "diff a.db b.db --all", "diff empty.db a.db"]
+)
+def test_a_secret_is_masked_unless_it_is_asked_for(words: str, output: str) -> None:
+    for name, value in (("a.db", secret()), ("b.db", secret("new")), ("empty.db", made())):
+        saved((DB, value), name=name)
+    command = (*words.split(), f"--output={output}")
+    said = typed(*command, "--log-file=log").output + typed(*command, "-o", "out", "--log-file=log").output
+    assert MASK in said
+    for form in (PASSWORD, b64(PASSWORD)):
+        assert form not in said + Path("log").read_text()
+        assert form in Path("out").read_text()
+    assert typed(*command, "--show-secrets").stdout == Path("out").read_text()
+    assert Path("out").stat().st_mode & 0o777 == 0o600
+
+
+def config(provider: str, key: bytes) -> str:
+    keys = [{"name": "one", "secret": base64.b64encode(key).decode()}]
+    file = Path(f"{key[1]}.json")
+    file.write_text(json.dumps({"resources": [{"providers": [{provider: {"keys": keys}}, {"identity": {}}]}]}))
+    return f"--encryption-config={file}"
+
+
+def encrypted(provider: str, value: bytes) -> bytes:
+    pad = 16 - len(value) % 16
+    cbc = Cipher(algorithms.AES(KEY), modes.CBC(bytes(16))).encryptor().update(value + bytes([pad]) * pad)
+    gcm = AESGCM(KEY).encrypt(bytes(12), value, f"/registry/{DB}".encode())
+    data = {"aescbc": bytes(16) + cbc, "aesgcm": bytes(12) + gcm, "secretbox": bytes(SecretBox(KEY).encrypt(value))}
+    return f"k8s:enc:{provider}:v1:one:".encode() + data[provider]
+
+
+@pytest.mark.parametrize("provider", ["aescbc", "aesgcm", "secretbox"])
+def test_encrypted_values(provider: str) -> None:
+    file, plain = saved((DB, encrypted(provider, secret()))), saved((DB, secret()), name="b.db")
+    wrong, right = config(provider, bytes(32)), config(provider, KEY)
+    for keys in ((), (wrong,)):
+        assert answer("extract", file, DB, *keys, code=3)["reference"] == "object-encrypted"
+    assert answer("extract", file, DB, wrong, right)["items"] == answer("extract", plain, DB)["items"]
+    assert answer("diff", file, plain)["changed"] == [{"object": DB, "fields": [], "unreadable": "object-encrypted"}]
+    assert answer("diff", file, plain, right)["changed"] == []
+
+
+def test_a_namespace_is_ordered_and_has_only_what_is_needed() -> None:
+    owned = made(metadata={"ownerReferences": [{"controller": True}]}, status={"a": 1})
+    names = ("pods/shop/a", "a.io/apps/shop/a", "secrets/shop/a", "events/shop/a", "pods/shop2/shop", "minions/shop")
+    others = (("namespaces/shop", made()), (DB, b"k8s:enc:kms:v2:vault:x"), ("pods/shop/bare", made()))
+    words = ("extract", saved(*((name, owned) for name in names), *others), "-n", "shop")
+    assert answer(*words, code=3)["reference"] == "object-needs-kms"
+    found = answer(*words, "--skip-unreadable")
+    assert list(found["stripped"]) == ["namespaces/shop", "secrets/shop/a", "apps.a.io/shop/a", "pods/shop/bare"]
+    assert found["left_out"] == {"pods/shop/a": "controlled", "events/shop/a": "transient", DB: "object-needs-kms"}
+    golden(typed(*words, "--skip-unreadable").output)
+
+
+def test_the_group_chooses_between_kinds_of_one_name() -> None:
+    file = saved(("services/specs/a/b", made(n=1)), ("knative.dev/services/a/b", made(n=2)))
+    for name, number in (("service/a/b", 1), ("services.knative.dev/a/b", 2), ("/registry/services/specs/a/b", 1)):
+        assert [item["n"] for item in answer("extract", file, name)["items"]] == [number]
+
+
+def test_a_field_of_a_newer_kubernetes_is_never_dropped_silently() -> None:
+    file = saved((DB, secret(more=text(99, b"new"))))
+    assert answer("extract", file, DB)["unknown_fields"] == {DB: ["#99"]}
+    assert answer("diff", file, saved((DB, secret()), name="b.db"))["changed"][0]["unreadable"] == "object-undecodable"
+
+
+def test_yaml_is_exact_and_safe_for_a_terminal() -> None:
+    data = ["\x1b]52;\a", "a\u202eb", "\x85", " a\n b \n\n", "grün", "1e3", "y"]
+    printed = typed("extract", saved(("pods/a/b\nkind: \x1b", made(data=data))), "-n", "a").stdout
+    assert yaml.safe_load(printed) == {"metadata": {}, "data": data}
+    assert printed.replace("\n", "").isprintable()
+    assert {'"1e3"', '"y"'} < set(printed.split())
+
+
+def test_differences() -> None:
+    a, b = {"name": "a"}, {"name": "b"}
+    old = [(f"pods/shop/{name}", made()) for name in ("same", "gone", "status")]
+    old += [("pods/shop/web", made(env=[b], order=[a, b], file="1\n2\n", flag=0))]
+    new = [("pods/shop/gone", None), ("pods/shop/status", made(status=1)), ("leases/a/b", made()), (DB, secret())]
+    new += [("pods/shop/web", made(env=[a, b], order=[b, a], file="1\n3\n", flag=False))]
+    words = ("diff", saved(*old), saved(*old, *new, name="b.db"))
+    found, everything = answer(*words), answer(*words, "--all")
+    assert [found[key] for key in ("added", "removed", "unchanged", "ignored")] == [[DB], ["pods/shop/gone"], 1, 2]
+    paths = [one["path"] for change in found["changed"] for one in change["fields"]]
+    assert paths == ["env[name=a]", "order[0].name", "order[1].name", "file", "flag"]
+    assert (len(everything["added"]), len(everything["changed"])) == (2, 2)
+    assert answer(*words, "pod/shop/gone")["added"] == []
+    golden(typed(*words).output)
+
+
+@pytest.mark.parametrize(
+    ("words", "code", "reference"),
+    [
+        ("extract a.db", 2, "wrong-usage"),
+        ("extract a.db db", 2, "wrong-usage"),
+        (f"extract a.db {DB} -n shop", 2, "wrong-usage"),
+        (f"extract a.db {DB} -o yaml", 2, "wrong-usage"),
+        (f"extract a.db {DB} -o a.db", 2, "file-exists"),
+        (f"extract a.db {DB} -o no/out", 2, "file-unwritable"),
+        (f"extract a.db {DB} --encryption-config keys", 2, "encryption-config-invalid"),
+        (f"extract a.db {DB} pod/a/gone -o out", 3, "object-not-found"),
+        ("extract a.db secret/db", 3, "object-not-found"),
+        ("extract a.db pod/a/cut", 3, "object-undecodable"),
+        ("extract a.db pod/a/new", 3, "object-undecodable"),
+        (f"extract damaged.db {DB}", 3, "snapshot-invalid"),
+        ("diff a.db a.db -n shpo", 3, "object-not-found"),
+        ("diff a.db missing.db", 3, "snapshot-invalid"),
+        ("diff a.db missing.yaml", 2, "plan-invalid"),
+    ],
+)
+def test_refusals(words: str, code: int, reference: str) -> None:
+    odd = (("pods/a/gone", None), ("pods/a/cut", secret()[:-3]), ("pods/a/new", protobuf(b"New", b"")))
+    file = saved((DB, secret()), ("pods/a/gone", made()), *odd)
+    Path("damaged.db").write_bytes(file.read_bytes().replace(b"hunter", b"Hunter"))
+    Path("keys").write_text(f"secret: {PASSWORD}: [")
+    found = answer(*words.split(), code=code)
+    assert (found["reference"], bool(found["next"]), Path("out").exists()) == (reference, True, False)
+    assert PASSWORD not in str(found)
+
+
+def test_a_damaged_value_is_refused_or_decoded() -> None:
+    chance, refused = random.Random(1), 0  # noqa: S311
+    for _ in range(3000):
+        value = bytearray(secret())
+        value[chance.randrange(len(value))] = chance.randrange(256)
+        try:
+            json.dumps(decode(bytes(value)).body)
+        except Refused:
+            refused += 1
+    assert 500 < refused < 2500
+
+
+def test_an_encrypted_snapshot_in_a_store(tmp_path: Path) -> None:
+    shelf, identity = Shelf(tmp_path / "store"), pyrage.x25519.Identity.generate()
+    shelf.put(saved((DB, secret())).read_bytes(), recipients=(str(identity.to_public()),))
+    Path("identity").write_text(str(identity))
+    words = ("extract", f"{shelf.url}?latest=verified", DB)
+    assert answer(*words, code=3)["reference"] == "snapshot-locked"
+    assert answer(*words, "--identity-file=identity")["masked"] == [DB]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("series", ["3.5", "3.6", "3.7"])
+def test_the_snapshots_of_a_real_etcd(series: str) -> None:
+    try:
+        programs.etcd(None, series)
+    except Unavailable as error:
+        pytest.skip(error.message)
+    long, value = f"configmaps/shop/{'n' * 253}", "v" * 200_000
+    with cluster(1, series) as (member,):
+        member.put(f"/registry/{DB}", secret().decode())
+        member.put(f"/registry/{long}", made(data="old").decode())
+        before = member.snapshot()
+        revision = member.put(f"/registry/{long}", made(data=value).decode())
+        member.call("kv/compaction", revision=member.delete(f"/registry/{DB}"), physical=True)
+        after = member.snapshot()
+        member.kill()
+        assert answer("extract", before, DB, "--show-secrets")["items"][0]["data"] == {"password": b64(PASSWORD)}
+        for file in (after, member.data / "member/snap/db"):
+            found = answer("extract", file, "-n", "shop", "--raw")["items"]
+            assert found == [{"metadata": {"resourceVersion": str(revision)}, "data": value}]
+        assert answer("diff", before, after)["removed"] == [DB]
