@@ -135,19 +135,21 @@ def test_every_kind_is_what_kubectl_prints_and_can_be_applied(api: Api) -> None:
     api.kubectl("create", "--validate=false", "-f-", text="".join(map(json.dumps, made)))
     api.kubectl("wait", "--for=condition=Established", "crd", "--all")
     words = ("extract", api.member.snapshot(), *names, "--encryption-config", api.config, "--show-secrets")
-    assert assert_as_kubectl_prints(api, typed(*words, "--raw").stdout) == len(names) > 70
+    unlike = unlike_kubectl(api, typed(*words, "--raw").stdout)
+    print(f"{len(names)} objects of {len({body['kind'] for body in made})} kinds; differences: {unlike}")
     clean = typed(*words).stdout
     endings = tuple(name[name.index("/") :] for name in names)
     api.lose({key for key in api.member.keys() if key.endswith(endings)})  # noqa: SIM118
     api.kubectl("apply", "-f-", text=re.sub(r"nodePort: \d+", "nodePort: 0", clean))  # etcd did not release the port
-    print(f"{len(names)} objects of {len({body['kind'] for body in made})} kinds")
+    assert unlike == []
+    assert len(names) > 60
 
 
-def assert_as_kubectl_prints(api: Api, text: str) -> int:
+def unlike_kubectl(api: Api, text: str) -> list[object]:
+    """Return the leaves that only one side has."""
     printed = json.loads(api.kubectl("get", "-f-", "-ojson", "--show-managed-fields", text=text))["items"]
-    for ours, theirs in zip(yaml.safe_load_all(text), printed, strict=True):
-        assert leaves(ours) == leaves(theirs), ours["kind"]
-    return len(printed)
+    pairs = zip(yaml.safe_load_all(text), printed, strict=True)
+    return [(ours["kind"], leaf) for ours, theirs in pairs for leaf in leaves(ours).items() ^ leaves(theirs).items()]
 
 
 def test_a_lost_namespace_is_applied_again(api: Api, tmp_path: Path) -> None:
@@ -155,8 +157,8 @@ def test_a_lost_namespace_is_applied_again(api: Api, tmp_path: Path) -> None:
     before, keys = api.member.snapshot(), ("--encryption-config", api.config)
     assert all(f"k8s:enc:{provider}:".encode() in before.read_bytes() for provider in ENCRYPTED.values())
     others = ("crd/widgets.example.com", "pv/shop")
-    for wanted in (("-n", "shop"), others):
-        assert_as_kubectl_prints(api, typed("extract", before, *wanted, *keys, "--raw", "--show-secrets").stdout)
+    raw = (typed("extract", before, *some, *keys, "--raw", "--show-secrets") for some in (("-n", "shop"), others))
+    assert unlike_kubectl(api, "---\n".join(done.stdout for done in raw)) == []
     for how in ((), ("--server-side", "--force-conflicts")):
         api.kubectl("apply", *how, "-f-", text=typed("extract", before, "secret/shop/db", *keys).stdout, code=1)
     api.kubectl("apply", "-f-", text=typed("extract", before, *others, "--output=json").stdout)

@@ -1,6 +1,7 @@
-"""Convert the two kinds that may be stored as v1beta1, although no API server has served that version since 1.22.
+"""Change a stored object as an API server does when it reads the object.
 
-Source: k8s.io/apiextensions-apiserver, pkg/apis/apiextensions/v1/conversion.go.
+Two kinds may be stored as v1beta1, which no API server has served since 1.22 (k8s.io/apiextensions-apiserver,
+pkg/apis/apiextensions/v1/conversion.go). Two others are stored without a default until their first update.
 """
 
 from __future__ import annotations
@@ -17,14 +18,19 @@ _PER_VERSION = {
 """v1beta1 has these once if they are the same in all versions."""
 
 
-def served(body: dict[str, Any]) -> dict[str, Any]:
-    """Convert an object in place, and return it."""
+def convert(body: dict[str, Any]) -> None:
+    """Convert an object in place."""
     if body.get("apiVersion") == "apiregistration.k8s.io/v1beta1":
         body["apiVersion"] = "apiregistration.k8s.io/v1"
     elif body.get("apiVersion") == "apiextensions.k8s.io/v1beta1":
         body["apiVersion"] = "apiextensions.k8s.io/v1"
         _definition(body["spec"])
-    return body
+    elif (body.get("apiVersion"), body.get("kind")) == ("v1", "PersistentVolumeClaim"):
+        body.setdefault("status", {}).setdefault("phase", "Pending")
+    elif (body.get("apiVersion"), body.get("kind")) == ("batch/v1", "Job"):
+        labels = body.get("spec", {}).get("template", {}).get("metadata", {}).get("labels")
+        if labels:
+            body["metadata"].setdefault("labels", dict(labels))
 
 
 def _definition(spec: dict[str, Any]) -> None:

@@ -19,7 +19,7 @@ from typing import Any
 
 from runbook.base.errors import Refused
 from runbook.snapshots.format.protobuf import varint
-from runbook.snapshots.objects.conversion import served
+from runbook.snapshots.objects.conversion import convert
 
 Json = dict[str, Any]
 TABLE = Path(__file__).with_name("types.json.gz")
@@ -45,7 +45,8 @@ def decode(value: bytes) -> Decoded:
     if value.startswith(CBOR):
         raise Refused("stored as CBOR; supported are protobuf and JSON", reference="object-undecodable")
     try:
-        found = _protobuf(value) if value.startswith(PROTOBUF) else Decoded(served(json.loads(value)))
+        found = _protobuf(value) if value.startswith(PROTOBUF) else Decoded(json.loads(value))
+        convert(found.body)
         if not isinstance(found.body["metadata"], dict):
             raise TypeError
     except (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError):
