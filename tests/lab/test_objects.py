@@ -30,6 +30,7 @@ SHOP = Path(__file__).parents[1] / "support/samples/shop.yaml"
 ENCRYPTED = {"secrets": "aescbc", "configmaps": "secretbox", "widgets.example.com": "aesgcm"}
 STALE = ("batch.v2alpha1.", "discovery.k8s.io.v1alpha1.", "core.v1.EphemeralContainers.", "batch.v1.JobTemplate.")
 """1.22 still has samples of these types, but not the types."""
+GATES = "--feature-gates=AllAlpha=true,AllBeta=true,CBORServingAndStorage=false,StorageVersionAPI=false"
 NAMESPACE = "etcdstoragepathtestnamespace"
 
 
@@ -56,7 +57,7 @@ def test_the_samples_of_kubernetes(version: str) -> None:
 
 
 class Api:
-    """A real API server with all API versions, and without controllers."""
+    """A real API server without controllers."""
 
     def __init__(self, member: Member) -> None:
         self.member, box = member, member.box
@@ -99,12 +100,11 @@ class Api:
 
 
 @pytest.fixture
-def api(monkeypatch: pytest.MonkeyPatch) -> Iterator[Api]:
+def api(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Api]:
     if not (programs.cached_apiserver().exists() and shutil.which("kubectl")):
         pytest.skip("needs kubectl and `make kube-apiserver`")
     flags = [flag for flag in level_api.FLAGS if not re.match("--etcd-.*file", flag)]
-    gates = "--feature-gates=AllAlpha=true,AllBeta=true,CBORServingAndStorage=false,StorageVersionAPI=false"
-    monkeypatch.setattr(level_api, "FLAGS", (*flags, "--runtime-config=api/all=true", gates))
+    monkeypatch.setattr(level_api, "FLAGS", (*flags, *getattr(request, "param", ())))
     with cluster(1, "3.5", "--unsafe-no-fsync") as (member,):
         made = Api(member)
         with contextlib.closing(made.client):
@@ -120,6 +120,7 @@ def stubs(version: str) -> dict[tuple[str, ...], Any]:
 
 
 @needs_go
+@pytest.mark.parametrize("api", [("--runtime-config=api/all=true", GATES)], indirect=True)
 def test_every_kind_is_what_kubectl_prints_and_can_be_applied(api: Api) -> None:
     known, made, names = stubs(api.program.version), [], []
     api.kubectl("create", "namespace", NAMESPACE)
