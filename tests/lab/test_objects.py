@@ -165,13 +165,15 @@ def test_a_lost_namespace_is_applied_again(api: Api, tmp_path: Path) -> None:
     api.kubectl("apply", "-f-", text=typed("extract", before, *others, "--output=json").stdout)
 
     lost = {key for key in api.member.keys() if "/shop/" in key} | {"/registry/namespaces/shop"}  # noqa: SIM118
+    lost = {key for key in lost if "/events/" not in key}  # the API server writes some at any time
     api.lose(lost)
     assert len(answer("diff", before, api.member.snapshot(), "-n", "shop")["removed"]) == len(lost) > 10
     typed("extract", before, "-n", "shop", *keys, "-o", tmp_path / "shop.yaml")
     api.kubectl("apply", "-f", tmp_path / "shop.yaml")
 
     after = api.member.snapshot()
-    assert typed("extract", after, "-n", "shop", *keys, "--show-secrets").stdout == (tmp_path / "shop.yaml").read_text()
+    old, new = (answer("extract", one, "-n", "shop", *keys, "--show-secrets")["items"] for one in (before, after))
+    assert leaves(old) == leaves(new)
     assert answer("diff", before, after, "-n", "shop", *keys)["removed"] == ["pods/shop/web-1"]
 
 
