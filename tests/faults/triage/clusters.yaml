@@ -1,0 +1,39 @@
+# Twenty broken clusters. The answers were committed before triage was written; do not fit an answer to the program.
+#
+# `do` has lines of "ACTION HOST…": a function of damage.py, or a case of damage.sh. `also` are ways that must be open.
+# `person` is what the test does where triage asks for something that is no command.
+#
+# The documents know only one restore, "a new cluster from the old data". Among its sources, the answer is the one that
+# loses least: a member's data with its log, then a snapshot.
+sources:
+  temporary: https://etcd.io/docs/v3.5/op-guide/recovery/  # etcd recovers from temporary failures by itself
+  leader: https://etcd.io/docs/v3.5/op-guide/failures/#leader-failure  # a new leader is elected; nothing committed is lost
+  majority: https://etcd.io/docs/v3.5/op-guide/failures/#majority-failure  # restore only if no majority can come back
+  partition: https://etcd.io/docs/v3.5/op-guide/failures/#network-partition  # the minority catches up afterwards
+  replace: https://etcd.io/docs/v3.5/op-guide/runtime-configuration/#replace-a-failed-machine  # remove, then add
+  old-data: https://etcd.io/docs/v3.5/op-guide/runtime-configuration/#restart-cluster-from-majority-failure
+  restore: https://etcd.io/docs/v3.5/op-guide/recovery/#restoring-a-cluster
+  corrupt: https://etcd.io/docs/v3.5/op-guide/data_corruption/#restoring-a-corrupted-member  # the member, then the alarm
+  quota: https://etcd.io/docs/v3.5/op-guide/maintenance/#space-quota  # free space, defragment, disarm
+  renewal: https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs/#manual-certificate-renewal
+clusters:
+  leader-killed-once: {do: [kill_leader], answer: nothing, source: leader}
+  one-member-stopped: {do: [stop m2], answer: restart, source: temporary}
+  all-members-stopped: {do: [stop m1 m2 m3], answer: restart, source: majority, also: [survivor]}
+  manifest-moved-away: {nodes: 1, do: [move-manifest m1], answer: restart, source: temporary}
+  one-host-unplugged: {do: [unplug m3], answer: restart, source: partition, also: [replace-member], person: [plug m3]}
+  two-hosts-without-power: {do: [crash m1 m2], answer: restart, source: majority, also: [survivor], person: [boot m1 m2]}
+  etcd-certificates-expired: {do: [expire_etcd m1 m2 m3, kill m1 m2 m3], answer: renew-certificates, source: renewal}
+  api-client-certificate-expired: {nodes: 1, do: [expire_client m1, kill m1], answer: renew-certificates, source: renewal}
+  quota-exceeded: {nodes: 1, do: [exceed_quota m1], answer: clear-alarm, source: quota}
+  corrupt-alarm-for-one: {do: [corrupt_alarm m3], answer: replace-member, source: corrupt}
+  one-disk-wiped: {do: [stop m2, wipe m2, start m2], answer: replace-member, source: replace}
+  one-database-overwritten: {do: [stop m3, overwrite-database m3, start m3], answer: replace-member, source: replace}
+  first-node-back-empty: {do: [stop m1, wipe m1, start_empty m1], answer: replace-member, source: replace}
+  two-disks-wiped: {do: [stop m1 m2, wipe m1 m2, start m2, start_empty m1], snapshot: true, answer: survivor, source: old-data, also: [snapshot]}
+  two-disks-overwritten-all-stopped: {do: [stop m1 m2 m3, overwrite m2 m3], answer: survivor, source: old-data}
+  namespace-deleted: {do: [delete_namespace m1], answer: point-in-time, source: restore, also: [nothing]}
+  namespace-deleted-and-compacted: {nodes: 1, do: [delete_namespace m1, compact m1], snapshot: true, answer: point-in-time, source: restore, also: [snapshot]}
+  all-disks-wiped: {do: [stop m1 m2 m3, wipe m1 m2 m3, start m2 m3, start_empty m1], snapshot: true, answer: snapshot, source: restore}
+  only-node-back-empty: {nodes: 1, do: [stop m1, wipe m1, start_empty m1], snapshot: true, answer: snapshot, source: restore}
+  only-disk-overwritten: {nodes: 1, do: [stop m1, overwrite m1, start m1], snapshot: true, answer: snapshot, source: restore}
