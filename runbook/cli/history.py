@@ -29,7 +29,8 @@ HINT = """Times are those of the Lease renewal before a change. ~ marks an estim
 To go back, add ?until=before-delete:OBJECT or ?until=REVISION to spec.snapshot.from."""
 
 
-def _since(_ctx: click.Context, _param: click.Parameter, text: str | None) -> float:
+def parse_since(_ctx: click.Context, _param: click.Parameter, text: str | None) -> float:
+    """Return an age or a time as seconds since 1970; 0 for none. Raises BadParameter."""
     try:
         return 0.0 if not text else moment(text).timestamp() if ":" in text else time.time() - parse_age(text)
     except ValueError:
@@ -40,7 +41,7 @@ def _since(_ctx: click.Context, _param: click.Parameter, text: str | None) -> fl
 @click.argument("plan", type=click.Path(path_type=Path), required=False)
 @click.option("--host", "hosts", multiple=True, metavar="[USER@]HOST[:PORT]", help="A host, instead of a plan.")
 @click.option("--object", "name", default="", metavar="OBJECT", help="KIND/[NAMESPACE/]NAME, /KEY or /PREFIX/.")
-@click.option("--since", callback=_since, metavar="AGE|TIME", help="Only later changes.")
+@click.option("--since", callback=parse_since, metavar="AGE|TIME", help="Only later changes.")
 @click.option("--deleted", is_flag=True, help="Only deletions.")
 @click.option("--all", "everything", is_flag=True, help="Also Leases and events.")
 @click.option("--identity-file", type=click.Path(path_type=Path), help="SSH key.")

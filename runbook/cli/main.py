@@ -20,7 +20,7 @@ class _Verbs(Verbs):
     """Turn errors into a message on standard error and the documented exit codes."""
 
     sections: ClassVar = {
-        "Before": ("history", "init", "validate", "preview"),
+        "Before": ("triage", "history", "init", "validate", "preview"),
         "Restore": ("run", "status", "serve", "resume", "rollback", "adopt"),
         "After": ("report", "finish", "runs", "diagnose"),
         "Snapshots": ("snapshot",),

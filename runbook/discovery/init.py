@@ -132,6 +132,7 @@ class Request:
     out: Path | None = None
     tools: str = ""
     kind: str = "restore"
+    verb: str = "init"
 
     def typed(self) -> str:
         """Return the same command, to be typed again; it overwrites the output file."""
@@ -145,7 +146,7 @@ class Request:
             "--tools": self.tools,
             "-o": str(self.out or ""),
         }
-        words = ["runbook", "init", *(w for h in self.hosts for w in ("--host", h))]
+        words = ["runbook", self.verb, *(w for h in self.hosts for w in ("--host", h))]
         return f"{command(words, options)}{' --force' if self.out else ''}"
 
     def to(self, hosts: Sequence[str]) -> str:
@@ -155,6 +156,11 @@ class Request:
 
 def make(asked: Request) -> Made:
     """Ask the hosts, judge the answers, write the plan, and parse it again. Raises UsageError, Refused, HostLocked."""
+    return plan_from(asked, *ask_hosts(asked))
+
+
+def ask_hosts(asked: Request) -> tuple[tuple[Seen, ...], Source]:
+    """Return the answers of the hosts, and what is known about the snapshot. Raises UsageError and Refused."""
 
     def again(url: str) -> str:
         return replace(asked, snapshot=url).typed()
@@ -182,8 +188,12 @@ def make(asked: Request) -> Made:
     finally:
         hosts.close()
     refuse_twins(seen, {place.name: word for word, place in typed.items()}, asked.to)
-    found = wanted.on_its_node(local.result(), seen, again)
-    draft = judge(seen, found, _resolved(seen), _known(seen, ssh))
+    return seen, wanted.on_its_node(local.result(), seen, again)
+
+
+def plan_from(asked: Request, seen: Sequence[Seen], found: Source) -> Made:
+    """Judge the answers, write the plan, and parse it again. Raises Refused and HostLocked."""
+    draft = judge(seen, found, _resolved(seen), _known(seen, asked.ssh))
     if asked.kind == "restore":
         _mind_snapshot(draft, found, seen)
     if asked.tools:

@@ -48,7 +48,7 @@ def may_write(out: Path | None, force: bool, again: Again) -> None:
             means="the plan may have been edited, so init overwrites it only with --force",
             next=(
                 NextStep(f"{again(out)} --force", "overwrites it"),
-                NextStep(again(_free_name(out)), "keeps both files"),
+                NextStep(again(free_name(out)), "keeps both files"),
             ),
         )
     if not os.access(place, os.W_OK | os.X_OK):
@@ -72,7 +72,7 @@ def write(out: Path, text: str, force: bool, again: Again) -> None:
             true=f"no host is changed; another process created {out}",
             means="the plan is printed, but not saved in a file",
             next=(
-                NextStep(again(_free_name(out)), "asks the hosts again, and writes another file"),
+                NextStep(again(free_name(out)), "asks the hosts again, and writes another file"),
                 NextStep(f"{again(out)} --force", "overwrites it"),
             ),
         ) from None
@@ -95,7 +95,7 @@ def _unwritable(out: Path, why: str, again: Again, true: str, means: str) -> Usa
     return UsageError(f"-o {out}: {why}", reference="file-unwritable", true=true, means=means, next=next_)
 
 
-def _free_name(out: Path) -> Path:
+def free_name(out: Path) -> Path:
     """Return a similar name that is free."""
     names = (out.with_name(f"{out.stem}-{number}{out.suffix}") for number in range(2, 1000))
     return next((name for name in names if not os.path.lexists(name)), Path("FILE"))

@@ -60,7 +60,7 @@ def by_another(
             # Use the newest sign of life: a run may be waiting for one host while it works on another.
             who = min((found[h] for h in names), key=lambda f: f.ago if f.ago is not None else float("inf"))
             messages.append(f"another run has locked {', '.join(names)}: {described(who)}")
-            next_ += _advice(who, [n for n in concerned if n.name in names])
+            next_ += advice(who, [n for n in concerned if n.name in names])
         else:
             messages += [f"{host} is locked: {saw[host].text}" for host in names]
             next_ += [_removal(n) for n in concerned if n.name in names and n.name in found]
@@ -70,7 +70,7 @@ def by_another(
     return HostLocked("; ".join(messages), reference="run-locked", true=true, means=MEANS, next=next_)
 
 
-def _advice(who: Holder, nodes: Sequence[Target]) -> list[str]:
+def advice(who: Holder, nodes: Sequence[Target]) -> list[str]:
     """Return the commands for the run that has locked these hosts: here if it is known here, else there, or `adopt`."""
     mine = next((r for r in runs.all_runs() if r.id == who.run), None)
     if mine is None:

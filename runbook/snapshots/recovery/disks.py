@@ -50,6 +50,7 @@ class Disk(ABC):
     def __init__(self, name: str) -> None:
         self.name, self.why, self.silent = name, "", False
         self.applied, self.revision, self.settled = 0, 0, False
+        self.compacted = 0
         self.log: Log | None = None
         self.entries = Entries()
 
@@ -59,6 +60,7 @@ class Disk(ABC):
             try:
                 database = self._database()
                 self.applied, self.revision = database.applied(), database.revision()
+                self.compacted = database.compacted()
                 self.settled, self.why = self._database().meta.txid == database.meta.txid, ""
             except NotBolt as error:
                 self.why = f"the database {error}"

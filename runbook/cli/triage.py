@@ -1,0 +1,85 @@
+"""Recommend the way out of an incident."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from runbook.base.errors import Refused
+from runbook.base.text import as_json
+from runbook.cli.explained import explain
+from runbook.cli.history import parse_since
+from runbook.cli.log_options import logged
+from runbook.cli.options import OUTPUT
+from runbook.discovery.init import Request, login, tools_in
+from runbook.triage.run import run
+
+
+@click.command(epilog="Example: runbook triage --host cp1 --host cp2 --host cp3 -o plans")
+@click.option(
+    "--host",
+    "hosts",
+    multiple=True,
+    required=True,
+    metavar="[USER@]HOST[:PORT]",
+    help="A control-plane host (repeatable). Name all, the dead ones too.",
+)
+@click.option("--snapshot", default="", metavar="FILE|URL", help="Your newest snapshot, if you have one.")
+@click.option(
+    "--since",
+    default="2h",
+    show_default=True,
+    callback=parse_since,
+    metavar="AGE|TIME",
+    help="Ignore namespaces that were deleted earlier.",
+)
+@click.option(
+    "--tools",
+    type=click.Path(path_type=Path),
+    metavar="DIR",
+    help="Directory with etcdctl and etcdutl, for a restore on hosts without them.",
+)
+@click.option("--identity-file", type=click.Path(path_type=Path), help="SSH key.")
+@click.option("--known-hosts-file", type=click.Path(path_type=Path), help="Known host keys.")
+@click.option("--jump", default="", metavar="[USER@]HOST[:PORT]", help="Jump host.")
+@click.option(
+    "-o",
+    "out",
+    type=click.Path(path_type=Path, file_okay=False, writable=True),
+    metavar="DIR",
+    help="Write the plan of each possible restore here.",
+)
+@OUTPUT
+@logged
+def triage(
+    hosts: tuple[str, ...],
+    snapshot: str,
+    since: float,
+    tools: Path | None,
+    identity_file: Path | None,
+    known_hosts_file: Path | None,
+    jump: str,
+    out: Path | None,
+    output: str,
+) -> None:
+    """Read all hosts, and recommend a repair or a restore, with its loss, its outage and its commands.
+
+    Start here: most incidents need no restore. Nothing is changed on any host.
+    """
+    if snapshot.startswith("member://") or "until=" in snapshot.partition("?")[2]:
+        allowed = "a snapshot without member:// and until=; triage chooses these itself"
+        raise click.UsageError(f"--snapshot: found {snapshot!r}; allowed: {allowed}")
+    asked = Request(hosts, login(identity_file, known_hosts_file, jump), snapshot, tools=tools_in(tools), verb="triage")
+    try:
+        if out:
+            out.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise click.UsageError(f"-o {out}: {error.strerror}; name a directory that you can write to") from error
+    try:
+        report = run(asked, since, out)
+    except Refused as error:
+        if not error.true:
+            explain(error, "runbook init --help", "writes a plan for a source that you choose")
+        raise
+    click.echo(as_json(report.document(), 2) if output == "json" else report.text())

@@ -1,0 +1,66 @@
+"""The plans and commands of the ways that restore."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from runbook.base.errors import NextStep
+from runbook.base.text import listed
+from runbook.checks.preflight.snapshot_integrity import NEWEST, save_there
+from runbook.discovery.draft import Source, preview_command, run_command
+from runbook.discovery.init import Request, plan_from
+from runbook.discovery.observations import Seen
+from runbook.discovery.output_file import free_name, write
+from runbook.model.plan import Plan
+from runbook.model.step import Binding, Target
+from runbook.triage.decision import Kind, Way
+from runbook.triage.facts import Cluster, names
+from runbook.triage.repairs import by_hand, services
+
+
+def with_plan(way: Way, cluster: Cluster, asked: Request, seen: Sequence[Seen], out: Path | None) -> Way:
+    """Add the steps, and write the plan into ``out``, under a free name. Raises Refused and UsageError."""
+    if not way.source:
+        found = f"; files on the hosts: {listed(cluster.found)}" if cluster.found else ""
+        find = by_hand(f"find the newest snapshot from before the incident, and run triage with --snapshot{found}")
+        return replace(way, steps=(find,))
+    silent = [m for m in cluster.members if m.silent]
+    given = {s.place.host for s in seen if s.silent}
+    left_out = [m for m in silent if 2 * len(silent) >= len(cluster.members) or m.node.host not in given]
+    if running := [m for m in left_out if m.serves]:
+        return replace(way, steps=(by_hand(f"a restore needs a login on {names(running)}: run triage with all hosts"),))
+    kept = {word: s for word, s in zip(asked.hosts, seen, strict=True) if not (left_out and s.silent)}
+    file = (out or Path()) / f"{way.id}.yaml"
+    file = free_name(file) if os.path.lexists(file) else file
+    init, there = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file), list(kept.values())
+    made = plan_from(init, there, cluster.snapshot if way.id is Kind.SNAPSHOT else Source(way.source))
+
+    def again(other: Path) -> str:
+        return replace(init, out=other).typed().removesuffix(" --force")
+
+    steps = [by_hand(f"make sure that {names(silent)} can never start with the old data")] if left_out else []
+    steps += [by_hand(note) for note in made.draft.notes("upload") if note in made.warnings]
+    if out:
+        write(file, made.text, False, again)
+    else:
+        steps.append(NextStep(again(file), "writes the plan"))
+    steps += [step for m in cluster.members for step in services(m)]
+    name = shlex.quote(str(file))
+    steps.append(NextStep(preview_command(made.draft, there, name), "shows what is lost; changes nothing"))
+    steps.append(NextStep(run_command(made.draft, there, name)))
+    if left_out:
+        steps.append(by_hand("delete the lost nodes, and add new hosts with `kubeadm join --control-plane`"))
+    return replace(way, plan=str(file) if out else "", steps=tuple(steps))
+
+
+def rescue(plan: Plan, cluster: Cluster, asked: Request) -> Iterator[NextStep]:
+    """Yield how to save the data of an etcd that runs on deleted files: it still gives a snapshot."""
+    m = max(cluster.unsaved, key=lambda m: m.revision)
+    *copy, save = save_there(Target(plan, Binding(), m.node))
+    yield from map(NextStep, copy)
+    yield NextStep(save, "saves the running member's data; delete the file after the restore")
+    yield NextStep(replace(asked, snapshot=f"host://{m.name}{NEWEST}").typed(), "prints the restore of that file")

@@ -1,0 +1,46 @@
+"""From the command line's hosts to the ways out."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+from runbook.base.errors import NextStep, Refused
+from runbook.checks.preflight.snapshot_integrity import NEWEST
+from runbook.discovery.init import Request, ask_hosts, plan_from
+from runbook.planfile import load as planfile
+from runbook.triage import restores
+from runbook.triage.decision import Kind, Way, decide, warnings
+from runbook.triage.examine import examine, refuse_locked
+from runbook.triage.repairs import REPAIRS
+from runbook.triage.report import Report
+
+
+def run(asked: Request, since: float, out: Path | None) -> Report:
+    """Read the hosts, and write the plans into the directory ``out``. Raises UsageError, Refused and HostLocked."""
+    seen, snapshot = ask_hosts(asked)
+    refuse_locked(seen)
+    made = plan_from(asked, seen, snapshot)
+    plan, _ = planfile.read(made.text.encode(), Path("plan.yaml"))
+    try:
+        cluster = examine(plan, made.draft, seen, since)
+    except OSError as error:
+        raise Refused(f"cannot copy the logs to TMPDIR: {error}", reference="member-data-unreadable") from error
+
+    def with_steps(way: Way) -> Way:
+        if not way.open or way.id is Kind.NOTHING:
+            return way
+        if way.id in REPAIRS:
+            again = NextStep(asked.typed(), "after a minute: shows what is left to do")
+            return replace(way, steps=(*REPAIRS[way.id](cluster), again))
+        if way.id is Kind.SNAPSHOT and cluster.unsaved and not cluster.viable and not way.source.endswith(NEWEST):
+            return replace(way, source="", steps=tuple(restores.rescue(plan, cluster, asked)))
+        return restores.with_plan(way, cluster, asked, seen, out)
+
+    notes = list(warnings(cluster))
+    known = {m.node.host for m in cluster.members}
+    for s in (s for s in seen if s.place.host not in known):
+        notes.append(("host-ignored", f"{s.word} is no known member: {s.silent or 'it has no etcd.yaml'}"))
+    if snapshot.damage:
+        notes.append(("snapshot-doubtful", snapshot.damage))
+    return Report(cluster, tuple(map(with_steps, decide(cluster))), tuple(notes))

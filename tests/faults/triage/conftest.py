@@ -1,0 +1,33 @@
+"""Each test spoils a lab of its own."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from runbook.lab import Lab
+from tests.faults.triage.damage import NAMESPACE
+from tests.faults.triage.kit import Responder, Up
+
+
+@pytest.fixture
+def up(tmp_path: Path) -> Iterator[Up]:
+    """A lab with the namespace payments. The key ``era`` is ``old`` in the snapshot, and ``kept`` in the cluster."""
+    name = f"triage{os.getpid()}"
+
+    def boot(**options: Any) -> Responder:
+        desk = Responder(Lab.up(name, wait=180, **options), tmp_path)
+        desk.lab.fill()
+        desk.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
+        desk.put("era", "old")
+        desk.lab.snapshot(desk.snapshot)
+        desk.put("era", "kept")
+        return desk
+
+    yield boot
+    Lab(name).down()
