@@ -75,7 +75,7 @@ def _alarm(c: Cluster) -> Way:
         return Way(Kind.ALARM, False, "no member reports an alarm")
     if any(m.data is Data.CORRUPT for m in c.members):
         return Way(Kind.ALARM, False, "the members have different data; clearing the CORRUPT alarm would hide that")
-    if not c.sound or not c.viable:
+    if not c.quorum or not c.viable:
         return Way(Kind.ALARM, False, "that needs a quorum of members with intact data")
     loses = "no object, but the old revisions: afterwards, going back in time needs a snapshot"
     outage = "writes fail until the last step; each member pauses while it defragments"
@@ -103,13 +103,15 @@ def to_replace(c: Cluster) -> list[Member]:
 def _replace(c: Cluster) -> Way:
     if not (members := to_replace(c)):
         return Way(Kind.REPLACE, False, "every member serves, and no damaged data was found")
-    if not c.sound or not c.viable or sum(m.serves for m in c.members if not m.broken) < c.majority:
+    if not (c.quorum and c.viable) or sum(not m.serves or m.broken for m in c.members) > c.spare:
         return Way(Kind.REPLACE, False, f"that needs {c.majority} serving of {c.voters} members, with intact data")
     why = f"the data of {names(members)} is unusable" if c.broken else f"etcd does not serve on {names(members)}"
     later = "the fault above must be fixed first" if c.broken else "it is needed only if the member cannot come back"
     apart = [m for m in members if m.data in (Data.EMPTY, Data.FOREIGN)]
     loses = f"only what was written to the separate cluster on {names(apart)}" if apart else "nothing"
     outage = "until the alarm is cleared" if c.alarms else "none, if no other member fails meanwhile"
+    if c.voters == 1:
+        outage = "from `member add` until the new member runs"
     return Way(Kind.REPLACE, True, f"{why}; the other members have quorum and all data", later, loses, outage)
 
 
@@ -148,7 +150,7 @@ def _point(c: Cluster) -> Way:
 
 
 def _snapshot(c: Cluster) -> Way:
-    has_data = c.survivor or (c.viable and c.sound)
+    has_data = c.survivor or (c.viable and c.quorum)
     if has_data and not c.snapshot.url:
         return Way(Kind.SNAPSHOT, False, "no --snapshot was given, and the members still have data")
     why = "a snapshot was given" if has_data else "no disk that was read has data that can be trusted"
@@ -162,7 +164,7 @@ def _snapshot(c: Cluster) -> Way:
 def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
     """Yield ID and text of what matters on every way."""
     if empty := [m for m in c.members if m.data is Data.EMPTY]:
-        danger = "kubelets that reach its API server may delete their pods, so act now"
+        danger = "kubelets that reach its API server may delete their pods: take it out of the load balancer now"
         yield "empty-cluster", f"{names(empty)} has started a new, empty cluster, which can look healthy; {danger}"
     if c.unsaved and not c.viable:
         yield "deleted-files", f"etcd still runs on deleted files on {names(c.unsaved)}: do not restart it"

@@ -67,6 +67,8 @@ def examine(plan: Plan, draft: Draft, seen: Sequence[Seen], since: float) -> Clu
         configured = {name: bool(a["config"].out.strip()) for name, a in answers.items() if a["config"].ok}
         cluster = member_data.judge(cluster, disks, configured, since)
     ours = [m.name for m in cluster.members if m.data not in (Data.EMPTY, Data.FOREIGN, Data.REMOVED)]
+    if 0 < cluster.voters <= len(plan.nodes) and not cluster.quorum:
+        draft = replace(draft, missing=[])  # old manifests name members that were removed long ago
     everyone = (*cluster.members, *_absent(plan, draft, seen, ours))
     cluster = replace(cluster, members=everyone, voters=cluster.voters or len(everyone))
     return _with_etcds_view(cluster, [answers[name] for name in ours])
@@ -105,6 +107,7 @@ def _member(node: Node, seen: Seen, answers: Answers) -> Member:
     return Member(
         node,
         revision=own[0].revision if own else 0,
+        has_database=bool(seen.disk.get(f"{paths.data_dir}/member/snap/db", True)),
         answers=bool(own),
         serves=any(status.leader for status in own),
         api_ready=answers["api"].ok,

@@ -39,6 +39,7 @@ class Member:
     why: str = ""
     id: int = 0
     revision: int = 0
+    has_database: bool = False
     answers: bool = False
     serves: bool = False
     api_ready: bool = False
@@ -57,7 +58,7 @@ class Member:
 
     @property
     def silent(self) -> bool:
-        """Whether its host did not answer, or was not named."""
+        """Whether its disk was not read: usually its host did not answer, or was not named."""
         return self.data is Data.UNKNOWN
 
     @property
@@ -101,6 +102,11 @@ class Cluster:
         return self.voters // 2 + 1
 
     @property
+    def spare(self) -> int:
+        """How many members a quorum can do without. One that was removed already is no voter."""
+        return max(self.voters, len(self.members)) - self.majority
+
+    @property
     def sound(self) -> list[Member]:
         """The members that serve, and whose data is intact."""
         return [m for m in self.members if m.serves and m.data is Data.INTACT]
@@ -119,7 +125,7 @@ class Cluster:
     @property
     def viable(self) -> bool:
         """Whether a majority may still have its data."""
-        return self.voters - sum(m.data is not Data.REMOVED for m in self.broken) >= self.majority
+        return len(self.broken) <= self.spare
 
     @property
     def quorum(self) -> bool:

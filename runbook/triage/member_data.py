@@ -29,7 +29,8 @@ def judge(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool
     empty = [disk for disk in disks if _is_empty(disk, configured.get(disk.name), len(disks))]
     logs, account = [disk for disk in disks if disk.log and disk not in empty], Account()
     chosen = _elect(logs, cluster.members, account) if logs else None
-    states = [Data.EMPTY if disk in empty else _state(disk, chosen) for disk in disks]
+    pairs = zip(cluster.members, disks, strict=True)
+    states = [Data.EMPTY if disk in empty else _state(member, disk, chosen) for member, disk in pairs]
     cluster = replace(cluster, members=tuple(map(_with_disk, cluster.members, disks, states)))
     if not chosen or not chosen.winner.log:
         return cluster
@@ -65,17 +66,19 @@ def _elect(disks: Sequence[Disk], members: Sequence[Member], account: Account) -
         raise
 
 
-def _state(disk: Disk, chosen: Election | None) -> Data:
-    if disk.silent:
+def _state(member: Member, disk: Disk, chosen: Election | None) -> Data:
+    # A member that serves changes its files while they are read. A failed read proves no damage there.
+    busy = member.serves and member.has_database
+    if disk.silent or (busy and not disk.log):
         return Data.UNKNOWN
     if not disk.log or not chosen:
-        return Data.DAMAGED if disk.revision else Data.MISSING
+        return Data.DAMAGED if member.has_database else Data.MISSING
     if disk not in chosen.cluster:
         return Data.FOREIGN
     members = chosen.winner.log.members if chosen.winner.log else None
     if members and disk.log.node_id not in members.voters | members.learners:
         return Data.REMOVED
-    return Data.DAMAGED if disk.log.tail is Tail.CORRUPT or not disk.revision else Data.INTACT
+    return Data.DAMAGED if disk.log.tail is Tail.CORRUPT or not (disk.revision or busy) else Data.INTACT
 
 
 def _with_disk(member: Member, disk: Disk, data: Data) -> Member:

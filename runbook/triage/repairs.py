@@ -14,6 +14,7 @@ from runbook.discovery.draft import PUT_BACK
 from runbook.triage.decision import Kind, to_replace
 from runbook.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Cluster, Member
 
+NO_LOGIN = "the commands need a healthy member: fix the login on one, and name it with --host"
 SET_ASIDE = 'test ! -e "$0" || mv -T "$0" "$0.replaced-$(date +%s)"'
 
 
@@ -84,6 +85,9 @@ def _renew(c: Cluster) -> Iterator[NextStep]:
 
 
 def _clear_alarm(c: Cluster) -> Iterator[NextStep]:
+    if not c.sound:
+        yield by_hand(NO_LOGIN)
+        return
     first, patient = c.sound[0], "--command-timeout=10m"
     if c.alarms == ("NOSPACE",):  # a CORRUPT alarm, here of a member that is gone, forbids a compaction
         if first.revision > c.compacted:
@@ -101,6 +105,9 @@ def _clear_alarm(c: Cluster) -> Iterator[NextStep]:
 
 def _replace(c: Cluster) -> Iterator[NextStep]:
     """Remove all failed members, because etcd adds none while one is down. Add one: the next triage adds the next."""
+    if not c.sound:
+        yield by_hand(NO_LOGIN)
+        return
     helper, failed = c.sound[0], to_replace(c)
     if "CORRUPT" in c.alarms and all(m.serves for m in c.members):
         hashes = _etcdctl(helper, "endpoint", "hashkv", "--cluster", f"--rev={helper.revision}")

@@ -18,7 +18,7 @@ from runbook.discovery.output_file import free_name, write
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Target
 from runbook.triage.decision import Kind, Way
-from runbook.triage.facts import Cluster, names
+from runbook.triage.facts import Cluster, Data, names
 from runbook.triage.repairs import by_hand, services
 
 
@@ -48,6 +48,9 @@ def with_plan(way: Way, cluster: Cluster, asked: Request, seen: Sequence[Seen], 
         write(file, made.text, False, again)
     else:
         steps.append(NextStep(again(file), "writes the plan"))
+    if wiped := [m for m in cluster.members if m.data in (Data.MISSING, Data.EMPTY)]:
+        danger = "a host without data may serve an empty cluster"
+        steps.append(by_hand(f"keep the workers away from the API on {names(wiped)} until the run stops it: {danger}"))
     steps += [step for m in cluster.members for step in services(m)]
     name = shlex.quote(str(file))
     steps.append(NextStep(preview_command(made.draft, there, name), "shows what is lost; changes nothing"))

@@ -7,12 +7,14 @@ from pathlib import Path
 import pytest
 import yaml
 
+from runbook.lab.programs import cache_dir
 from tests.faults.triage.damage import do
 from tests.faults.triage.kit import Responder, Up
 from tests.lab.conftest import eventually
 
 TABLE = yaml.safe_load(Path(__file__).with_name("clusters.yaml").read_text())
-KUBEADM = Path.home() / ".cache/runbook/real/programs/kubeadm"
+SAMPLE = "only-node-back-empty"
+KUBEADM = cache_dir() / "real/programs/kubeadm"
 
 
 def install_kubeadm(desk: Responder) -> None:
@@ -22,7 +24,9 @@ def install_kubeadm(desk: Responder) -> None:
         desk.lab.exec(node.name, ["install", "/dev/stdin", "/usr/local/bin/kubeadm"], KUBEADM.read_bytes(), check=True)
 
 
-@pytest.mark.parametrize("name", TABLE["clusters"])
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=[pytest.mark.sample] * (name == SAMPLE)) for name in TABLE["clusters"]]
+)
 def test_the_answer_is_right_and_its_commands_work(name: str, up: Up) -> None:
     row = TABLE["clusters"][name]
     assert row["source"] in TABLE["sources"]

@@ -1,0 +1,114 @@
+"""Incidents that take more than triage's first answer."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+
+from runbook.lab.fill import etcd_of
+from runbook.lab.handle import WAL_DIR
+from tests.faults.triage.damage import do, takes_writes
+from tests.faults.triage.kit import Up
+from tests.lab.conftest import eventually
+from tests.lab.test_recovery import kill_etcd
+
+
+def test_two_disks_destroyed_and_the_third_killed_during_writes(up: Up) -> None:
+    """The clients write through the survivor. Writes that never reached it cannot be restored by anyone."""
+    desk = up()
+    desk.snapshot.unlink()
+    lab, acknowledged = desk.lab, list[str]()
+
+    def write(client: int) -> None:
+        with contextlib.closing(etcd_of(lab, lab.host("m3"))) as etcd:
+            for number in itertools.count():
+                etcd.put((key := f"acked/{client}/{number}").encode(), b"x")
+                acknowledged.append(key)
+
+    with ThreadPoolExecutor(3) as pool:
+        writers = [pool.submit(lab.in_operator, partial(write, client)) for client in range(3)]
+        try:
+            eventually("300 writes", lambda: len(acknowledged) > 300)
+            assert not any(writer.done() for writer in writers)
+        finally:
+            kill_etcd(lab, "m3")
+    do(desk, "stop m1 m2", "wipe m1", "overwrite m2")
+    before = desk.tree()
+
+    found = desk.triage("-o", "plans")
+
+    assert desk.tree() == before
+    assert (found["recommended"], found["ways"]["survivor"]["plan"]) == ("survivor", "plans/survivor.yaml")
+    desk.follow(found["ways"]["survivor"])
+    desk.assert_whole()
+    print(f"{len(acknowledged)} acknowledged writes")
+    for node in lab.nodes:
+        assert not set(acknowledged) - set(desk.etcdctl(node.name, "get", "acked/", "--prefix", "--keys-only").split())
+
+
+def test_most_hosts_are_gone_for_good(up: Up) -> None:
+    desk = up()
+    assert desk.get("m3", "era") == "kept"
+    assert desk.triage(hosts="m1")["recommended"] == "nothing"
+    do(desk, "crash m1 m2")
+    desk.follow(desk.triage()["ways"]["survivor"])
+    takes_writes(desk, "m3")
+    assert desk.get("m3", "era") == "kept"
+    found = desk.triage()
+    assert (found["recommended"], [w["id"] for w in found["warnings"]]) == ("nothing", ["host-ignored"] * 2)
+
+
+def test_the_hosts_with_the_data_are_silent_and_the_first_node_is_empty(up: Up) -> None:
+    desk = up()
+    do(desk, "crash m2 m3", "stop m1", "wipe m1", "start_empty m1")
+    found = desk.triage()
+    assert (found["recommended"], found["ways"]["survivor"]["open"]) == ("restart", False)
+    assert [member["data"] for member in found["members"]] == ["empty-cluster", "unknown", "unknown"]
+
+
+def test_an_unfinished_run_comes_first(up: Up) -> None:
+    desk = up(nodes=1)
+    desk.kill_at(("run", desk.write_plan(), "--yes"), lambda line: line.get("step") == "SwapData")
+    found = desk.triage(code=6)
+    assert found["reference"] == "run-locked"
+    desk.paste(next(step for step in found["next"] if step.startswith("runbook resume")))
+    desk.assert_whole("old")
+
+
+def test_an_etcd_on_deleted_files_is_saved(up: Up) -> None:
+    desk = up(nodes=1)
+    do(desk, "wipe m1")
+    found = desk.triage("--snapshot", desk.snapshot)
+    for step in found["ways"][found["recommended"]]["steps"]:
+        desk.paste(step["command"])
+    desk.follow(desk.triage("--snapshot=host://m1/root/etcd-newest.db")["ways"]["snapshot"])
+    desk.assert_whole()
+
+
+def test_a_half_replaced_member_with_sudo_a_wal_directory_and_no_etcdctl(up: Up) -> None:
+    desk = up(wal_dir=WAL_DIR)
+    do(desk, "stop m2", "wipe m2")
+    (line,) = (line for line in desk.etcdctl("m1", "member", "list").splitlines() if " m2," in line)
+    desk.etcdctl("m1", "member", "remove", line.partition(",")[0])
+    tool = desk.lab.exec("m1", ["sh", "-c", "command -v etcdctl"], check=True).stdout.strip()
+    desk.lab.exec("m1", ["mv", tool, "/root/etcdctl"], check=True)
+    found = desk.triage("--tools", Path(desk.lab.spec["etcdctl"]).parent, user="ops")
+    assert found["recommended"] == "replace-member"
+    desk.follow(found["ways"]["replace-member"])
+    desk.lab.exec("m1", ["mv", "/root/etcdctl", tool], check=True)
+    desk.assert_whole()
+
+
+def test_a_crashing_api_server_needs_no_restore(up: Up) -> None:
+    desk, key = up(nodes=1), "/etc/kubernetes/pki/apiserver.key"
+    desk.lab.exec("m1", ["mv", key, "/root/key"], check=True)
+    do(desk, "kill m1")
+    takes_writes(desk, "m1")
+    found = desk.triage("--snapshot", desk.snapshot)
+    assert found["recommended"] == "restart"
+    desk.lab.exec("m1", ["mv", "/root/key", key], check=True)
+    desk.follow(found["ways"]["restart"])
+    desk.assert_whole()
