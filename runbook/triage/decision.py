@@ -166,8 +166,6 @@ def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
     if empty := [m for m in c.members if m.data is Data.EMPTY]:
         danger = "kubelets that reach its API server may delete their pods: take it out of the load balancer now"
         yield "empty-cluster", f"{names(empty)} has started a new, empty cluster, which can look healthy; {danger}"
-    if c.unsaved and not c.viable:
-        yield "deleted-files", f"etcd still runs on deleted files on {names(c.unsaved)}: do not restart it"
     if c.survivor and not c.quorum and (c.snapshot.revision or 0) > max(m.revision for m in c.members):
         yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"
     if c.deletions and c.compacted < c.deletions[-1].revision:

@@ -132,11 +132,6 @@ class Cluster:
         """Whether the cluster has a leader. A leader without a majority steps down within seconds."""
         return any(m.serves for m in self.members)
 
-    @property
-    def unsaved(self) -> list[Member]:
-        """The members that still run on files that were deleted."""
-        return [m for m in self.members if m.answers and m.data is Data.MISSING]
-
 
 def names(members: list[Member]) -> str:
     """List members for a sentence."""

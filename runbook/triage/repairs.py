@@ -15,6 +15,8 @@ from runbook.triage.decision import Kind, to_replace
 from runbook.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Cluster, Member
 
 NO_LOGIN = "the commands need a healthy member: fix the login on one, and name it with --host"
+END_POD = "crictl pods -q --namespace kube-system --label component=etcd | xargs -r crictl stopp"
+"""A kubelet that cannot reach an API server never ends the pod of an old manifest, and the new pod waits for that."""
 SET_ASIDE = 'test ! -e "$0" || mv -T "$0" "$0.replaced-$(date +%s)"'
 
 
@@ -79,9 +81,8 @@ def _renew(c: Cluster) -> Iterator[NextStep]:
         pki = posixpath.dirname(posixpath.dirname(m.node.paths.etcd_ca))
         yield NextStep(on(m.node, "kubeadm", "certs", "renew", "all", f"--cert-dir={pki}"))
     for m in expired:
-        if m not in c.unsaved:
-            wait = "; wait for it before the next host" if c.quorum else ""
-            yield NextStep(_stop(m, *PODS), f"the kubelet restarts the control plane on {m.name}{wait}")
+        wait = "; wait for it before the next host" if c.quorum else ""
+        yield NextStep(_stop(m, *PODS), f"the kubelet restarts the control plane on {m.name}{wait}")
 
 
 def _clear_alarm(c: Cluster) -> Iterator[NextStep]:
@@ -128,6 +129,7 @@ def _replace(c: Cluster) -> Iterator[NextStep]:
 
 def _rejoin(m: Member, helper: Member, members: list[Member]) -> Iterator[NextStep]:
     paths = m.node.paths
+    yield NextStep(on(m.node, "sh", "-c", END_POD), "ends etcd's old pod")
     for directory in filter(None, (f"{paths.data_dir}/member", paths.wal_dir)):
         note = "sets old data aside; delete it later, because it has every Secret"
         yield NextStep(on(m.node, "sh", "-c", SET_ASIDE, directory), note)

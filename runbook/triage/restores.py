@@ -4,19 +4,16 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed
-from runbook.checks.preflight.snapshot_integrity import NEWEST, save_there
 from runbook.discovery.draft import Source, preview_command, run_command
 from runbook.discovery.init import Request, plan_from
 from runbook.discovery.observations import Seen
 from runbook.discovery.output_file import free_name, write
-from runbook.model.plan import Plan
-from runbook.model.step import Binding, Target
 from runbook.triage.decision import Kind, Way
 from runbook.triage.facts import Cluster, Data, names
 from runbook.triage.repairs import by_hand, services
@@ -58,12 +55,3 @@ def with_plan(way: Way, cluster: Cluster, asked: Request, seen: Sequence[Seen], 
     if left_out:
         steps.append(by_hand("delete the lost nodes, and add new hosts with `kubeadm join --control-plane`"))
     return replace(way, plan=str(file) if out else "", steps=tuple(steps))
-
-
-def rescue(plan: Plan, cluster: Cluster, asked: Request) -> Iterator[NextStep]:
-    """Yield how to save the data of an etcd that runs on deleted files: it still gives a snapshot."""
-    m = max(cluster.unsaved, key=lambda m: m.revision)
-    *copy, save = save_there(Target(plan, Binding(), m.node))
-    yield from map(NextStep, copy)
-    yield NextStep(save, "saves the running member's data; delete the file after the restore")
-    yield NextStep(replace(asked, snapshot=f"host://{m.name}{NEWEST}").typed(), "prints the restore of that file")

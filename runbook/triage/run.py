@@ -6,7 +6,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused
-from runbook.checks.preflight.snapshot_integrity import NEWEST
 from runbook.discovery.init import Request, ask_hosts, plan_from
 from runbook.planfile import load as planfile
 from runbook.triage import restores
@@ -33,8 +32,6 @@ def run(asked: Request, since: float, out: Path | None) -> Report:
         if way.id in REPAIRS:
             again = NextStep(asked.typed(), "after a minute: shows what is left to do")
             return replace(way, steps=(*REPAIRS[way.id](cluster), again))
-        if way.id is Kind.SNAPSHOT and cluster.unsaved and not cluster.viable and not way.source.endswith(NEWEST):
-            return replace(way, source="", steps=tuple(restores.rescue(plan, cluster, asked)))
         return restores.with_plan(way, cluster, asked, seen, out)
 
     notes = list(warnings(cluster))

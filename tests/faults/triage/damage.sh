@@ -13,6 +13,8 @@ case $1 in
   overwrite) find /var/lib/etcd -type f -exec shred -n 1 -s 100000 {} + ;;
   overwrite-database) shred -n 1 /var/lib/etcd/member/snap/db ;;
   move-manifest) mv $manifest /root/etcd.yaml; end etcd ;;
-  small-quota) sed -i 's/^\( *- \)--name=.*/&\n\1--quota-backend-bytes=4000000/' $manifest ;;
+  small-quota)
+    crictl pods -q --label component=etcd | xargs crictl stopp
+    sed -i 's/^\( *- \)--name=.*/&\n\1--quota-backend-bytes=4000000/' $manifest ;;
   *) exit 2 ;;
 esac

@@ -13,7 +13,7 @@ from tests.faults.triage.kit import Responder, Up
 from tests.lab.conftest import eventually
 
 TABLE = yaml.safe_load(Path(__file__).with_name("clusters.yaml").read_text())
-SAMPLE = "only-node-back-empty"
+SAMPLE = "manifest-moved-away"
 KUBEADM = cache_dir() / "real/programs/kubeadm"
 
 

@@ -78,16 +78,6 @@ def test_an_unfinished_run_comes_first(up: Up) -> None:
     desk.assert_whole("old")
 
 
-def test_an_etcd_on_deleted_files_is_saved(up: Up) -> None:
-    desk = up(nodes=1)
-    do(desk, "wipe m1")
-    found = desk.triage("--snapshot", desk.snapshot)
-    for step in found["ways"][found["recommended"]]["steps"]:
-        desk.paste(step["command"])
-    desk.follow(desk.triage("--snapshot=host://m1/root/etcd-newest.db")["ways"]["snapshot"])
-    desk.assert_whole()
-
-
 def test_a_half_replaced_member_with_sudo_a_wal_directory_and_no_etcdctl(up: Up) -> None:
     desk = up(wal_dir=WAL_DIR)
     do(desk, "stop m2", "wipe m2")
