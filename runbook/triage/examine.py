@@ -69,7 +69,8 @@ def examine(plan: Plan, draft: Draft, seen: Sequence[Seen], since: float) -> Clu
     ours = [m.name for m in cluster.members if m.data not in (Data.EMPTY, Data.FOREIGN, Data.REMOVED)]
     if 0 < cluster.voters <= len(plan.nodes) and not cluster.quorum:
         draft = replace(draft, missing=[])  # old manifests name members that were removed long ago
-    everyone = (*cluster.members, *_absent(plan, draft, seen, ours))
+    all_read = 0 < cluster.voters <= sum(m.data is Data.INTACT for m in cluster.members)
+    everyone = (*cluster.members, *(() if all_read else _absent(plan, draft, seen, ours)))
     cluster = replace(cluster, members=everyone, voters=cluster.voters or len(everyone))
     return _with_etcds_view(cluster, [answers[name] for name in ours])
 
@@ -176,6 +177,8 @@ def _with_etcds_view(cluster: Cluster, answers: Sequence[Answers]) -> Cluster:
     members = []
     for m in cluster.members:
         number = next((ids[url] for url in m.node.peer_urls if url in ids), m.id)
+        if ids and m.silent and not (number or m.serves):
+            continue  # a former member, which must not be brought back
         blamed = not m.silent and alarms & {(number, "CORRUPT"), (0, "CORRUPT")}
         members.append(replace(m, id=number, data=Data.CORRUPT if blamed else m.data))
     survivor = "" if any(m.data is Data.CORRUPT for m in members) else cluster.survivor

@@ -54,14 +54,14 @@ def _is_empty(disk: Disk, configured: bool | None, hosts: int) -> bool:
 
 
 def _elect(disks: Sequence[Disk], members: Sequence[Member], account: Account) -> Election:
-    """Among different histories, only one that most hosts serve is clearly the right one."""
+    """Among different histories, one is clearly right only if most hosts serve it, and none serves another."""
     try:
         return choose(disks, FRESHEST, account)
     except Refused:
-        serving = {m.name for m in members if m.serves}
+        serving = {m.name for m in members if m.serves} & {disk.name for disk in disks}
         for disk in disks:
             chosen = choose(disks, disk.name, account)
-            if sum(one.name in serving for one in chosen.cluster) > len(members) // 2:
+            if len(serving) > len(members) // 2 and serving <= {one.name for one in chosen.cluster}:
                 return chosen
         raise
 

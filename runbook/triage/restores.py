@@ -30,7 +30,8 @@ def with_plan(way: Way, cluster: Cluster, asked: Request, seen: Sequence[Seen], 
     left_out = [m for m in silent if 2 * len(silent) >= len(cluster.members) or m.node.host not in given]
     if running := [m for m in left_out if m.serves]:
         return replace(way, steps=(by_hand(f"a restore needs a login on {names(running)}: run triage with all hosts"),))
-    kept = {word: s for word, s in zip(asked.hosts, seen, strict=True) if not (left_out and s.silent)}
+    awaited = set() if left_out else {m.node.host for m in silent}
+    kept = {word: s for word, s in zip(asked.hosts, seen, strict=True) if not s.silent or s.place.host in awaited}
     file = (out or Path()) / f"{way.id}.yaml"
     file = free_name(file) if os.path.lexists(file) else file
     init, there = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file), list(kept.values())
