@@ -17,7 +17,7 @@ from runbook.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Cluster, Mem
 NO_LOGIN = "the commands need a healthy member: fix the login on one, and name it with --host"
 END_POD = "crictl pods -q --namespace kube-system --label component=etcd | xargs -r crictl stopp"
 """A kubelet that cannot reach an API server never ends the pod of an old manifest, and the new pod waits for that."""
-SET_ASIDE = 'test ! -e "$0" || mv -T "$0" "$0.replaced-$(date +%s)"'
+SET_ASIDE = 'test ! -e "$0" || mv -T "$0" "$(mktemp -d "$0.replaced-XXXXXX")"'
 
 
 def by_hand(work: str) -> NextStep:
