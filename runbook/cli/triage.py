@@ -13,7 +13,7 @@ from runbook.cli.history import parse_since
 from runbook.cli.log_options import logged
 from runbook.cli.options import OUTPUT
 from runbook.discovery.init import Request, login, tools_in
-from runbook.triage.run import run
+from runbook.discovery.triage.run import run
 
 
 @click.command(epilog="Example: runbook triage --host cp1 --host cp2 --host cp3 -o plans")

@@ -9,5 +9,6 @@
 ``validation``         refuses answers that make no plan, with the evidence
 ``plan_writer``        the plan's text, with comments on unknown values
 ``init``               the command
+``triage``             ``runbook triage``: choose the way out from the same answers, and the disks
 =====================  =============================================================================
 """

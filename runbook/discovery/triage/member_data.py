@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base.errors import Refused
+from runbook.discovery.triage.facts import Cluster, Data, Deletion, Member
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.format.object_names import RESTLESS
 from runbook.snapshots.recovery.account import Account
@@ -16,7 +17,6 @@ from runbook.snapshots.recovery.election import Election, choose, started_alone
 from runbook.snapshots.recovery.history import DELETIONS, Event, events
 from runbook.snapshots.recovery.moment import NAMESPACES, rfc3339
 from runbook.snapshots.wal.summary import Tail
-from runbook.triage.facts import Cluster, Data, Deletion, Member
 
 _NAMESPACE = re.compile(NAMESPACES + rb"([a-z0-9-]{1,63})")
 

@@ -7,8 +7,8 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from runbook.base.text import columns, listed, printable, visible
-from runbook.triage.decision import Kind, Way
-from runbook.triage.facts import Cluster, Member
+from runbook.discovery.triage.decision import Kind, Way
+from runbook.discovery.triage.facts import Cluster, Member
 
 TITLES = {
     Kind.NOTHING: "do nothing",

@@ -7,12 +7,12 @@ from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused
 from runbook.discovery.init import Request, ask_hosts, plan_from
+from runbook.discovery.triage import restores
+from runbook.discovery.triage.decision import Kind, Way, decide, warnings
+from runbook.discovery.triage.examine import examine, refuse_locked
+from runbook.discovery.triage.repairs import REPAIRS
+from runbook.discovery.triage.report import Report
 from runbook.planfile import load as planfile
-from runbook.triage import restores
-from runbook.triage.decision import Kind, Way, decide, warnings
-from runbook.triage.examine import examine, refuse_locked
-from runbook.triage.repairs import REPAIRS
-from runbook.triage.report import Report
 
 
 def run(asked: Request, since: float, out: Path | None) -> Report:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from runbook.base.errors import NextStep
-from runbook.triage.facts import Cluster, Data, Member, names
+from runbook.discovery.triage.facts import Cluster, Data, Member, names
 
 RESTORE_OUTAGE = "the API is down for about a minute, and longer with a large database; pods keep running"
 

@@ -19,6 +19,8 @@ from runbook.cluster.certificates import certificate
 from runbook.discovery import questions
 from runbook.discovery.draft import Draft, members_of
 from runbook.discovery.observations import Seen, host_of, target
+from runbook.discovery.triage import member_data
+from runbook.discovery.triage.facts import KUBELET, PODS, RUNTIME, Cluster, Data, Member
 from runbook.guidance import foreign_lock
 from runbook.hosts.fleet import connect
 from runbook.model.host_lock import described
@@ -26,8 +28,6 @@ from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.transport import Claim
 from runbook.snapshots.recovery.disks import Disk, host_disks, in_parallel
-from runbook.triage import member_data
-from runbook.triage.facts import KUBELET, PODS, RUNTIME, Cluster, Data, Member
 
 Answers = Mapping[str, Result]
 WAL_FILE_KIB = 62_500

@@ -11,8 +11,8 @@ from runbook.base.errors import NextStep
 from runbook.base.text import listed
 from runbook.checks.words import on
 from runbook.discovery.draft import PUT_BACK
-from runbook.triage.decision import Kind, to_replace
-from runbook.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Cluster, Member
+from runbook.discovery.triage.decision import Kind, to_replace
+from runbook.discovery.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Cluster, Member
 
 NO_LOGIN = "the commands need a healthy member: fix the login on one, and name it with --host"
 END_POD = "crictl pods -q --namespace kube-system --label component=etcd | xargs -r crictl stopp"

@@ -14,9 +14,9 @@ from runbook.discovery.draft import Source, preview_command, run_command
 from runbook.discovery.init import Request, plan_from
 from runbook.discovery.observations import Seen
 from runbook.discovery.output_file import free_name, write
-from runbook.triage.decision import Kind, Way
-from runbook.triage.facts import Cluster, Data, names
-from runbook.triage.repairs import by_hand, services
+from runbook.discovery.triage.decision import Kind, Way
+from runbook.discovery.triage.facts import Cluster, Data, names
+from runbook.discovery.triage.repairs import by_hand, services
 
 
 def with_plan(way: Way, cluster: Cluster, asked: Request, seen: Sequence[Seen], out: Path | None) -> Way:

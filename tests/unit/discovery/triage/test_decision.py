@@ -12,14 +12,14 @@ from click.testing import CliRunner
 
 from runbook.cli.triage import triage
 from runbook.discovery.draft import Source
+from runbook.discovery.triage.decision import Kind, decide, warnings
+from runbook.discovery.triage.facts import API, ETCD, KUBELET, Cluster, Data, Deletion, Member
+from runbook.discovery.triage.member_data import deletions, judge
+from runbook.discovery.triage.repairs import REPAIRS
+from runbook.discovery.triage.report import Report
 from runbook.model.plan import Node
 from runbook.snapshots.recovery.disks import CopiedDisk
 from runbook.snapshots.recovery.history import Event
-from runbook.triage.decision import Kind, decide, warnings
-from runbook.triage.facts import API, ETCD, KUBELET, Cluster, Data, Deletion, Member
-from runbook.triage.member_data import deletions, judge
-from runbook.triage.repairs import REPAIRS
-from runbook.triage.report import Report
 from tests.support.golden import golden
 
 UP = {"data": Data.INTACT, "answers": True, "serves": True, "api_ready": True, "revision": 900, "has_database": True}
