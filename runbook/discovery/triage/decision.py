@@ -73,7 +73,7 @@ def _renew(c: Cluster) -> Way:
 def _alarm(c: Cluster) -> Way:
     if not c.alarms:
         return Way(Kind.ALARM, False, "no member reports an alarm")
-    if any(m.data is Data.CORRUPT for m in c.members):
+    if any(m.blamed or m.data is Data.CORRUPT for m in c.members):
         return Way(Kind.ALARM, False, "the members have different data; clearing the CORRUPT alarm would hide that")
     if not c.quorum or not c.viable:
         return Way(Kind.ALARM, False, "that needs a quorum of members with intact data")

@@ -179,7 +179,7 @@ def _with_etcds_view(cluster: Cluster, answers: Sequence[Answers]) -> Cluster:
         number = next((ids[url] for url in m.node.peer_urls if url in ids), m.id)
         if ids and m.silent and not (number or m.serves):
             continue  # a former member, which must not be brought back
-        blamed = not m.silent and alarms & {(number, "CORRUPT"), (0, "CORRUPT")}
-        members.append(replace(m, id=number, data=Data.CORRUPT if blamed else m.data))
+        blamed = bool(alarms & {(number, "CORRUPT"), (0, "CORRUPT")})
+        members.append(replace(m, id=number, blamed=blamed, data=Data.CORRUPT if blamed and not m.silent else m.data))
     survivor = "" if any(m.data is Data.CORRUPT for m in members) else cluster.survivor
     return replace(cluster, members=tuple(members), alarms=tuple(sorted({a for _, a in alarms})), survivor=survivor)

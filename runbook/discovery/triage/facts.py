@@ -50,6 +50,8 @@ class Member:
     stray: str = ""
     """Where its etcd.yaml was moved."""
     etcdctl: tuple[str, ...] = ()
+    blamed: bool = False
+    """Whether a CORRUPT alarm applies to it. This is known even if its disk was not read."""
 
     @property
     def name(self) -> str:
@@ -64,7 +66,7 @@ class Member:
     @property
     def broken(self) -> bool:
         """Whether its data must not be used again."""
-        return self.data not in (Data.INTACT, Data.UNKNOWN)
+        return self.blamed or self.data not in (Data.INTACT, Data.UNKNOWN)
 
 
 @dataclass(frozen=True)

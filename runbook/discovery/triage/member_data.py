@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base.errors import Refused
-from runbook.discovery.triage.facts import Cluster, Data, Deletion, Member
+from runbook.discovery.triage.facts import Cluster, Data, Deletion, Member, names
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.format.object_names import RESTLESS
 from runbook.snapshots.recovery.account import Account
@@ -28,6 +28,8 @@ def judge(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool
     """
     empty = [disk for disk in disks if _is_empty(disk, configured.get(disk.name), len(disks))]
     logs, account = [disk for disk in disks if disk.log and disk not in empty], Account()
+    if not any(configured.get(m.name) for m in cluster.members if m.serves):
+        _refuse_empty_quorum(logs, cluster.members)
     chosen = _elect(logs, cluster.members, account) if logs else None
     pairs = zip(cluster.members, disks, strict=True)
     states = [Data.EMPTY if disk in empty else _state(member, disk, chosen) for member, disk in pairs]
@@ -51,6 +53,16 @@ def _is_empty(disk: Disk, configured: bool | None, hosts: int) -> bool:
     if not disk.log or not started_alone(disk.log) or disk.revision > disk.log.last_index:
         return False
     return hosts > 1 and disk.log.first_index <= 1 if configured is None else not configured
+
+
+def _refuse_empty_quorum(disks: Sequence[Disk], members: Sequence[Member]) -> None:
+    """Wiped members whose manifests list each other start a new cluster. It must not replace the last good disk."""
+    serving = [m for m in members if m.serves and m.name in {disk.name for disk in disks}]
+    for disk in disks:
+        if serving and all(m.name != disk.name and m.revision < disk.revision for m in serving):
+            said = f"the cluster on {names(serving)} may be new and empty, because it shows no kubeadm-config; "
+            said += f"keep the data of {disk.name}, which has the higher revision {disk.revision}"
+            raise Refused(said, reference="members-disagree")
 
 
 def _elect(disks: Sequence[Disk], members: Sequence[Member], account: Account) -> Election:
