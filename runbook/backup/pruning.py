@@ -47,8 +47,11 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
     own = [i for i in found.items if i.sidecar and i.sidecar.cluster == cluster]
     taken = [Taken(i.name, i.sidecar.taken, i.good) for i in own if i.sidecar and not i.why]
     why = reasons(taken, keep, now)
-    if (base := found.followed(cluster)) and base.name in why and now - found.logs[base.name][-1].at < ACTIVE:
-        why[base.name].append("base of the followed log")
+    if (base := found.followed(cluster)) and base.name in why:
+        end = found.logs[base.name][-1].at
+        # After the loss of a cluster, its log stays the newest data for however long the outage lasts.
+        if now - end < ACTIVE or not any(t.verified and t.at and t.at > end for t in taken):
+            why[base.name].append("base of the followed log")
     verdicts = [
         Verdict(i.name, i.entry.size, i.sidecar.at, (i.why,) if i.why else tuple(why[i.name])) for i in own if i.sidecar
     ]

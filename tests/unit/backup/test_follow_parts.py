@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from runbook.backup import pruning
 from runbook.backup.follow.member import Status
 from runbook.backup.follow.tail import Tail
 from runbook.model.recovery_url import parse_recovery
+from runbook.model.retention import Keep
+from runbook.snapshots import catalogue
+from runbook.snapshots.sidecar import segment_name
 from tests.support import wal
 from tests.support.backup_plan import backup, units
 from tests.support.drills import Drills
 from tests.support.following import LocalMember
+from tests.support.store import Shelf
 
 
 def test_an_entry_that_a_new_leader_replaces_is_never_handed_out(tmp_path: Path) -> None:
@@ -53,3 +59,12 @@ def test_a_plan_with_follow_gets_a_service(tmp_path: Path) -> None:
     assert name not in units(backup(tmp_path))
     start = f"ExecStart=/usr/local/bin/runbook snapshot follow {tmp_path}/backup.yaml"
     assert {start, "Restart=always", "User=runbook"} <= set(units(backup(tmp_path, follow={}))[name].splitlines())
+
+
+def test_a_log_with_the_newest_data_survives_a_long_outage(tmp_path: Path) -> None:
+    shelf, now = Shelf(tmp_path), datetime.now(UTC)
+    segment, later = segment_name(shelf.put(hours=5, now=now).name, 0), now + timedelta(days=3)
+    shelf.store.write(segment, [b"x"])
+    for saved, removed in ((now, ()), (later, (segment,))):
+        shelf.put(hours=1, now=saved)
+        assert pruning.judge(catalogue.read(shelf.store, later), "prod", Keep(last=1), later).segments == removed
