@@ -26,7 +26,8 @@ from runbook.view import history as view
 WINDOW = 1 << 18
 """Bytes in flight. SSH's buffers take several times as much memory."""
 HINT = """Times are those of the Lease renewal before a change. ~ marks an estimate.
-To go back, add ?until=before-delete:OBJECT or ?until=REVISION to spec.snapshot.from."""
+To go back, add ?until=before-delete:OBJECT or ?until=REVISION to spec.snapshot.from.
+REVISION is the last one to keep."""
 
 
 def parse_since(_ctx: click.Context, _param: click.Parameter, text: str | None) -> float:
@@ -41,7 +42,7 @@ def parse_since(_ctx: click.Context, _param: click.Parameter, text: str | None) 
 @click.argument("plan", type=click.Path(path_type=Path), required=False)
 @click.option("--host", "hosts", multiple=True, metavar="[USER@]HOST[:PORT]", help="A host, instead of a plan.")
 @click.option("--object", "name", default="", metavar="OBJECT", help="KIND/[NAMESPACE/]NAME, /KEY or /PREFIX/.")
-@click.option("--since", callback=parse_since, metavar="AGE|TIME", help="Only later changes.")
+@click.option("--since", callback=parse_since, metavar="AGE|TIME", help="Only changes with a later time.")
 @click.option("--deleted", is_flag=True, help="Only deletions.")
 @click.option("--all", "everything", is_flag=True, help="Also Leases and events.")
 @click.option("--identity-file", type=click.Path(path_type=Path), help="SSH key.")

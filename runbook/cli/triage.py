@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 import click
@@ -14,6 +15,7 @@ from runbook.cli.log_options import logged
 from runbook.cli.options import OUTPUT
 from runbook.discovery.init import Request, login, tools_in
 from runbook.discovery.triage.run import run
+from runbook.view.progress import waiting
 
 
 @click.command(epilog="Example: runbook triage --host cp1 --host cp2 --host cp3 -o plans")
@@ -77,7 +79,8 @@ def triage(
     except OSError as error:
         raise click.UsageError(f"-o {out}: {error.strerror}; name a directory that you can write to") from error
     try:
-        report = run(asked, since, out)
+        with waiting.busy(sys.stderr, "reading the hosts and their logs"):
+            report = run(asked, since, out)
     except Refused as error:
         if not error.true:
             explain(error, "runbook init --help", "writes a plan for a source that you choose")

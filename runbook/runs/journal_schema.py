@@ -101,6 +101,7 @@ NEEDS: Mapping[str, Mapping[str, Kind]] = {
 """Fields that each event must have, because the replay reads them without a check."""
 MAY: Mapping[str, Kind] = {
     "elsewhere": _names,
+    "recovered": _mapping,
     "step": _text,
     "host": _text,
     "key": _text,

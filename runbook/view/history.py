@@ -25,8 +25,8 @@ class Selection:
     everything: bool = False
 
     def __call__(self, event: Event) -> bool:
-        """Return True if the event is wanted. An event without a time is never too old."""
-        if 0 < event.time < self.since or (self.deleted and event.verb not in DELETIONS):
+        """Return True if the event is wanted."""
+        if event.time < self.since or (self.deleted and event.verb not in DELETIONS):
             return False
         if not self.name:
             return self.everything or not event.key.startswith(RESTLESS)
@@ -38,12 +38,15 @@ class Selection:
 def text(events: Iterable[Event]) -> Iterator[str]:
     """Yield a table."""
     yield _ROW.format("TIME", "REVISION", "VERB", "SIZE", "OBJECT")
+    event = None
     for event in events:
         revision = f"{'' if event.exact else '~'}{event.revision}" if event.revision else "?"
         name = f"{shown(event.key)} up to {shown(event.end)}" if event.end else shown(name_of(event.key))
         yield _ROW.format(
             rfc3339(event.time) or "?", revision, event.verb, size(event.size) if event.size else "", name
         )
+    if event is None:
+        yield "No change matches. Without options, `runbook history` shows all names and times in the log."
 
 
 def document(member: str, events: Iterable[Event]) -> Iterator[str]:

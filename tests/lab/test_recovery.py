@@ -52,21 +52,24 @@ def test_a_deleted_namespace_comes_back(desk: Desk, monkeypatch: pytest.MonkeyPa
     monkeypatch.setenv("TMPDIR", str(scratch))
     desk.lab.snapshot(desk.snapshot)
     create(desk, NAMESPACE)
+    create(desk, inside := "/registry/configmaps/payments/settings")
     desk.put("era", "kept")
     desk.lab.exec("m1", ["kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "delete", "ns", "payments"], check=True)
+    assert not desk.get("m1", inside)
     desk.put("after", "the deletion")
     create(desk, "/registry/configmaps/default/late")
     plan = desk.write_plan(snapshot={"from": "snapshot.db?until=before-delete:namespace/payments"})
 
     listed = json.loads(desk.runbook("history", plan, "--deleted", "--output=json").stdout)["changes"]
-    (deletion,) = (change for change in listed if change["key"] == NAMESPACE)
+    deletion, _ = (change for change in listed if change["key"] == NAMESPACE)
     desk.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "CheckEverything")
     assert not list(scratch.iterdir())
     desk.runbook("resume")
 
     assert notes(desk)["moment"]["revision"] == deletion["revision"] - 1
     desk.assert_restored(BUMP)
-    assert VALUE in desk.get("m2", NAMESPACE)
+    assert json.loads(desk.get("m2", NAMESPACE))["metadata"] == {"name": "payments"}
+    assert VALUE in desk.get("m2", inside)
     report = desk.runbook("report").stdout
     assert "configmaps/default/late" in report
     assert VALUE not in report + json.dumps([desk.lines(), listed])
@@ -148,7 +151,7 @@ def test_killed_at_every_line_before_the_hosts_have_the_snapshot(fresh_lab: Call
     early = itertools.takewhile(lambda line: line.get("step") != "RestoreAside", desk.lines())
     for moment in dict.fromkeys(map(_kind, early)):
         for way in ("resume", "rollback"):
-            desk.runbook("finish", "--yes")
+            desk.runbook("finish", desk.lines()[0]["run"], "--yes")
             shutil.rmtree(tmp_path / "state")
             desk.kill_at(run, lambda line, moment=moment: _kind(line) == moment)  # type: ignore[misc]  # binds the loop
             desk.runbook(way)

@@ -185,7 +185,7 @@ class WhatIsLost(OfContent):
     ) -> Iterator[Finding]:
         """Report what the log showed. A running cluster may have taken more writes since it was read."""
         if lists and lists[0][1].revision > content.revision:
-            yield from self._compared(*lists[0], content, age)
+            yield from self._compared(*lists[0], content, age, "the restored data is from")
         else:
             figures = {**_when(content), **account["lost"], "at_least": not account["complete"]}
             yield self.ok("", f"the data is from {age}", figures)
@@ -193,9 +193,11 @@ class WhatIsLost(OfContent):
             data = {"note": note["id"], **note["data"]}
             yield self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
 
-    def _compared(self, node: Node, now: Living, content: Content, age: str) -> Iterator[Finding]:
+    def _compared(
+        self, node: Node, now: Living, content: Content, age: str, what: str = "the snapshot was taken"
+    ) -> Iterator[Finding]:
         gap = now.revision - content.revision
-        taken_at = f"the snapshot was taken {age}, {gap} revisions before the current one on {node.name}"
+        taken_at = f"{what} {age}, {gap} revisions before the current one on {node.name}"
         do = "if you need these changes, use a newer snapshot, or save the objects first (kubectl get KIND -A -o yaml)"
         if gap < 0:
             saw = (

@@ -42,7 +42,7 @@ class RestoreNeeded(Check):
             return
         saw = (
             "the cluster is healthy: etcd and the API server answer on every control-plane host. A restore discards "
-            "all changes since the snapshot"
+            f"all changes since the {'restored revision' if plan.snapshot.recovery else 'snapshot'}"
         )
         do = (
             "restore only to undo a mistake, such as deleted objects. To get one object back without an outage: "

@@ -18,7 +18,8 @@ from runbook.checks.words import is_node
 from runbook.cluster import etcd
 from runbook.model.finding import Finding
 from runbook.model.generation import HIGHEST
-from runbook.model.plan import Plan
+from runbook.model.plan import Cluster, Plan
+from runbook.model.recovery_url import FRESHEST
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.snapshots.format.bolt import Database, NotBolt
 
@@ -105,6 +106,8 @@ class Bump(Check):
             do = "set spec.cluster.bumpRevision: 1000000000 in the plan"
             saw = "the plan has no revision bump: existing watches and informers will not notice the restore"
             yield self.warns("", saw, do)
+        elif _is_newest(plan) and max(revisions.values(), default=0) <= snapshot and bump >= Cluster.bump_revision:
+            yield self.ok("", f"the restored revision will be {restored}, far above the end of the newest log")
         elif not revisions or max(revisions.values()) < snapshot:
             yield self._unknown(snapshot, restored, max(revisions.values(), default=None), int(answers[""][1].out))
         elif restored > max(revisions.values()):
@@ -131,6 +134,12 @@ class Bump(Check):
             )
         saw = f"{why}; clients may have seen revisions above the restored one, {restored}"
         return self.warns("", saw, f"in the plan, set spec.cluster.bumpRevision: {safe - snapshot}")
+
+
+def _is_newest(plan: Plan) -> bool:
+    """Return True if the snapshot ends where the newest log on the hosts does."""
+    how = plan.snapshot.recovery
+    return bool(how and how.member == FRESHEST and not how.until)
 
 
 def _snapshot_revision(plan: Plan, answers: Answers) -> int | None:

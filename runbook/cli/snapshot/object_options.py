@@ -63,7 +63,7 @@ class Request:
         for name in self.names:
             if not (OBJECT.fullmatch(name) and name.isprintable()):
                 raise click.UsageError(f"object {name!r}: allowed are KIND/NAMESPACE/NAME, KIND/NAME and /KEY")
-        if str(self.file) in ("yaml", "json", "-"):  # a habit from kubectl would leave Secrets in a file of that name
+        if str(self.file) in ("yaml", "json", "wide", "name", "-"):  # a habit from kubectl would leave Secrets there
             raise click.UsageError(f"-o {self.file}: -o names a file; omit it to print, or use --output json")
 
     @property
@@ -74,6 +74,9 @@ class Request:
     @contextlib.contextmanager
     def opened(self, *words: str) -> Iterator[list[Index]]:
         """Yield an index of each source, and complete the errors of the block."""
+        for word in words:
+            if word.startswith("member://") or "until=" in word.partition("?")[2]:
+                raise click.UsageError(f"{word}: member:// and until= are only for restores; give a snapshot or a plan")
         try:
             if self.file:
                 require_free(self.file)

@@ -103,7 +103,9 @@ def to_replace(c: Cluster) -> list[Member]:
 def _replace(c: Cluster) -> Way:
     if not (members := to_replace(c)):
         return Way(Kind.REPLACE, False, "every member serves, and no damaged data was found")
-    if not (c.quorum and c.viable) or sum(not m.serves or m.broken for m in c.members) > c.spare:
+    # Stopping a member that serves must leave a quorum, even if one of the others is only a learner.
+    spare = c.voters - c.majority if any(m.serves for m in members) else c.spare
+    if not (c.quorum and c.viable) or sum(not m.serves or m.broken for m in c.members) > spare:
         return Way(Kind.REPLACE, False, f"that needs {c.majority} serving of {c.voters} members, with intact data")
     why = f"the data of {names(members)} is unusable" if c.broken else f"etcd does not serve on {names(members)}"
     later = "the fault above must be fixed first" if c.broken else "it is needed only if the member cannot come back"
@@ -152,7 +154,7 @@ def _point(c: Cluster) -> Way:
 def _snapshot(c: Cluster) -> Way:
     has_data = c.survivor or (c.viable and c.quorum)
     if has_data and not c.snapshot.url:
-        return Way(Kind.SNAPSHOT, False, "no --snapshot was given, and the members still have data")
+        return Way(Kind.SNAPSHOT, False, "no --snapshot was given, and a member still has data")
     why = "a snapshot was given" if has_data else "no disk that was read has data that can be trusted"
     loses = "every change since the snapshot"
     newest = max((m.revision for m in c.members if m.data is Data.INTACT), default=0)

@@ -49,18 +49,22 @@ class Report:
         """Return the report for people."""
         members, (first, *others) = self.cluster.members, self.ways
         lines = columns([("MEMBER", "HOST", "ETCD", "API", "DATA", "REVISION"), *map(_row, members)])
-        lines += [f"{m.name}: {printable(detail)}" for m in members for detail in _details(m)]
+        lines += [printable(f"{m.name}: {detail}") for m in members for detail in _details(m)]
         lines += [f"warning: {text}" for _, text in self.warnings]
         lines += _way("Recommended", first)
         lines += [line for way in others if way.open for line in _way("Also possible", way)]
-        lines += ["", "Ruled out:", *columns([(TITLES[way.id], way.why) for way in others if not way.open], "  ")]
+        lines += [
+            "",
+            "Ruled out:",
+            *columns([(TITLES[way.id], printable(way.why)) for way in others if not way.open], "  "),
+        ]
         return visible("\n".join([*lines, "", f"No host was changed. Recommended: {TITLES[first.id]}."]))
 
 
 def _row(m: Member) -> tuple[str, ...]:
     etcd = "serves" if m.serves else "?" if m.silent else "outside quorum" if m.answers else "no answer"
     api = "?" if m.silent else "ready" if m.api_ready else "not ready"
-    return m.name, m.node.host, etcd, api, m.data, str(m.revision or "-")
+    return printable(m.name), m.node.host, etcd, api, m.data, str(m.revision or "-")
 
 
 def _details(m: Member) -> Iterator[str]:
@@ -77,7 +81,7 @@ def _details(m: Member) -> Iterator[str]:
 def _way(label: str, way: Way) -> Iterator[str]:
     yield from ("", f"{label}: {TITLES[way.id]}")
     facts = {"Why:": way.why, "Why not:": way.why_not, "Lost:": way.loses, "Outage:": way.outage, "Plan:": way.plan}
-    yield from (f"  {name:9}{text}" for name, text in facts.items() if text)
+    yield from (f"  {name:9}{printable(text)}" for name, text in facts.items() if text)
     for step in way.steps:
         if step.note:
             yield f"    # {'' if step.command else 'BY HAND: '}{printable(step.note)}"

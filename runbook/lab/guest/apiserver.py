@@ -145,7 +145,14 @@ class ApiServer:
         return {**head, "metadata": {"resourceVersion": str(revision)}, "items": items}
 
     def delete(self, target: kubeobjects.Target) -> Json:
-        """Remove one object."""
+        """Remove one object. A namespace is first marked, then emptied, as the real namespace controller does."""
+        if target.resource.kind == "Namespace":
+            marked = self.get(target, as_table=False)
+            marked["metadata"]["deletionTimestamp"] = rfc3339()
+            self.etcd.put(target.resource.key("", target.name), json.dumps(marked).encode())
+            for resource in (resource for resource in kubeobjects.RESOURCES if resource.namespaced):
+                for key, *_ in self.etcd.range(resource.key(target.name, ""), prefix=True, keys_only=True)[0]:
+                    self.etcd.delete(key)
         if not self.etcd.delete(target.resource.key(target.namespace, target.name)):
             raise kubeobjects.Refusal(404, kubeobjects.not_found(target))
         return {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success"}

@@ -43,7 +43,7 @@ def choose(disks: Sequence[Disk], member: str, account: Account) -> Election:
     account.member, account.complete = winner.name, leads and enough(logs.values(), log.voters)
     account.complete &= len(disks) == 1 or not started_alone(log)
     _warn(winner, [disk for disk in disks if disk not in cluster], member, account)
-    why = "its log ends with the highest term and index" if member == FRESHEST else "the plan names it"
+    why = "its log ends with the highest term and index of its cluster" if member == FRESHEST else "the plan names it"
     saw = f"uses the data of {winner.name}, because {why}"
     if account.complete:
         account.note("majority", f"{saw}; a majority of the logs is intact, so it has every write acknowledged so far")

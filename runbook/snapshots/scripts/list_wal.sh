@@ -1,6 +1,7 @@
 # Argument: WAL directory. Print size and name of each file of the log.
 
 set -u
+[ -d "$1" ] || { echo "the directory is missing" >&2; exit 1; }
 cd -- "$1" || exit 1
 for name in *.wal; do
   [ ! -f "$name" ] || printf '%s %s\n' "$(stat -c %s -- "$name")" "$name"

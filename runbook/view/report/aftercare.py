@@ -129,6 +129,8 @@ def loss(found: Mapping[str, Any]) -> str:
     if found["what"] == SINCE_RESTORE:
         return "all changes to the restored cluster"
     since = f"since {stamp(found['taken'])}, when the snapshot was taken" if found["taken"] else "since the snapshot"
+    if "revision" in found:
+        since = f"after revision {found['revision']} (about {stamp(found['taken'])})"
     if found["created"] is None:
         return f"all changes {since}; runbook could not count them"
     return f"{_counted(found, since)}{'; there may be more' if found['at_least'] else ''}"

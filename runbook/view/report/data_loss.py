@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.model.generation import OLD
 from runbook.model.states import FINISHED
+from runbook.runs.run_state import RECOVERED
 from runbook.view.report import newest_findings
 
 if TYPE_CHECKING:
@@ -23,7 +24,8 @@ def lost(lines: Sequence[Line], past: Replay) -> dict[str, Any]:
 
     ``created``, ``changed`` and ``deleted`` count objects since the snapshot, None if they were not counted. ``taken``
     is the snapshot's time, ``at`` that of the check. ``from`` and ``to`` are the time in which the discarded changes
-    were made. Times are RFC 3339, "" if unknown. ``saw`` has the findings of the check.
+    were made. Times are RFC 3339, "" if unknown. ``saw`` has the findings of the check. ``revision`` is
+    there only if the snapshot was built from a log.
     """
     seen = [line for line in newest_findings.newest(lines) if line.get("check") == WhatIsLost.id()]
     newest = [line for line in seen if line["epoch"] == seen[-1]["epoch"]]
@@ -37,6 +39,7 @@ def lost(lines: Sequence[Line], past: Replay) -> dict[str, Any]:
         "taken": str(figures.get("taken", "")),
         **{name: count if isinstance(count, int) else None for name, count in counts.items()},
         "at_least": bool(figures.get("at_least")),
+        **({"revision": past.header[RECOVERED].get("revision")} if RECOVERED in past.header else {}),
         "from": start,
         "to": end,
         "saw": list(dict.fromkeys(str(line.get("saw", "")) for line in newest)),

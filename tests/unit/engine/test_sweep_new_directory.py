@@ -37,7 +37,7 @@ def test_a_sample_of_accidents(directory: str) -> None:
 
 @pytest.mark.sweep
 @pytest.mark.timeout(14400)
-@pytest.mark.parametrize(("what", "nodes"), [("forward", 3), ("backward", 1), ("restored", 1)])
+@pytest.mark.parametrize(("what", "nodes"), [("forward", 3), ("forward", 1), ("backward", 1), ("restored", 1)])
 def test_every_accident_at_every_moment(directory: str, what: str, nodes: int) -> None:
     number, failed = play(cases(directory, what, nodes))
     print(f"{number} different cases")

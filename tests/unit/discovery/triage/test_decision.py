@@ -64,6 +64,7 @@ def cluster(states: str, **facts: Any) -> Cluster:
         ("no-api up up", {"alarms": ("NOSPACE",)}, "clear-alarm restart"),
         ("waits stopped stopped", {"alarms": ("NOSPACE",)}, "restart survivor"),
         ("no-api no-api corrupt", {"alarms": ("CORRUPT",)}, "replace-member restart"),
+        ("up up stopped corrupt", {"voters": 3}, "restart"),
         ("corrupt corrupt corrupt", {"alarms": ("CORRUPT",)}, "snapshot"),
         ("empty up up", {}, "replace-member"),
         ("up wiped up", {"voters": 2}, "replace-member"),
