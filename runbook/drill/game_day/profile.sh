@@ -38,5 +38,6 @@ _read_commands() {
 
 export LANG=C.UTF-8
 HISTCONTROL=
+# shellcheck disable=SC2016 # the shell expands this before each command
 PS0='$(_report typed "$(HISTTIMEFORMAT= history 1 | sed "1s/^ *[0-9]* *//")")'
 PS1='[$(_clock)] \h:\w# '

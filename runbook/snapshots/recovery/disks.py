@@ -175,7 +175,7 @@ class HostDisk(Disk):
 
     def __init__(self, n: Target, window: int = WINDOW) -> None:
         super().__init__(n.name)
-        self._target, self._paths = n, n.node.paths
+        self._target, self._paths, self._no_quorum = n, n.node.paths, False
         self._link = Link(Address.to(n.name, n.node.host, n.node.ssh), window)
         self._logs = self._paths.wal_dir or f"{self._paths.data_dir}/member/wal"
 
@@ -186,7 +186,8 @@ class HostDisk(Disk):
 
     def has_quorum(self) -> bool:
         """A linearizable read needs quorum. Unlike `endpoint health`, it also works during an alarm."""
-        return self._ask(etcdctl(self._target, "get", "health", "--keys-only", timeout=4, early=True)).ok
+        self._no_quorum = not self._ask(etcdctl(self._target, "get", "health", "--keys-only", timeout=4, early=True)).ok
+        return not self._no_quorum
 
     def download(self, path: str, out: IO[bytes]) -> None:
         """Replace the content of ``out`` with a file of the host. Raises SourceTrouble and OSError."""
@@ -195,22 +196,31 @@ class HostDisk(Disk):
         out.flush()
 
     def copy_database(self, out: IO[bytes]) -> None:
-        """Ask a running etcd. Otherwise copy the file, which is consistent if nothing was committed meanwhile."""
-        with contextlib.suppress(ValueError, KeyError, TypeError, SourceTrouble):
-            if self._streamed(out):
-                return
+        """Ask a running etcd, or copy the file, which is consistent if nothing was committed meanwhile.
+
+        Without quorum the file comes first: a member that started without quorum accepts a request, but never answers.
+        """
+        ways = (self._copied, self._streamed) if self._no_quorum else (self._streamed, self._copied)
+        if not any(way(out) for way in ways):
+            raise Unreadable("etcd writes to its database, and gives no snapshot; use a snapshot with until=")
+
+    def _copied(self, out: IO[bytes]) -> bool:
         for _ in range(ATTEMPTS):
             self.download(f"{self._paths.data_dir}/member/snap/db", out)
             if opened(out).meta.txid == self._database().meta.txid:
-                return
-        raise Unreadable("etcd writes to its database, and gives no snapshot; use a snapshot with until=")
+                return True
+        return False
 
     def _streamed(self, out: IO[bytes]) -> bool:
         """The last message of the stream is the SHA-256 of all others."""
         paths, address = self._paths, urlsplit(self._target.node.client_urls[0]).netloc
         digest, rest = hashlib.sha256(), b""
         words = (address, paths.etcd_ca, paths.etcd_cert, paths.etcd_key)
-        with contextlib.closing(script_output(self._link, STREAM, words)) as blocks:
+        out.truncate(out.seek(0))
+        with (
+            contextlib.suppress(ValueError, KeyError, TypeError, SourceTrouble),
+            contextlib.closing(script_output(self._link, STREAM, words)) as blocks,
+        ):
             for block in blocks:
                 *lines, rest = (rest + block).split(b"\n")
                 for line in (line for line in lines if line.startswith(b"{")):
