@@ -290,12 +290,11 @@ class Plan:
         del plain["file"], plain["text"]
         if not self.notify:  # the same digest as before plans had this key
             del plain["notify"]
-        if not self.snapshot.recovery:
-            del plain["snapshot"]["recovery"], plain["snapshot"]["base"], plain["snapshot"]["account"]
-        if not self.moves:
+        if self.strategy == "swap":
             del plain["strategy"]
-        if not self.snapshot.signed_by:
-            del plain["snapshot"]["signed_by"]
+        for key in ("signed_by", "recovery", "base", "account"):
+            if not plain["snapshot"][key]:
+                del plain["snapshot"][key]
         return hashlib.sha256(json.dumps(plain, sort_keys=True).encode()).hexdigest()
 
 

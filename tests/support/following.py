@@ -42,7 +42,12 @@ class LocalMember(followed.Member):
     def _run(self, script: str, *words: str) -> Result:
         if self.etcd and script == followed.STATUS:
             try:
-                return Result(0, json.dumps(self.etcd.call("maintenance/status")))
+                # etcd answers a write just before it counts it as applied. Tests expect that write in this round.
+                while (status := self.etcd.call("maintenance/status")).get("raftAppliedIndex") != status.get(
+                    "raftIndex"
+                ):
+                    pass
+                return Result(0, json.dumps(status))
             except OSError:
                 return Result(1)
         done = subprocess.run(["sh", "-c", script, "sh", *words], capture_output=True, text=True, check=False)

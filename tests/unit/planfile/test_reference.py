@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -31,7 +32,7 @@ SPECS: dict[str, dict[str, Any]] = {
     },
     BACKUP: {"store": {"url": "s3://bucket/prod"}, "nodes": NODES},
 }
-DESCRIBED = {"spec.nodes[].clientURLs": ["https://10.0.1.10:2379"]}
+DESCRIBED = {"spec.nodes[].clientURLs": ["https://10.0.1.10:2379"], "spec.follow": {}}
 """Defaults that follow from other keys, for the node above."""
 
 
@@ -78,7 +79,10 @@ def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None) -> ob
         return load_fleet(path)[0]
     if kind == DRILL:
         return load_drill(path)[0]
-    return load(path) if kind == RESTORE else load_backup(path)[0]
+    if kind == RESTORE:
+        return load(path)
+    backup = load_backup(path)[0]
+    return replace(backup, follow=replace(backup.follow, wanted=False))  # any key of spec.follow asks for a service
 
 
 @pytest.mark.parametrize("kind", KINDS)

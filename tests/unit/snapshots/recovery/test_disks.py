@@ -163,6 +163,8 @@ def test_a_hole_is_not_a_torn_tail(members: list[Member]) -> None:
 
 def test_a_resumed_run_gets_the_same_bytes() -> None:
     with cluster() as (member,):
+        while not content.read(member.snapshot()).cluster_version:  # a new cluster is still writing its own settings
+            pass
         revision, files = member.put("/early"), []
         for _ in range(2):
             member.kill()
