@@ -37,6 +37,8 @@ def built(plan: Plan, how: Recovery, base: Snapshot | None, held: contextlib.Exi
             disk.read_position()
             account = sources.from_members([disk], how, out)
     else:
+        if base and not base.node:
+            beside(lambda: inspect_source(base))
         enter_lab(plan)
         with host_disks([Target(plan, Binding(), node) for node in plan.nodes]) as disks:
             account = _on_snapshot(base, disks, how, out) if base else sources.from_members(disks, how, out)
@@ -47,7 +49,7 @@ def built(plan: Plan, how: Recovery, base: Snapshot | None, held: contextlib.Exi
 
 def _on_snapshot(base: Snapshot, disks: Sequence[HostDisk], how: Recovery, out: IO[bytes]) -> Account:
     if not base.node:
-        inspect_source(base)
+        inspect_source(base)  # waits for the verification that `built` has started
     with scratch.room(0) if base.node else base.path.open("rb") as file:
         if base.node:
             next(disk for disk in disks if disk.name == base.node).download(str(base.path), file)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import operator
 import os
+import re
 import struct
 from array import array
 from collections import defaultdict
@@ -23,6 +24,7 @@ from runbook.snapshots.wal.records import MOST, sparse
 _LONGEST_TTL = 9_000_000_000
 _RELATIONS = dict(enumerate((operator.eq, operator.gt, operator.lt, operator.ne)))
 _CHANGING = (pb.PUT, pb.DELETE, pb.TXN, pb.COMPACT, pb.GRANT, pb.REVOKE)
+_LEASE_AT_END = re.compile(rb"\x30[\x80-\xff]*[\x00-\x7f]\Z")
 _REVISION = struct.Struct(">QcQ")
 
 
@@ -47,6 +49,11 @@ class Change(NamedTuple):
         """The key; b"" for the entry that ``--bump-revision`` writes."""
         length, start = varint(self.stored, 1) if self.stored else (0, 0)
         return self.stored[start : start + length]
+
+    @property
+    def lease(self) -> int:
+        """The key's lease, or 0. It is the last field, so most entries need no parsing."""
+        return self.parsed().lease if _LEASE_AT_END.search(self.stored[-11:]) else 0
 
     def parsed(self) -> KeyValue:
         """Return everything but the key."""
@@ -156,7 +163,7 @@ class Keyspace:
                 deleted.add(key)
                 continue
             self._live[key] = (offset, size)
-            if self._granted and (lease := change.parsed().lease) in self._granted:
+            if self._granted and (lease := change.lease) in self._granted:
                 self._attached[lease].add(key)
 
     def _get(self, key: bytes) -> KeyValue:

@@ -174,7 +174,7 @@ def _history(keyspace: Keyspace, compacted: int, last: int, leases: set[int]) ->
             continue
         if key not in newest:
             newest.add(key)
-            leases.add(change.parsed().lease)
+            leases.add(change.lease)
         if revision <= compacted:
             settled.add(key)
         if revision >= compacted or not change.deletes:

@@ -250,9 +250,7 @@ class _Raft:
             changed = records.changes(entry)
             return lambda: self._take_entry(entry, changed)
         if kind == records.STATE:
-            state = records.numbers(data, 1, 2, 3)
-            if records.hard_state(*state) != data:
-                raise _Bad("a record has an invalid Raft state")
+            state = records.state(data)
             if state[0] < self._state[0]:
                 raise _Bad(f"term {state[0]} comes after term {self._state[0]}")
             return lambda: self._take_state(state)

@@ -130,6 +130,16 @@ def _tagged(data: bytes, at: int, tag: int) -> tuple[int, int]:
     return varint(data, at + 1)
 
 
+def state(data: bytes) -> tuple[int, int, int]:
+    """Return term, vote and commit of a HardState. Only etcd's exact form is valid."""
+    term, at = _tagged(data, 0, 0x08)
+    vote, at = _tagged(data, at, 0x10)
+    commit, at = _tagged(data, at, 0x18)
+    if at != len(data):
+        raise ValueError("no state")
+    return term, vote, commit
+
+
 def entry(data: bytes) -> Entry:
     """Parse an entry of Raft's log."""
     kind = term = index = 0
