@@ -44,13 +44,13 @@ class Responder(Desk):
 
     def assert_whole(self, era: str = "kept") -> None:
         """All members are in one cluster, take writes, and have the data."""
+        self.lab.wait_healthy(180)  # a member that has just come back may take a write before it can serve a read
         for node in self.lab.nodes:
             takes_writes(self, node.name)
             assert self.get("m1", "probe") == node.name
             assert (self.get(node.name, "era"), self.get(node.name, "after")) == (era, "")
             assert self.get(node.name, NAMESPACE)
         assert len(self.etcdctl("m1", "member", "list").splitlines()) == len(self.lab.nodes)
-        self.lab.wait_healthy(180)
 
 
 Up = Callable[..., Responder]
