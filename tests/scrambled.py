@@ -32,6 +32,7 @@ CODE = re.compile(
     rf"^\s*(?:{PROGRAMS}) (?!is |was |has |does |did |cannot )|^\s*(?:mv|echo|else|fi|find /) "
     r'|"\$|\$\(| && |\||; then$|; do$|/dev/null'
     r"|^\{\} (?:rollout restart|get deployments)"  # after kubectl and its options
+    r"|^(?:PRAGMA|CREATE|SELECT|INSERT|REPLACE) "  # SQL
 )
 """A line that is a command to type, a part of a script, or a pattern with alternatives."""
 FOREIGN = (
