@@ -140,7 +140,7 @@ def test_every_kind_is_what_kubectl_prints_and_can_be_applied(api: Api) -> None:
     print(f"{len(names)} objects of {len({body['kind'] for body in made})} kinds; differences: {unlike}")
     clean = typed(*words).stdout
     endings = tuple(name[name.index("/") :] for name in names)
-    api.lose({key for key in api.member.keys() if key.endswith(endings)})  # noqa: SIM118
+    api.lose({key for key in api.member.keys() if key.endswith(endings)})  # noqa: SIM118 - not a dict
     api.kubectl("apply", "-f-", text=re.sub(r"nodePort: \d+", "nodePort: 0", clean))  # etcd did not release the port
     assert unlike == []
     assert len(names) > 60
@@ -164,7 +164,7 @@ def test_a_lost_namespace_is_applied_again(api: Api, tmp_path: Path) -> None:
         api.kubectl("apply", *how, "-f-", text=typed("extract", before, "secret/shop/db", *keys).stdout, code=1)
     api.kubectl("apply", "-f-", text=typed("extract", before, *others, "--output=json").stdout)
 
-    lost = {key for key in api.member.keys() if "/shop/" in key} | {"/registry/namespaces/shop"}  # noqa: SIM118
+    lost = {key for key in api.member.keys() if "/shop/" in key} | {"/registry/namespaces/shop"}  # noqa: SIM118 - not a dict
     lost = {key for key in lost if "/events/" not in key}  # the API server writes some at any time
     api.lose(lost)
     assert len(answer("diff", before, api.member.snapshot(), "-n", "shop")["removed"]) == len(lost) > 10

@@ -186,7 +186,7 @@ def test_refusals(words: str, code: int, reference: str) -> None:
 
 
 def test_a_damaged_value_is_refused_or_decoded() -> None:
-    chance, refused = random.Random(1), 0  # noqa: S311
+    chance, refused = random.Random(1), 0  # noqa: S311 - test data
     for _ in range(3000):
         value = bytearray(secret())
         value[chance.randrange(len(value))] = chance.randrange(256)
