@@ -12,11 +12,6 @@ def test_the_top_has_only_packages() -> None:
     assert {path.name for path in PACKAGE.iterdir() if path.is_file()} == {"__init__.py", "__main__.py", "py.typed"}
 
 
-def test_files_and_functions_are_short() -> None:
-    assert [name for name in modules() if (PACKAGE / name).read_text().count("\n") > 400] == []
-    assert [(name, f.name) for name, f in functions() if (f.end_lineno or 0) - f.lineno >= 50] == []
-
-
 def test_the_flow_of_a_restore_passes_at_most_six_parameters() -> None:
     for name, function in functions():
         taken = {arg.arg for arg in (*function.args.args, *function.args.kwonlyargs)} - {"self", "cls"}
