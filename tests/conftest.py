@@ -21,6 +21,8 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 # Without compiled files, each process that a test starts compiles the whole package, and each session all tests.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+for _size in ("COLUMNS", "LINES"):  # they would wrap the output
+    os.environ.pop(_size, None)
 sys.dont_write_bytecode = False
 
 # Some machines are three times slower than others, and a test that takes long is seen in the durations.

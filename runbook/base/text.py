@@ -62,6 +62,11 @@ def listed(things: Iterable[object]) -> str:
     return ", ".join(str(t) for t in things)
 
 
+def plural(count: int, noun: str, nouns: str = "") -> str:
+    """Format a count with its noun: ``1 object``, ``2 objects``. ``nouns`` is the plural, if it is not noun + "s"."""
+    return f"{count} {noun if count == 1 else nouns or f'{noun}s'}"
+
+
 def size(octets: int) -> str:
     """Format a number of bytes for people."""
     value = float(octets)

@@ -1,0 +1,133 @@
+"""Text that fits the terminal: prose wraps at words, a command is never broken, and its note stands above it.
+
+Output that is not a terminal is not wrapped, so that a search in a log finds a whole sentence. ``COLUMNS`` and
+``LINES`` override the size.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import sys
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Protocol
+
+LABEL = 15
+"""Columns for a label, such as ``What it means:``."""
+WIDEST = 100
+"""Longer lines of prose are hard to read, also in a wide window."""
+
+_PROGRAM = (
+    r"(?:ssh|sudo|kubectl|kubeadm|etcdctl|etcdutl|crictl|systemctl|journalctl|ssh-keygen|ssh-keyscan|ssh-add"
+    r"|chmod|ls|df|curl|pip|apt-get|k3s|rke2|k0s|talosctl) (?!is |was |has |does |did |cannot |and |or )"
+    r"|runbook (?:run|resume|rollback|finish|status|report|adopt|preview|init|triage|snapshot|history|drill|lab)\b"
+)
+_WORD = re.compile(
+    rf"( *)((?:^ *|(?<=: ))(?:{_PROGRAM})(?:'[^']*'|\"[^\"]*\"|;(?! )|[^;])*;?|(?:`[^`]*`|[^ ])+)",
+)
+"""The spaces before a word, and the word. A command is one word: in backticks, or after a colon up to a semicolon."""
+
+
+class Noted(Protocol):
+    """A command with a note; either may be empty."""
+
+    @property
+    def command(self) -> str:
+        """What to type."""
+
+    @property
+    def note(self) -> str:
+        """What the command does, or when to use it."""
+
+
+@dataclass(frozen=True)
+class Screen:
+    """The size of the output. ``columns`` is 0 if lines may have any length."""
+
+    columns: int = 0
+    lines: int = 24
+
+    @classmethod
+    def current(cls) -> Screen:
+        """Return the size of the terminal that shows standard output or standard error."""
+        columns, lines = 0, cls.lines
+        for stream in (sys.stdout, sys.stderr):
+            with contextlib.suppress(OSError, ValueError, AttributeError):
+                size = os.get_terminal_size(stream.fileno())
+                columns, lines = size.columns or 80, size.lines or lines
+        return cls(_number("COLUMNS") or columns, _number("LINES") or lines)
+
+    @property
+    def room(self) -> int:
+        """The rows that are still visible when the shell has printed its prompt."""
+        return self.lines - 1
+
+    def rows(self, lines: Iterable[str]) -> int:
+        """Return how many rows the lines take; the terminal continues a long command on the next row."""
+        return sum(max(1, -(-len(line) // self.columns)) if self.columns else 1 for line in lines)
+
+    def wrapped(self, text: str, first: str = "", rest: str | None = None) -> list[str]:
+        """Wrap each line of a text at words. ``first`` begins the first row, and ``rest`` all others.
+
+        ``rest`` is by default as many spaces as ``first`` is long. A line keeps its own indent in all of its rows.
+        """
+        rest = " " * len(first) if rest is None else rest
+        rows: list[str] = []
+        for line in text.split("\n"):
+            words = line.lstrip(" ")
+            indent = line.removesuffix(words) if words else ""
+            rows += self._filled(words, (rest if rows else first) + indent, rest + indent)
+        return rows
+
+    def _filled(self, words: str, first: str, rest: str) -> list[str]:
+        rows = [first]
+        for number, (spaces, word) in enumerate(_WORD.findall(words)):
+            if number and self.columns and len(rows[-1] + spaces + word) > min(self.columns, WIDEST):
+                rows.append(rest + word)
+            else:
+                rows[-1] += spaces + word
+        return [row.rstrip(" ") for row in rows]
+
+    def labelled(self, label: str, text: str, width: int = LABEL) -> list[str]:
+        """Wrap a text in a column to the right of its label. An empty text has no rows."""
+        return self.wrapped(text, f"{label:{width}}") if text else []
+
+    def commands(self, steps: Iterable[Noted], indent: str = "  ") -> list[str]:
+        """Put each command on one line, below its note. A shell reads the note as a comment.
+
+        A line feed in a host's name or a path is escaped, so that it cannot begin another command.
+        """
+        rows: list[str] = []
+        for step in steps:
+            rows += self.wrapped(_one_line(step.note), f"{indent}# ", f"{indent}# ") if step.note else []
+            rows += [indent + _one_line(step.command)] if step.command else []
+        return rows
+
+    def shortened(self, lines: Sequence[str], rows: int, more: str = "… (the rest is above)") -> list[str]:
+        """Return the first lines that fit into so many rows, but at least one. ``more`` replaces the others."""
+        kept = list(lines)
+        if self.rows(kept) <= rows:
+            return kept
+        while len(kept) > 1 and self.rows(kept) >= rows:
+            kept.pop()
+        return [*kept, f"  {more}"] if len(kept) < len(lines) else kept
+
+    def cut(self, line: str, used: int = 0) -> str:
+        """Cut a line of progress at a word, so that it fits one row of which ``used`` columns are taken."""
+        room = min(self.columns or WIDEST, WIDEST) - 1 - used
+        return line if len(line) <= room else f"{line[: max(room - 1, 1)].rsplit(' ', 1)[0].rstrip(',;:')} …"
+
+
+UNLIMITED = Screen(0, sys.maxsize)
+"""For text that is stored or sent, and not shown."""
+
+
+def _number(variable: str) -> int:
+    value = os.environ.get(variable, "")
+    return int(value) if value.isdecimal() else 0
+
+
+def _one_line(text: str) -> str:
+    return text.replace("\n", "\\n")
