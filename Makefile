@@ -10,8 +10,8 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test lint test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
-	test-lab-3.7 lab-test-3.7 etcd-3.7 kubernetes-types \
-	faults coverage mutation sweep acks oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
+	test-lab-3.7 etcd-3.7 kubernetes-types \
+	coverage mutation sweep acks oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
@@ -56,12 +56,8 @@ test-lab-3.6: setup tools etcd-3.6 ## the same with etcd 3.6
 test-lab-3.7: setup tools etcd-3.7 ## the same with etcd 3.7
 	RUNBOOK_LAB_ETCD=3.7 $(BIN)/pytest -q -n 3 --dist loadfile -m "lab and not sweep" tests/lab
 
-lab-test-3.7: test-lab-3.7 ## another name of test-lab-3.7
-
 test-faults: setup tools ## everything that is known to go wrong, on the lab, as a table (20 minutes)
 	$(BIN)/python -m tests.faults.table --sessions 4
-
-faults: test-faults ## another name of test-faults
 
 coverage: setup ## branch coverage of the unit tests, the slow ones included, by package
 	RUNBOOK_EXAMPLES=ci $(BIN)/python -m pytest -q -n auto -m "not sweep" -p tests.message_sample --cov --cov-report=json:.cache/coverage.json tests/unit
@@ -84,7 +80,7 @@ acks: setup tools ## kill three members 1,000 times, and look for every acknowle
 oracle: setup ## play recorded scenarios again, and print the differences to tests/oracle/recorded (1 minute)
 	$(BIN)/python -m tests.oracle compare
 
-bench: setup tools ## measure the figures of docs/figures.md on this machine
+bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python -m tests.bench.cockpit
 	$(BIN)/python -m tests.bench.silence
 	$(BIN)/python tests/bench/startup.py

@@ -20,7 +20,7 @@ spec:
     #   from: "s3://example-backups/prod-eu1?latest=verified"              the newest verified one
     #   from: "s3://example-backups/prod-eu1?at=2026-04-09T14:00:00Z"      the newest verified one until then
     #   from: s3://example-backups/prod-eu1/prod-eu1-20260409t140000z-3f2a.db.zst.age                      this one
-    #   from: member://freshest                                            a member's own data; see docs/recovery.md
+    #   from: member://freshest                                            a member's own data; see docs/sources.md
     #   from: "etcd.db?until=before-delete:namespace/payments"             a point in time
     from: file:///srv/backups/etcd-20260409-140000.db
     # As sha256sum prints it; verified on each machine that reads the file. Default: computed when it is first read.

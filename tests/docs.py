@@ -1,6 +1,6 @@
 """The generated pages of ``docs/``: ``python -m tests.docs`` writes them, and tests compare them with the program.
 
-The checks and the errors have a page each. The commands and both state tables are parts of a page, between two markers.
+The checks and the errors have a page each. The commands, the steps and the states are parts of a page, between markers.
 """
 
 from __future__ import annotations
@@ -226,31 +226,31 @@ def _reference(context: click.Context) -> Iterator[str]:
             yield f"| `{name}` | {text} |"
 
 
-def steps_page() -> str:
-    """The steps of each distribution, from their classes."""
-    lines = ["# Steps", "", "`make docs` generates this page. [Restore](restore.md) explains the steps."]
+def steps() -> str:
+    """The steps of each distribution's restore, from their classes."""
+    lines = []
     for procedure in map(registry.by_name, registry.names()):
-        for title, steps in (("restore", procedure.steps), ("rollback after the API servers started", procedure.back)):
-            lines += [
-                "",
-                f"## {procedure.name}: {title}",
-                "",
-                "| phase | ID in the journal | step | undo |",
-                "|---|---|---|---|",
-            ]
-            lines += [f"| {s.phase.name.lower()} | `{s.id()}` | {s.title()} | {s.undo_short or '–'} |" for s in steps]
-    return "\n".join(lines) + "\n"
+        lines += [f"| phase | step ({procedure.name}) | undo | ID in the journal |", "|---|---|---|---|"]
+        lines += [
+            f"| {s.phase.name.lower()} | {s.title()} | {s.undo_short or '–'} | `{s.id()}` |" for s in procedure.steps
+        ]
+        own = [s for s in procedure.back if s.id() not in {step.id() for step in procedure.steps}]
+        lines += [
+            "",
+            "A rollback after the API servers have started uses most of these steps again, and also these:",
+            "",
+        ]
+        lines += [*(f"- {s.title()} (`{s.id()}`)." for s in own), ""]
+    return "\n".join(lines)
 
 
 def drawing() -> str:
-    """Both state tables as Mermaid diagrams and Markdown tables."""
+    """Both state tables as Mermaid diagrams."""
     out = []
     for name, initial, rows in (("run", "planned", RUN_TRANSITIONS), ("step", "PENDING", STEP_TRANSITIONS)):
         out += [f"**The {name}**", "", "```mermaid", "stateDiagram-v2", f"    [*] --> {_id(initial)}"]
         out += [f"    {_id(r['source'])} --> {_id(r['dest'])}: {_label(r)}" for r in rows]
-        out += ["```", "", "| trigger | from | to | if |", "|---|---|---|---|"]
-        out += [f"| {r['trigger']} | {r['source']} | {r['dest']} | {_guard(r) or 'otherwise'} |" for r in rows]
-        out.append("")
+        out += ["```", ""]
     return "\n".join(out)
 
 
@@ -283,10 +283,13 @@ PAGES: dict[str, Callable[[], str]] = {
     "errors.md": errors_page,
     "events.md": event_reference.page,
     "plan-reference.md": plan_reference.page,
-    "steps.md": steps_page,
     "runbook.1": lambda: man_page.page(ordered(), summary),
 }
-PARTS = {"architecture.md": ("lifecycle", drawing), "commands.md": ("commands", commands)}
+PARTS = {
+    "dev/architecture.md": ("lifecycle", drawing),
+    "commands.md": ("commands", commands),
+    "restore.md": ("steps", steps),
+}
 
 
 def written(name: str) -> str:

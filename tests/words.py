@@ -1,7 +1,7 @@
 """Count odd turns of phrase in docstrings, comments and documents: ``python -m tests.words`` prints them.
 
 The program is read by people in a hurry. A turn is on the list because readers stumbled over it: old words, pronouns
-without a noun, clauses in place of nouns. ``docs/glossary.md`` has the words to use instead.
+without a noun, clauses in place of nouns. ``docs/dev/glossary.md`` has the words to use instead.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""One test a row: what is broken, where, and how it must end. ``make faults`` prints them as a table.
+"""One test a row: what is broken, where, and how it must end. ``make test-faults`` prints them as a table.
 
 A row's docstring has two parts, ``what is broken | where``; its outcome is what the test hands to ``row.ended``.
 """

@@ -1,8 +1,8 @@
 """Runs the rows of the faults, and prints them as a table: what was broken, where, how it ended, how long it took.
 
 ``python -m tests.faults.table`` runs all of them; ``--sample`` those that CI runs; ``--write`` puts the table into
-``docs/figures.md``, between its two markers; ``--results DIRECTORY`` leaves pytest's result files there. More words are
-pytest's.
+``docs/dev/testing.md``, between its two markers; ``--results DIRECTORY`` leaves pytest's result files there. More
+words are pytest's.
 """
 
 from __future__ import annotations
@@ -88,9 +88,9 @@ def markdown(rows: list[dict[str, str]]) -> str:
     return head + "".join(f"| {r['row']} | {r['where']} | {r['outcome']} |\n" for r in rows)
 
 
-def into_figures(rows: list[dict[str, str]]) -> None:
+def into_page(rows: list[dict[str, str]]) -> None:
     """Replace what is between the markers."""
-    path = ROOT / "docs" / "figures.md"
+    path = ROOT / "docs/dev/testing.md"
     text = path.read_text()
     before, rest = text.split(BEGIN)
     path.write_text(f"{before}{BEGIN}\n{markdown(rows)}{rest[rest.index(END) :]}")
@@ -117,7 +117,7 @@ def main() -> None:
     Console(width=160).print(shown)
     print(f"{len(rows)} rows in {time.monotonic() - began:.0f} s")
     if asked.write and code == 0:
-        into_figures(rows)
+        into_page(rows)
     sys.exit(code)
 
 

@@ -133,7 +133,7 @@ killed()
 desk.type("resume")
 assert (state(), notes()) == ("DONE", 3)
 assert "Leave a note" in desk.type("report").out
-assert "Leave a note" in docs.written("steps.md")
+assert "Leave a note" in docs.steps()
 print("passed")
 """
 

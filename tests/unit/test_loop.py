@@ -27,7 +27,7 @@ def test_help_lists_every_target() -> None:
 
 
 def test_what_the_documentation_types_exists() -> None:
-    pages = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *(ROOT / "docs").glob("*.md")]
+    pages = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *(ROOT / "docs").rglob("*.md")]
     typed = {name for page in pages for name in re.findall(r"(?:\$ |`)make ([a-z][\w.-]*)", page.read_text())}
     assert "test" in typed
     assert {name for name in typed if not re.search(rf"^{re.escape(name)}:", MAKEFILE, re.MULTILINE)} == set()

@@ -157,7 +157,7 @@ def _faults(backup: Backup) -> Iterator[str]:
     if not schedule.image:
         yield (
             "spec.schedule.image: this key is missing; set an image that contains runbook, which verifies, encrypts "
-            "and stores the snapshot (Dockerfile: docs/schedule.md)"
+            "and stores the snapshot (Containerfile: docs/install.md)"
         )
     if backup.sign:
         yield "spec.sign: the CronJob cannot sign snapshots; remove the key, or use --systemd"

@@ -1,7 +1,7 @@
 """``s3://``, ``gs://``, ``az://``: buckets, through one library (obstore, which is Rust's object_store).
 
 The library streams, retries, and sends parts in parallel. An object becomes visible, complete, with its last part; an
-unfinished upload is aborted and never visible. Measurements are in docs/stores.md.
+unfinished upload is aborted and never visible. Measurements are in docs/dev/figures.md.
 """
 
 from __future__ import annotations

@@ -297,6 +297,7 @@ def test_no_way_around_the_tables() -> None:
 def test_the_drawing_shows_every_row() -> None:
     drawn = docs.drawing()
     for row in (*STEP_TRANSITIONS, *RUN_TRANSITIONS):
-        guard = row["conditions"][0].replace("_", " ") if row["conditions"] else "otherwise"
-        assert f"| {row['trigger']} | {row['source']} | {row['dest']} | {guard} |" in drawn
+        guard = f" [{row['conditions'][0].replace('_', ' ')}]" if row["conditions"] else ""
+        source, dest = (row[end].replace("-", "_") for end in ("source", "dest"))
+        assert f"    {source} --> {dest}: {row['trigger']}{guard}\n" in drawn
     assert drawn.count("stateDiagram-v2") == 2
