@@ -13,7 +13,7 @@ from runbook.lab import toolchain
 from runbook.lab.disk import HostDisk, hosts_file, known_hosts_file, write_base
 from runbook.lab.errors import LabError, LabUsageError, Missing
 from runbook.lab.fill import first_objects
-from runbook.lab.handle import LabHandle
+from runbook.lab.handle import LabHandle, require_root_on_linux
 from runbook.lab.health import wait_healthy
 from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, SHARED, Host, make_hosts
 from runbook.lab.pki import ClusterPki, ssh_key
@@ -34,6 +34,7 @@ def build(
     shared: Mapping[str, str],
 ) -> None:
     """Do all of `Lab.up`. If the lab does not boot, nothing is left."""
+    require_root_on_linux()  # before anything is downloaded or built
     try:
         tools = toolchain.ensure(etcd)
     except Missing as missing:

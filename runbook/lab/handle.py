@@ -6,6 +6,7 @@ import contextlib
 import fcntl
 import json
 import os
+import platform
 import shlex
 import shutil
 import subprocess
@@ -28,6 +29,14 @@ HOST_ENV = [
     "USER=root",
 ]
 WAL_DIR = "/var/lib/etcd-wal/wal"
+
+
+def require_root_on_linux() -> None:
+    """Raise LabUsageError if this process cannot have a lab."""
+    if platform.system() != "Linux":
+        raise LabUsageError("the lab needs root on Linux, for namespaces and mounts: use a Linux machine or VM")
+    if os.geteuid() != 0:
+        raise LabUsageError("the lab needs root for namespaces and mounts: run the command as root or with sudo")
 
 
 class LabHandle:
@@ -312,8 +321,7 @@ class LabHandle:
     @contextlib.contextmanager
     def locked(self) -> Iterator[int]:
         """Hold the lock of this lab's name. At the end, remove the lock's file if there is no lab."""
-        if os.geteuid() != 0:
-            raise LabUsageError("the lab needs root for namespaces and mounts: run the command as root or with sudo")
+        require_root_on_linux()
         ROOT.mkdir(mode=0o700, parents=True, exist_ok=True)
         while True:
             fd = os.open(self.layout.lock, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
