@@ -37,7 +37,6 @@ HEAD = """\
 Generated from the classes in [`runbook/checks/`](../runbook/checks/) by `make docs`; a test keeps it in step.
 
 All checks are read-only. They query all hosts at once, and appear in the order of `runbook preview --check`.
-*asks*: the commands for the hosts; *here*: what is read on the responder's machine; *then*: how the answers are judged.
 The result of a check, for each host or for the whole plan:
 
 - `✓` passed;
@@ -66,19 +65,9 @@ def page() -> str:
 
 
 def _section(check: Check) -> str:
-    kind = type(check)
-    words = {"asks": "asks", "here": "look", "then": "judge"}
-    told = {word: _own(kind, method) for word, method in words.items()}
-    rest = inspect.getdoc(kind) or ""
-    more = f" {' '.join(rest.split(PARAGRAPH, 1)[1].split())}" if PARAGRAPH in rest else ""
-    lines = "".join(f"\n  *{word}:* {text}" for word, text in told.items() if text)
-    return f"- **{check.title()}** [`{check.reference()}`]: {SAYS[check.severity]}.{more}{lines}"
-
-
-def _own(kind: type[Check], method: str) -> str:
-    """A method's own words; "" where it has none but the general ones."""
-    text = inspect.getdoc(getattr(kind, method)) or ""
-    return "" if text == inspect.getdoc(getattr(Check, method)) else " ".join(text.split())
+    more = " ".join((inspect.getdoc(type(check)) or "").partition(PARAGRAPH)[2].split())
+    purpose = f"- **{check.title()}** [`{check.reference()}`]: {SAYS[check.severity]}. {more}"
+    return f"{purpose.rstrip()}\n  *If not:* {check.advice}"
 
 
 ERRORS_HEAD = """\

@@ -33,6 +33,5 @@ fi
 # our own package is built with what is already there.
 "$venv/bin/pip" install -qq --disable-pip-version-check --no-compile --require-hashes --requirement requirements-dev.txt ||
   say "the locked packages could not be installed: check the network, or PIP_INDEX_URL"
-"$venv/bin/pip" uninstall -qq -y --disable-pip-version-check runbook # the distribution's former name
 "$venv/bin/pip" install -qq --disable-pip-version-check --no-deps --no-build-isolation --editable . ||
   say "runbook itself could not be installed"

@@ -288,7 +288,8 @@ class Plan:
         """Return the SHA-256 of the plan's content without comments and layout, as 64 hex digits."""
         plain = json.loads(json.dumps(asdict(self.as_written()), default=str))
         del plain["file"], plain["text"]
-        if not self.notify:  # the same digest as before plans had this key
+        # Stored runs pin this digest and must still open, so these keys count only where they are set.
+        if not self.notify:
             del plain["notify"]
         if self.strategy == "swap":
             del plain["strategy"]

@@ -20,7 +20,7 @@ from runbook.model.step import Phase, Step
 from runbook.runs.run_state import ADOPTED, Replay
 
 KEY = re.compile(r"([A-Za-z]+)(?:@([0-9]{1,6}))?\.(do|undo)\.[0-9]{1,19}\.[0-9]{1,9}\.[0-9]{1,9}")
-"""Key of a command (``hands.Hands.carry_out``, ``transport.Hosts.act``): step, generation (none for 0), do or undo."""
+"""Key of a command (``Executor.carry_out``, ``transport.Hosts.act``): step, generation (none for 0), do or undo."""
 STATES = {Phase.PREPARE: "preparing", Phase.OUTAGE: "outage", Phase.VERIFY: "verifying"}
 """State of a run after its engine was killed, by the phase of the current step."""
 MOST = 20

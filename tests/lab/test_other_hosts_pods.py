@@ -104,7 +104,7 @@ def desk(fresh_lab: Up, tmp_path: Path) -> Desk:
     return made
 
 
-# --- a living member outside the plan (report 02) ---
+# --- a living member outside the plan ---
 
 
 DEATH = "mv /var/lib/etcd/member /root/member.bak; touch /var/lib/etcd/member; pkill -KILL -x etcd"
@@ -264,7 +264,7 @@ def test_members_that_cannot_be_known(third: Desk) -> None:
     assert "--discovery-srv " in refused(third)
 
 
-# --- flags that throw restored data away (report 03) ---
+# --- flags that throw restored data away ---
 
 
 @pytest.mark.parametrize("form", ["--force-new-cluster", "-force-new-cluster=true", "ETCD_FORCE_NEW_CLUSTER"])
@@ -290,7 +290,7 @@ def test_a_flag_that_is_off_or_only_weakens_is_no_reason_to_refuse(desk: Desk) -
     assert "force-new-cluster" not in done.stdout
 
 
-# --- other names (report 04) and other processes (report 10) ---
+# --- other names and other processes ---
 
 
 def _named(pod: Pod) -> None:
@@ -398,7 +398,7 @@ def test_members_advertised_on_the_loopback(fresh_lab: Up, tmp_path: Path) -> No
     assert all(f"{h.ip}: --advertise-client-urls is https://127.0.0.1:2379" in said for h in desk.lab.nodes), said
 
 
-# --- what is no reason to refuse (report 08) ---
+# --- what is no reason to refuse ---
 
 
 def test_api_servers_that_name_all_members(fresh_lab: Up, tmp_path: Path) -> None:
