@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test lint test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
 	test-lab-3.7 etcd-3.7 kubernetes-types \
-	coverage mutation sweep acks oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
+	coverage mutation sweep damage acks oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
@@ -73,6 +73,9 @@ mutation: setup ## change the code in small ways, and count the changes that no 
 sweep: setup tools ## the whole crash sweep on the fake hosts, and all examples of the property tests (hours)
 	$(BIN)/pytest -v -s --timeout 7200 -m "sweep" --durations 30 tests
 	RUNBOOK_EXAMPLES=all $(BIN)/pytest -q -n 2 --timeout 3600 -m "hypothesis and not lab and not sweep" tests
+
+damage: setup tools etcd-3.6 etcd-3.7 ## damage real members' disks in thousands of ways, and recover from each (20 minutes)
+	$(BIN)/python -m tests.bench.damage
 
 acks: setup tools ## kill three members 1,000 times, and look for every acknowledged write; ROUNDS=100 for fewer
 	$(BIN)/python -m tests.bench.acks $(ROUNDS)
