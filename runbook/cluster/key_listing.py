@@ -7,6 +7,7 @@ is being taken (``backup.save``).
 from __future__ import annotations
 
 import base64
+import re
 import zlib
 from collections.abc import Iterator
 
@@ -14,9 +15,10 @@ from runbook.base.shell import load
 from runbook.base.untrusted import whole
 from runbook.model.step import Result
 
-UNPACKED = 64 << 20
+UNPACKED = 128 << 20
 """Bytes: enough for a million objects, more than etcd holds."""
 MOST_LINES = 2_000_000
+_ESCAPE = re.compile(rb'\\(x[0-9a-f]{2}|u[0-9a-f]{4}|U000[0-9a-f]{5}|[abfnrtv"\\])')
 
 LIST = load(__file__, "key_listing", "lost.LIST")
 
@@ -42,11 +44,24 @@ def lines(result: Result) -> tuple[list[str], str]:
 
 def objects(listed: list[str]) -> Iterator[tuple[str, int, int]]:
     """Yield each object's place below ``/registry``, and the revisions of its creation and its last change."""
+    return ((place, create, mod) for place, create, mod, _ in _rows(listed))
+
+
+def keys(listed: list[str]) -> Iterator[tuple[bytes, int, int]]:
+    """Yield each object's key, and the revisions of its creation and its last change."""
+    for place, create, mod, rest in _rows(listed):
+        key = f"/registry/{place}/{rest}".encode()
+        yield _ESCAPE.sub(_unescaped, key) if b"\\" in key else key, create, mod
+
+
+def _rows(listed: list[str]) -> Iterator[tuple[str, int, int, str]]:
     for line in listed:
-        match line.split():
-            case ["volume", create, mod, _] if whole(create) is not None and whole(mod) is not None:
-                yield "persistentvolumes", int(create), int(mod)
-            case ["namespace", create, mod, _] if whole(create) is not None and whole(mod) is not None:
-                yield "namespaces", int(create), int(mod)
-            case [place, create, mod] if whole(create) is not None and whole(mod) is not None and place != "page":
-                yield place, int(create), int(mod)
+        match line.split(" ", 3):
+            case [place, create, mod, rest] if place != "page" and whole(create) and whole(mod):
+                yield place, int(create), int(mod), rest
+
+
+def _unescaped(found: re.Match[bytes]) -> bytes:
+    """Undo one escape of Go's ``%q``, with which etcdctl prints a key."""
+    text = found[0].decode("unicode_escape")
+    return text.encode("latin-1") if found[0].startswith(b"\\x") else text.encode(errors="replace")

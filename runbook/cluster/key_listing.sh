@@ -1,7 +1,7 @@
 # Arguments: this host's client URL, the URLs of the hosts before it, seconds, the revision (0: the current one),
 # whether Leases and events are listed too ("": no), then etcdctl with its flags. Only the first host with a running
 # etcd lists the keys. Etcd also reads the values of all requested keys, so each request is for about 64 MiB of values,
-# and for at most ten thousand keys.
+# and for at most ten thousand keys. Prints each key's place below /registry, its two revisions, and the rest of it.
 
 set -u
 own=$1 before=$2 seconds=$3 rev=$4 restless=$5
@@ -29,9 +29,7 @@ list() {
           if (n < 4) next
           if (!ENVIRON["restless"] && (place == "leases" || place == "masterleases" || place == "events")) next
           if (place == "services" || index(place, ".")) { if (n < 5) next; place = place "/" p[4] }
-          if (place == "persistentvolumes") print "volume", create, $3, p[4]
-          else if (place == "namespaces") print "namespace", create, $3, p[4]
-          else print place, create, $3
+          print place, create, $3, substr(key, length(place) + 12)
         }
         $1 == "\"More\"" { more = $3 }
         $1 == "\"Count\"" { count = $3 }

@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING
 
 from runbook.base.clock import uptime
 from runbook.base.errors import RunbookError
-from runbook.checks.preflight.data_loss import Losses, WhatIsLost, living, written
+from runbook.checks.preflight.data_loss import WhatIsLost, living, written
 from runbook.checks.words import is_node
 from runbook.hosts.connecting import hosts_of, targets
 from runbook.model.transport import Claim
 from runbook.procedures.kept_data import restored_revision
+from runbook.snapshots.changes import Changes, by_kind
 from runbook.view.progress import waiting
 
 if TYPE_CHECKING:
@@ -27,7 +28,7 @@ class Writes:
     """The writes since the current data was put in place. None: could not be counted."""
 
     revisions: int | None = None
-    objects: Losses | None = None
+    objects: Changes | None = None
 
     def words(self) -> str:
         """Return the sentences for the question."""
@@ -38,7 +39,7 @@ class Writes:
         said = f"Revisions written so far: {self.revisions}."
         if self.objects is None:
             return f"{said} runbook could not count the objects."
-        kinds = self.objects.words() or "none created or changed"
+        kinds = by_kind(self.objects.summary()) or "none created or changed"
         rest = "Leases, events and deletions are not counted as objects. Deletions are discarded too."
         return f"{said} Objects: {kinds}.\n{rest}"
 
@@ -55,6 +56,6 @@ def counted(plan: Plan, bound: Binding, past: Replay) -> Writes:
     ):
         if began := restored_revision(hosts, there, past.back, plan.cluster.bump_revision):
             for (listing,) in hosts.ask({n.name: WhatIsLost().asks(n) for n in there}).values():
-                if listing.ok and (now := living(listing, began)) and now.revision >= began:
-                    return Writes(now.revision - began, written(now) if now.whole else None)
+                if listing.ok and (now := living(listing)) and now.revision >= began:
+                    return Writes(now.revision - began, written(now, began) if now.whole else None)
     return Writes()

@@ -458,7 +458,7 @@ def test_what_would_be_lost_and_nothing_of_it_right_after_the_snapshot(lab: Lab,
         lab.exec("m1", ["pkill", "-STOP", "-x", "etcd"])  # so that the second host has to list
         try:
             checks = [c for c in all_checks("preflight") if c.id() in ("Reachable", "WhatIsLost")]
-            told_, created, deleted = only(survey(lab, here, checks=checks), "WhatIsLost")
+            told_, created, deleted, *_ = only(survey(lab, here, checks=checks), "WhatIsLost")
         finally:
             lab.exec("m1", ["pkill", "-CONT", "-x", "etcd"])
     finally:

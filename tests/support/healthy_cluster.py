@@ -93,19 +93,19 @@ def sample(name: str) -> str:
 
 MEMBER = 0xBCE89BC5256CFDF
 """The member that the snapshot was taken of."""
-PLACES = (
-    *(["pods"] * 34),
-    *(["minions"] * 3),
-    *(["namespace default", "namespace kube-system"]),
-    *("cert-manager.io/certificates", "services/specs", "services/endpoints", "roles", "clusterroles", "secrets"),
+OBJECTS = (
+    *("secrets default/known", "clusterroles cluster-admin", "roles kube-system/x", "persistentvolumes pv-1"),
+    *("services/specs default/kubernetes", "services/endpoints default/kubernetes"),
+    *("cert-manager.io/certificates default/web", "minions m1", "minions m2", "minions m3"),
+    *("namespaces default", "namespaces kube-system", "", "", ""),
+    *(f"pods d/{number:02}" for number in range(34)),
 )
+"""What each revision of the snapshot wrote, from 2 on; "" for a key that is not listed."""
 
 
 def listing(edit: Callable[[list[str]], object] | None = None, revision: int = 4711, end: str = "end") -> str:
     """What ``LIST`` prints where nothing was written since the snapshot but leases and events."""
-    kinds = ((*place.split(), "") for place in PLACES)  # with the name, of those that are listed by name
-    lines = [f"{kind} {at} {at} {name}".strip() for at, (kind, name, *_) in enumerate(kinds, 2)]
-    lines.append("volume 2 2 pv-1")
+    lines = [one.replace(" ", f" {at} {at} ") for at, one in enumerate(OBJECTS, 2) if one]
     if edit:
         edit(lines)
     return "\n".join(["plain", *lines, f"page {revision} {MEMBER} {end} 50 /registry/z", ""])

@@ -1,80 +1,88 @@
 """Report what a restore would lose: the snapshot's age, and all objects created, changed or deleted since.
 
-Objects are counted by revision, which works within one history of a cluster. A key with a ``create_revision`` above the
-snapshot's was created since; one with only a higher ``mod_revision`` was changed; surplus objects in the snapshot were
-deleted. So no list of names has to be sent or kept. Leases and events change all the time and are not counted.
+The keys of a running etcd are compared with those of the snapshot, by their revisions. Leases and events change all the
+time and are not counted. The cluster goes on writing, so ``runbook.restore.final_count`` counts again afterwards.
 """
 
 from __future__ import annotations
 
 import json
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
-from runbook.base.text import duration
+from runbook.base.text import duration, plural
 from runbook.base.untrusted import whole
 from runbook.checks.base import Answers, heard
-from runbook.checks.preflight.snapshot_content import OfContent, names, shown
+from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.words import is_node, script
-from runbook.cluster import clients
-from runbook.cluster.key_listing import LIST, lines
+from runbook.cluster import clients, key_listing
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, Target
-from runbook.snapshots.format.content import Content, named
+from runbook.snapshots import changes
+from runbook.snapshots.changes import VERBS, Changes, Stamp
+from runbook.snapshots.format import inventory
+from runbook.snapshots.format.content import Content
+from runbook.snapshots.format.object_names import RESTLESS
 
 SECONDS = 15
 """Maximum seconds for a host to list its objects."""
-RESTLESS = ("leases", "masterleases", "events")
+SAVE_FIRST = "if you need these changes, use a newer snapshot, or save the objects first (kubectl get KIND -A -o yaml)"
+NAMED = {
+    "namespaces-gone": (
+        "these namespaces are newer than the restored data, and will be gone",
+        "save their objects first: kubectl get all,configmap,secret -n NAME -o yaml",
+    ),
+    "namespaces-back": ("these deleted namespaces will be back", "no action needed if that is why you restore"),
+    "volumes-gone": (
+        "the restored cluster will not know these newer persistent volumes",
+        "save the objects before the restore (kubectl get pv,pvc -A -o yaml); the data on the volumes is not changed",
+    ),
+    "volumes-back": (
+        "the restore brings back the objects of these deleted persistent volumes",
+        "the data on these volumes may be gone: check which pods use them, then delete the volumes again",
+    ),
+    "jobs": (
+        "these Jobs and CronJobs may run again, because the restored data does not know that they ran",
+        "if one must not run twice, block it outside the cluster first: it starts as soon as the controllers do",
+    ),
+    "access-back": (
+        "these deleted accounts, bindings, roles and Secrets come back, and grant access again",
+        "after the restore, delete again those that were revoked",
+    ),
+    "access-changed": (
+        "these accounts, bindings, roles and Secrets get their earlier content back",
+        "after the restore, repeat each change that revoked access or replaced a credential",
+    ),
+}
+"""What each list of :meth:`runbook.snapshots.changes.Changes.summary` means, and what to do about it."""
 
 
 @dataclass
 class Living:
-    """The objects of the running cluster, by place below ``/registry``.
-
-    ``created`` counts objects newer than a given revision, ``older`` all others, and ``changed`` those of the others
-    that were changed since. ``volumes`` and ``namespaces`` have the revision at which each of them was created.
-    """
+    """The keys of a running etcd. ``whole``: the list is complete; if not, ``why`` says why."""
 
     revision: int = 0
     member: str = ""
     whole: bool = False
     why: str = ""
-    created: Counter[str] = field(default_factory=Counter)
-    changed: Counter[str] = field(default_factory=Counter)
-    older: Counter[str] = field(default_factory=Counter)
-    volumes: dict[str, int] = field(default_factory=dict)
-    namespaces: dict[str, int] = field(default_factory=dict)
-
-    def add(self, place: str, create: int, mod: int, since: int) -> None:
-        """Count one object."""
-        (self.created if create > since else self.older)[place] += 1
-        self.changed[place] += create <= since < mod
+    keys: dict[bytes, Stamp] = field(default_factory=dict)
 
 
-def living(result: Result, since: int) -> Living | None:
-    """Count the output of :data:`LIST` relative to the revision ``since``; None if this host's etcd does not answer."""
-    listed, why = lines(result)
+def living(result: Result) -> Living | None:
+    """Parse the output of :data:`runbook.cluster.key_listing.LIST`; None if this host's etcd does not answer."""
+    listed, why = key_listing.lines(result)
     if why:
         return Living(why=why)
-    found = Living()
-    for line in listed:
+    found = Living(keys={key: Stamp(mod, create) for key, create, mod in key_listing.keys(listed)})
+    for line in (line for line in listed if line.startswith(("page ", "late", "failed"))):
         match line.split():
             case ["page", revision, member, more, *_] if whole(revision) is not None and whole(member, 20) is not None:
                 found.revision = found.revision or int(revision)
                 found.member = f"{int(member):x}"
                 found.whole = more == "end"
-            case ["volume", create, mod, name] if whole(create) is not None and whole(mod) is not None:
-                found.volumes[name] = int(create)
-                found.add("persistentvolumes", int(create), int(mod), since)
-            case ["namespace", create, mod, name] if whole(create) is not None and whole(mod) is not None:
-                found.namespaces[name] = int(create)
-                found.add("namespaces", int(create), int(mod), since)
-            case [place, create, mod] if whole(create) is not None and whole(mod) is not None:
-                found.add(place, int(create), int(mod), since)
             case ["late"]:
                 found.whole, found.why = False, f"too many objects to list within {duration(SECONDS)}"
             case ["failed", *said]:
@@ -82,66 +90,23 @@ def living(result: Result, since: int) -> Living | None:
     return found if found.revision or found.why else None
 
 
-@dataclass(frozen=True)
-class Names:
-    """The names of objects of one kind that were created or deleted since the snapshot."""
-
-    created: tuple[str, ...] = ()
-    deleted: tuple[str, ...] = ()
-
-
-NONE = Names()
+def written(now: Living, since: int) -> Changes:
+    """Return the writes to the running cluster after a revision, without deletions."""
+    created = [key for key, stamp in now.keys.items() if stamp.created > since]
+    return Changes(created, [key for key, stamp in now.keys.items() if stamp.created <= since < stamp.changed])
 
 
 @dataclass(frozen=True)
-class Losses:
-    """Lost objects by kind. An object that was deleted and created again counts as both."""
+class _Source:
+    """The restored data and its time, in seconds since 1970; 0 if unknown. ``dated``: that is only the file's date."""
 
-    created: Mapping[str, int]
-    changed: Mapping[str, int]
-    deleted: Mapping[str, int]
-    volumes: Names = NONE
-    namespaces: Names = NONE
+    says: str
+    at: float
+    dated: bool = False
 
-    def __bool__(self) -> bool:
-        return bool(self.created or self.changed or self.deleted)
-
-    def words(self) -> str:
-        """Return a short summary."""
-        pairs = (("created", self.created), ("changed", self.changed), ("deleted", self.deleted))
-        return "; ".join(f"{sum(kinds.values())} {what} ({shown(kinds)})" for what, kinds in pairs if kinds)
-
-    def figures(self) -> dict[str, int]:
-        """Return the number of objects, for programs."""
-        pairs = (("created", self.created), ("changed", self.changed), ("deleted", self.deleted))
-        return {what: sum(kinds.values()) for what, kinds in pairs}
-
-
-def losses(content: Content, now: Living) -> Losses:
-    """Return the changes in the running cluster that a restore of this content would undo."""
-    created, changed, older = (_by_kind(counted) for counted in (now.created, now.changed, now.older))
-    restless = {*map(named, RESTLESS), "other"}
-    deleted = {k: n - older[k] for k, n in content.kinds.items() if n > older[k] and k not in restless}
-    volumes = _names(now.volumes, content.volumes, content.revision)
-    return Losses(created, changed, deleted, volumes, _names(now.namespaces, content.namespaces, content.revision))
-
-
-def _names(now: Mapping[str, int], before: Sequence[str], revision: int) -> Names:
-    """Compare the running cluster's names, with the revision of their creation, with those at the revision."""
-    there = {name for name, create in now.items() if create <= revision}
-    return Names(tuple(sorted(set(now) - there)), tuple(sorted({*before} - there)))
-
-
-def written(now: Living) -> Losses:
-    """Return the writes to the running cluster since the revision of :func:`living`, without deletions."""
-    return Losses(_by_kind(now.created), _by_kind(now.changed), {})
-
-
-def _by_kind(places: Mapping[str, int]) -> Counter[str]:
-    kinds: Counter[str] = Counter()
-    for place, count in places.items():
-        kinds[named(place)] += count
-    return +kinds
+    def data(self) -> dict[str, Any]:
+        stamp = datetime.fromtimestamp(self.at, UTC).isoformat(timespec="seconds") if self.at else ""
+        return {"taken": stamp, **({"dated": True} if self.dated else {})}
 
 
 class WhatIsLost(OfContent):
@@ -161,98 +126,108 @@ class WhatIsLost(OfContent):
         earlier = n.plan.nodes[: n.plan.nodes.index(n.node)]
         before = " ".join(",".join(node.client_urls) for node in earlier)
         words = (own.removeprefix("--endpoints="), before, str(SECONDS), "0", "", *etcdctl)
-        return [replace(script(LIST, *words, timeout=SECONDS + 6 * len(n.plan.nodes) + 10), large=True)]
+        return [replace(script(key_listing.LIST, *words, timeout=SECONDS + 6 * len(n.plan.nodes) + 10), large=True)]
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
-        """Only warn: the responder decides which losses are acceptable."""
-        seen = [(node, living(results[0], content.revision)) for node, results in heard(answers, plan.nodes)]
+        """Only warn: the responder decides which losses are acceptable.
+
+        The first finding has the figures: ``taken``, the counts if there are any, and ``why`` they are missing or may
+        be too low. A finding that names objects has ``about``, a key of :data:`NAMED`.
+        """
+        seen = [(node, living(results[0])) for node, results in heard(answers, plan.nodes)]
         lists = sorted(((n, one) for n, one in seen if one), key=lambda pair: not pair[1].revision)
-        age = _age(content, now)
+        serving = lists[0] if lists and lists[0][1].revision else None
         if plan.snapshot.account:
-            yield from self._recovered(json.loads(plan.snapshot.account), content, lists, age)
+            yield from self._recovered(json.loads(plan.snapshot.account), content, serving, now)
             return
-        if lists and lists[0][1].revision:
-            yield from self._compared(*lists[0], content, age)
-            return
-        if not seen:
-            return
-        why = next((one.why for _, one in lists), "no etcd answers")
-        saw = f"the snapshot was taken {age}; cannot find out what has changed since then: {why}"
-        yield self.warns("", saw, "check whether you have a newer snapshot", _when(content))
+        at, how = taken(content)
+        source = _Source(f"the snapshot was taken {_ago(at, now, how)}", at, dated=at != content.renewed)
+        if serving:
+            yield from self._compared(*serving, content, source)
+        elif seen:
+            why = next((one.why for _, one in lists), "no etcd answers")
+            yield from self._uncounted(content, source, why, "check whether you have a newer snapshot")
 
     def _recovered(
-        self, account: Mapping[str, Any], content: Content, lists: Sequence[tuple[Node, Living]], age: str
+        self, account: Mapping[str, Any], content: Content, serving: tuple[Node, Living] | None, now: float
     ) -> Iterator[Finding]:
-        """Report what the log showed. A running cluster may have taken more writes since it was read."""
-        if lists and lists[0][1].revision > content.revision:
-            yield from self._compared(*lists[0], content, age, "the restored data is from")
+        """Report what the log showed, or else a running member that has taken more writes since: never both."""
+        notes = account["notes"]
+        by_id = {note["id"]: note["data"] for note in notes}
+        source = _moment(by_id, content, now)
+        apart = serving is not None and _is_apart(*serving, notes, content)
+        goes_on = serving and not apart and serving[1].revision > by_id.get("window", {}).get("last", content.revision)
+        if serving and goes_on and serving[1].whole:
+            yield from self._compared(*serving, content, source)
         else:
-            figures = {**_when(content), **account["lost"], "at_least": not account["complete"]}
-            yield self.ok("", f"the data is from {age}", figures)
-        for note in account["notes"]:
+            why = "" if account["complete"] else "writes that are not in the log that was read"
+            why = "the writes since the log was read" if goes_on else why
+            summary = by_id.get("changes") or {**Changes().summary(), **account["lost"]}
+            yield from self._counted(source, summary, why)
+            if why and not any(summary[verb] for verb in VERBS):
+                yield from self._unfinished(content)
+        if serving and apart:
+            node, there = serving
+            objects = f" with {plural(len(there.keys), 'object')}" if there.whole else ""
+            saw = f"{node.name} serves another history, now at revision {there.revision}{objects}; its writes are lost"
+            yield self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": node.name})
+        for note in (note for note in notes if note["id"] not in ("changes", *VERBS)):
             data = {"note": note["id"], **note["data"]}
             yield self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
 
-    def _compared(
-        self, node: Node, now: Living, content: Content, age: str, what: str = "the snapshot was taken"
-    ) -> Iterator[Finding]:
+    def _compared(self, node: Node, now: Living, content: Content, source: _Source) -> Iterator[Finding]:
         gap = now.revision - content.revision
-        taken_at = f"{what} {age}, {gap} revisions before the current one on {node.name}"
-        do = "if you need these changes, use a newer snapshot, or save the objects first (kubectl get KIND -A -o yaml)"
         if gap < 0:
-            saw = (
-                f"the snapshot was taken {age}, at revision {content.revision}, but etcd on {node.name} is only at "
-                f"revision {now.revision}: the snapshot is from another cluster, or this cluster was restored later"
+            why = (
+                f"etcd on {node.name} is at revision {now.revision}, below the snapshot's {content.revision}: it "
+                "started with an empty disk, or is behind, or the snapshot is from another cluster"
             )
-            yield self.warns("", saw, "check manually that the snapshot is from this cluster", _when(content))
+            yield from self._uncounted(content, source, why, "check manually that the snapshot is from this cluster")
             return
+        source = replace(source, says=f"{source.says}, {plural(gap, 'revision')} before the current one on {node.name}")
         if not now.whole:
-            yield self.warns(
-                "", f"{taken_at}; could not count the objects that have changed since: {now.why}", do, _when(content)
-            )
+            yield from self._uncounted(content, source, now.why, SAVE_FIRST)
             return
-        found = losses(content, now)
-        other = bool(content.members) and now.member not in {m.id for m in content.members}
-        if other:
-            taken_at += (
-                " (the snapshot is from another cluster, or this cluster was restored later, so there may be more "
-                "changes than counted)"
+        restored, unfinished = _stamps(content), {key.encode() for key in content.unfinished_jobs}
+        why = ""
+        if not changes.continues(now.keys, restored, content.revision) or (
+            content.members and now.member not in {m.id for m in content.members}
+        ):
+            why = (
+                f"changes that etcd on {node.name} does not have: it was restored or started empty, or is another "
+                "cluster"
             )
-        data = {**_when(content), **found.figures(), "at_least": other}
-        if found:
-            saw = f"{taken_at}; changes since then: {found.words()}; Leases and events are not counted"
-            yield self.warns("", saw, do, data)
+        yield from self._counted(source, changes.compare(restored, now.keys, unfinished.__contains__).summary(), why)
+
+    def _counted(self, source: _Source, summary: Mapping[str, Any], why: str) -> Iterator[Finding]:
+        """``why``: what the counts lack; "" if nothing."""
+        data = {**source.data(), **{key: summary[key] for key in (*VERBS, "kinds")}, "at_least": bool(why), "why": why}
+        if counts := changes.by_kind(summary):
+            lacking = f"Leases, events and {why}" if why else "Leases and events"
+            yield self.warns(
+                "", f"{source.says}; changes since then: {counts}; not counted: {lacking}", SAVE_FIRST, data
+            )
         else:
-            yield self.ok("", f"{taken_at}; since then, Kubernetes wrote only Leases and events", data)
-        yield from self._namespaces(found.namespaces)
-        yield from self._volumes(found)
+            yield self.ok("", f"{source.says}; {f'not counted: {why}' if why else 'no object has changed since'}", data)
+        for about, found in summary["named"].items():
+            saw, do = NAMED[about]
+            yield self.warns("", f"{saw}: {changes.some(found)}", do, {"about": about, **found})
 
-    def _namespaces(self, found: Names) -> Iterator[Finding]:
-        if found.created:
-            saw = f"these namespaces were created after the snapshot, and will be gone: {names(found.created)}"
-            yield self.warns("", saw, "save their objects first: kubectl get all,configmap,secret -n NAME -o yaml")
-        if found.deleted:
-            saw = f"these namespaces were deleted after the snapshot, and will be back: {names(found.deleted)}"
-            yield self.warns("", saw, "no action needed if that is why you restore")
+    def _uncounted(self, content: Content, source: _Source, why: str, do: str) -> Iterator[Finding]:
+        saw = f"{source.says}; cannot find out what has changed since then: {why}"
+        yield self.warns("", saw, do, {**source.data(), "why": why})
+        yield from self._unfinished(content)
 
-    def _volumes(self, found: Losses) -> Iterator[Finding]:
-        if found.volumes.created:
-            saw = (
-                "the restored cluster will not know these persistent volumes, which were created after the snapshot: "
-                f"{names(found.volumes.created)}"
-            )
-            do = (
-                "save the objects before the restore (kubectl get pv,pvc -A -o yaml); the data on the volumes is not "
-                "changed"
-            )
-            yield self.warns("", saw, do)
-        if found.volumes.deleted:
-            saw = (
-                "the restore brings back the objects of these persistent volumes, which were deleted after the "
-                f"snapshot: {names(found.volumes.deleted)}"
-            )
-            do = "the data on these volumes may be gone: check which pods use them, then delete the volumes again"
-            yield self.warns("", saw, do)
+    def _unfinished(self, content: Content) -> Iterator[Finding]:
+        """Without the later changes, every Job that had not ended may have ended since."""
+        if content.unfinished_jobs:
+            found = changes.named([key.encode() for key in content.unfinished_jobs])
+            saw = f"these Jobs have not ended in the restored data, and may run again: {changes.some(found)}"
+            yield self.warns("", saw, NAMED["jobs"][1], {"about": "jobs", **found})
+
+
+def _stamps(content: Content) -> dict[bytes, Stamp]:
+    return {key: Stamp(at) for key, at in inventory.unpack(content.inventory) if not key.startswith(RESTLESS)}
 
 
 def taken(content: Content) -> tuple[float, str]:
@@ -263,11 +238,26 @@ def taken(content: Content) -> tuple[float, str]:
     return written, "according to the file's date, which copying may have changed"
 
 
-def _when(content: Content) -> dict[str, Any]:
-    return {"taken": datetime.fromtimestamp(taken(content)[0], UTC).isoformat(timespec="seconds")}
+def _moment(notes: Mapping[str, Mapping[str, Any]], content: Content, now: float) -> _Source:
+    """Return the one time of a snapshot that was built: where its followed log ends, or else its newest Lease."""
+    stored = {} if "window" in notes else notes.get("followed") or notes.get("not-followed") or {}
+    if stored.get("end"):
+        at, how = datetime.fromisoformat(stored["end"]).timestamp(), "according to the store"
+    else:
+        at, how = content.renewed, "according to its newest Lease"
+    if not 0 < at < now + 86_400:  # a node's clock may be far off
+        return _Source("the restored data has no Lease that shows its time", 0)
+    return _Source(f"the restored data is from {_ago(at, now, how)}", at)
 
 
-def _age(content: Content, now: float) -> str:
-    at, how = taken(content)
-    date = datetime.fromtimestamp(at, UTC).strftime("%Y-%m-%dT%H:%MZ")
-    return f"{duration(max(0, now - at))} ago ({date}, {how})"
+def _is_apart(node: Node, now: Living, notes: Sequence[Mapping[str, Any]], content: Content) -> bool:
+    """Return True if this running member is not of the history from which the snapshot was built."""
+    if any(n["data"].get("name") == node.name and n["data"].get("standing") in ("empty", "other") for n in notes):
+        return True
+    if now.revision >= content.revision:
+        return not changes.continues(now.keys, _stamps(content), content.revision)
+    return now.whole and not changes.continues(_stamps(content), now.keys, now.revision)
+
+
+def _ago(at: float, now: float, how: str) -> str:
+    return f"{duration(max(0, now - at))} ago ({datetime.fromtimestamp(at, UTC):%Y-%m-%dT%H:%M:%SZ}, {how})"

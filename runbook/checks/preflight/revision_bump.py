@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import time
 from collections.abc import Iterator, Sequence
@@ -18,8 +19,7 @@ from runbook.checks.words import is_node
 from runbook.cluster import etcd
 from runbook.model.finding import Finding
 from runbook.model.generation import HIGHEST
-from runbook.model.plan import Cluster, Plan
-from runbook.model.recovery_url import FRESHEST
+from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.snapshots.format.bolt import Database, NotBolt
 
@@ -106,8 +106,8 @@ class Bump(Check):
             do = "set spec.cluster.bumpRevision: 1000000000 in the plan"
             saw = "the plan has no revision bump: existing watches and informers will not notice the restore"
             yield self.warns("", saw, do)
-        elif _is_newest(plan) and max(revisions.values(), default=0) <= snapshot and bump >= Cluster.bump_revision:
-            yield self.ok("", f"the restored revision will be {restored}, far above the end of the newest log")
+        elif (on_disk := _on_disks(plan)) and restored >= max(snapshot, on_disk, *revisions.values()) + MARGIN // 2:
+            yield self.ok("", f"the restored revision will be {restored}, far above the data on the members' disks")
         elif not revisions or max(revisions.values()) < snapshot:
             yield self._unknown(snapshot, restored, max(revisions.values(), default=None), int(answers[""][1].out))
         elif restored > max(revisions.values()):
@@ -132,14 +132,30 @@ class Bump(Check):
                 f"etcd is at revision {living}, below the snapshot's revision {snapshot}, so etcd's data is new, or "
                 "was restored after the snapshot"
             )
-        saw = f"{why}; clients may have seen revisions above the restored one, {restored}"
-        return self.warns("", saw, f"in the plan, set spec.cluster.bumpRevision: {safe - snapshot}")
+        saw = (
+            f"{why}; if the cluster was restored after this snapshot was taken, or has made {restored - snapshot} "
+            f"revisions since, clients have seen revisions above the restored one, {restored}, and their watches "
+            "would stay silent"
+        )
+        do = (
+            "no action needed if neither is so; otherwise restore to the current time in microseconds, a revision "
+            f"that no cluster can have reached: in the plan, set spec.cluster.bumpRevision: {safe - snapshot}"
+        )
+        return self.warns("", saw, do)
 
 
-def _is_newest(plan: Plan) -> bool:
-    """Return True if the snapshot ends where the newest log on the hosts does."""
+def _on_disks(plan: Plan) -> int:
+    """Return the highest revision on the members' disks, if the snapshot was built from their logs; else 0.
+
+    A log may go beyond its database, but not by the half of :data:`MARGIN` that the caller adds.
+    """
     how = plan.snapshot.recovery
-    return bool(how and how.member == FRESHEST and not how.until)
+    if not (how and plan.snapshot.account) or how.directory:
+        return 0
+    notes = json.loads(plan.snapshot.account)["notes"]
+    if not any(note["id"] in ("disk", "log") for note in notes):
+        return 0
+    return max(int(note["data"].get(name) or 0) for note in notes for name in ("revision", "last"))
 
 
 def _snapshot_revision(plan: Plan, answers: Answers) -> int | None:

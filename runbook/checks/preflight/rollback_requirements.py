@@ -15,6 +15,7 @@ from runbook.checks.base import Answers, Check, heard
 from runbook.checks.preflight.disk_space import WAL, DiskSpace, reserve, snapshot_size
 from runbook.checks.scripts import shell
 from runbook.checks.words import is_node, on, script
+from runbook.model import data_places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -37,7 +38,7 @@ class WayBack(Check):
         if not is_node(n):
             return ()
         paths, plan_etcd = n.node.paths, n.plan.tools.etcd
-        return [script(LOOK, paths.data_dir, paths.wal_dir, paths.workspace, plan_etcd)]
+        return [script(LOOK, paths.data_dir, paths.wal_dir, paths.workspace, plan_etcd, data_places.hidden(n))]
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Only warn: the restore itself needs none of this."""
@@ -61,9 +62,10 @@ class WayBack(Check):
                 )
                 yield self.warns(node.name, saw, do)
             if short:
+                places = (data_places.hidden(Target(plan, bound, node)), node.paths.workspace.rpartition("/")[0] or "/")
                 do = (
                     "free disk space on this host before the run, but do not delete etcd's data; to see the free "
-                    f"space: {on(node, 'df', '-h', node.paths.data_dir)}"
+                    f"space: {on(node, 'df', '-h', *dict.fromkeys(places))}"
                 )
                 saw = f"there may not be enough disk space for a rollback after API servers have started: {short}"
                 yield self.warns(node.name, saw, do)

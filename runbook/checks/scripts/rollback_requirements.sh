@@ -1,7 +1,8 @@
-# Arguments: data directory, WAL directory or "", workspace, the plan's etcd or "". Read-only.
+# Arguments: data directory, WAL directory or "", workspace, the plan's etcd or "", the directory that gets the copies of
+# the data. Read-only.
 #
-# Prints possible sources of an etcd server, the size of the data, and for data directory and workspace: device, block
-# size, blocks, and blocks free to users.
+# Prints possible sources of an etcd server, the size of the data, and for the last directory and the workspace: device,
+# block size, blocks, and blocks free to users.
 # shellcheck disable=SC2086  # $pods holds several words
 
 set -u
@@ -15,7 +16,7 @@ done
 for f in "$1"/member/snap/db "$1"/member/wal/*.wal ${2:+"$2"/*.wal}; do
   if [ -f "$f" ]; then echo "bytes $(stat -L -c %s -- "$f")"; fi
 done
-for p in "$1" "$3"; do
+for p in "$5" "$3"; do
   while [ ! -e "$p" ]; do p=${p%/*}; [ -n "$p" ] || p=/; done
   echo "room $(stat -L -c %d -- "$p") $(stat -f -c '%S %b %a' -- "$p")"
 done

@@ -59,7 +59,7 @@ class Member:
 class Content:
     """The contents of a snapshot, without values.
 
-    The only names are those of persistent volumes, namespaces, members, wanted keys and similar keys. ``kinds`` counts
+    ``kinds`` counts
     live objects by kind, such as ``pods`` or ``certificates.cert-manager.io``; ``other`` counts keys that are not
     objects. ``compacted`` is the revision of the last compaction. ``renewed`` is when the newest Lease was renewed, in
     seconds since 1970, or 0 if unknown. ``storage_version`` is "" before etcd 3.6. ``cluster_version`` is the lowest of
@@ -85,6 +85,10 @@ class Content:
     has_alarms: bool = False
     touched: tuple[int, ...] = ()
     """Device, inode, size and times (in nanoseconds) of the file; for a fetched snapshot, of the file on its host."""
+    unfinished_jobs: tuple[str, ...] = ()
+    """The keys of the Jobs that have not ended, or that are encrypted."""
+    inventory: tuple[str, ...] = field(default=(), compare=False, repr=False)
+    """The keys of all live objects; see :mod:`runbook.snapshots.format.inventory`."""
 
     @staticmethod
     def from_json(text: str) -> Content:
@@ -93,7 +97,7 @@ class Content:
         value["encrypted"] = tuple(Encrypted(**e) for e in value["encrypted"])
         value["members"] = tuple(Member(**m | {"peer_urls": tuple(m["peer_urls"])}) for m in value["members"])
         value["near"] = {key: tuple(names) for key, names in value["near"].items()}
-        lists = ("volumes", "namespaces", "present", "voters", "touched")
+        lists = ("volumes", "namespaces", "present", "voters", "touched", "unfinished_jobs", "inventory")
         return Content(**value | {name: tuple(value[name]) for name in lists})
 
     def json(self) -> str:
@@ -172,6 +176,8 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         asks_for_a_login=database.asks_for_a_login(),
         has_alarms=database.has_alarms(),
         touched=before,
+        unfinished_jobs=tuple(sorted(found.unfinished_jobs)),
+        inventory=tuple(found.inventory),
     )
 
 

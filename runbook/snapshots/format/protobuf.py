@@ -1,4 +1,4 @@
-"""Parse just enough protobuf for entries of etcd and for the renewal time of a Kubernetes Lease."""
+"""Parse just enough protobuf for entries of etcd and for a few fields of Kubernetes' objects."""
 
 from __future__ import annotations
 
@@ -68,6 +68,21 @@ def terminating(value: bytes) -> bool:
         return bool(_inside(value[4:], 2, 1, 9))
     try:
         return b"deletionTimestamp" in value and bool(json.loads(value)["metadata"]["deletionTimestamp"])
+    except (ValueError, KeyError, TypeError, RecursionError):
+        return False
+
+
+def job_ended(value: bytes) -> bool:
+    """Return True if a Job has the condition Complete or Failed; False also if its value is encrypted.
+
+    Fields: k8s.io/api/batch/v1 ``Job.status`` is 3, ``JobStatus.conditions`` 1, ``JobCondition.type`` 1, ``status`` 2.
+    """
+    if value.startswith(b"k8s\0"):
+        found = (inner for number, _, inner in _fields(_inside(value[4:], 2, 3)) if number == 1)
+        return any(_inside(one, 1) in (b"Complete", b"Failed") and _inside(one, 2) == b"True" for one in found)
+    try:
+        conditions = json.loads(value)["status"]["conditions"]
+        return any(one["type"] in ("Complete", "Failed") and one["status"] == "True" for one in conditions)
     except (ValueError, KeyError, TypeError, RecursionError):
         return False
 

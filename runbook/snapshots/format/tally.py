@@ -12,8 +12,9 @@ import re
 from collections import Counter
 from dataclasses import dataclass, field
 
+from runbook.snapshots.format import inventory
 from runbook.snapshots.format.bolt import Database, NotBolt
-from runbook.snapshots.format.protobuf import renewed, value_at, varint
+from runbook.snapshots.format.protobuf import job_ended, renewed, value_at, varint
 
 _MOST = 1_200_000
 """Hashes remembered in one pass: about 80 MB."""
@@ -22,7 +23,7 @@ _KINDS = 2000
 _NAMES = 100_000
 _ALIKE = 20_000
 """At most this many names of the wanted kinds are compared with the wanted keys."""
-_SPECIAL = frozenset([b"leases", b"persistentvolumes", b"namespaces"])
+_SPECIAL = frozenset([b"leases", b"jobs", b"persistentvolumes", b"namespaces"])
 ENCRYPTED = re.compile(rb"k8s:enc:([a-z0-9-]{1,32}):(v[0-9]{1,2}):([^:\x00-\x1f\x7f]{1,253}):")
 """The beginning of a value that an API server encrypted: provider, version, and the name of the key or KMS plugin."""
 
@@ -54,6 +55,8 @@ class Tally:
     present: list[str] = field(default_factory=list)
     alike: list[str] = field(default_factory=list)
     renewed: float = 0.0
+    inventory: list[str] = field(default_factory=list)
+    unfinished_jobs: list[str] = field(default_factory=list)
 
     def add(self, other: Tally) -> None:
         """Add the counts of another pass."""
@@ -62,6 +65,8 @@ class Tally:
         self.volumes += other.volumes[: _NAMES - len(self.volumes)]
         self.namespaces += other.namespaces[: _NAMES - len(self.namespaces)]
         self.present += other.present
+        self.inventory += other.inventory
+        self.unfinished_jobs += other.unfinished_jobs[: _NAMES - len(self.unfinished_jobs)]
         self.alike += other.alike[: _ALIKE - len(self.alike)]
         self.renewed = max(self.renewed, other.renewed)
 
@@ -100,6 +105,7 @@ class _Pass:
         known: dict[bytes, bytes] = {}  # all keys in one directory have the same kind
         places, floor, most, wanted = self.tally.places, self.floor, self.most, self.wanted
         kinds, alike = self.kinds, self.tally.alike
+        objects: list[bytes] = []
         for revision, head, offset, size in self.database.newest_first(b"key"):
             if len(revision) not in (17, 18) or revision[8] != 0x5F:
                 raise NotBolt(f"has an invalid revision in the database bucket `key` ({revision[:20].hex()})")
@@ -125,15 +131,21 @@ class _Pass:
                 if len(known) < _NAMES:
                     known[directory] = place
             places[place] += 1
+            if place:
+                objects.append(revision[:8] + key)
+                if len(objects) == inventory.CHUNK:
+                    self.tally.inventory.append(inventory.pack(objects))
+                    objects.clear()
             if head.find(b"k8s:enc:", end, end + 48) >= 0:
                 self._encrypted(place, head, end)
             if place in _SPECIAL:
-                self._special(place, key, head[end:])
+                self._special(place, key, head[end:], (offset + end, size - end))
             if place in kinds:
                 if key in wanted:
                     self.tally.present.append(plain(key))
                 elif len(alike) < _ALIKE:
                     alike.append(plain(key))
+        self.tally.inventory.append(inventory.pack(objects))
         return self.tally
 
     def _place(self, key: bytes) -> bytes:
@@ -141,7 +153,13 @@ class _Pass:
         place = place_of(key)
         return place if place in self.tally.places or len(self.tally.places) < _KINDS else b""
 
-    def _special(self, place: bytes, key: bytes, rest: bytes) -> None:
+    def _special(self, place: bytes, key: bytes, rest: bytes, where: tuple[int, int]) -> None:
+        """``rest`` is the beginning of the entry after its key, and ``where`` has offset and size of all of that."""
+        if place == b"jobs":
+            rest = self.database.read(*where)
+            if not job_ended(rest[value_at(rest, 0) :]) and len(self.tally.unfinished_jobs) < _NAMES:
+                self.tally.unfinished_jobs.append(plain(key))
+            return
         if place == b"leases":
             self.tally.renewed = max(self.tally.renewed, renewed(rest))
             return

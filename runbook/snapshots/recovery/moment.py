@@ -49,6 +49,8 @@ class Window:
         return rfc3339(before), rfc3339(next((at for written, at in self.clock if written > revision), 0))
 
     def __str__(self) -> str:
+        if self.first == self.last:
+            return f"only revision {self.first}"
         times = f", from about {rfc3339(self.clock[0][1])} to {rfc3339(self.clock[-1][1])}" if self.clock else ""
         return f"revisions {self.first} to {self.last}{times}"
 

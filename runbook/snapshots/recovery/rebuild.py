@@ -9,12 +9,13 @@ from typing import IO
 
 from runbook.base.errors import Refused
 from runbook.model.plan import Recovery
-from runbook.snapshots import scratch
+from runbook.snapshots import changes, scratch
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.bolt_writer import Pair, write_snapshot
 from runbook.snapshots.recovery import moment
 from runbook.snapshots.recovery.account import NAMES, Account, by_kind_and_name, names
 from runbook.snapshots.recovery.keyspace import Keyspace
+from runbook.snapshots.recovery.undone import undone
 from runbook.snapshots.wal import requests
 from runbook.snapshots.wal.entries import Entries
 from runbook.snapshots.wal.records import MOST, numbers, sparse
@@ -115,7 +116,7 @@ def _uncertain(keyspace: Keyspace, certain: int, last: int, drop: bool, account:
 def _describe(keyspace: Keyspace, window: moment.Window, exact: str, how: Recovery, account: Account) -> None:
     revision = account.revision
     before, after = window.around(revision)
-    when = f"; written between {before} and {after}" if before and after else f"; about {before}" if before else ""
+    when = f"; the next Lease renewal is at {after}" if after else ""
     account.note("moment", f"restores revision {revision}: {exact}{when}", revision=revision, times=[before, after])
     if how.base and keyspace.confirmed <= window.first < revision:
         saw = "no member and no client confirms the revisions after the snapshot"
@@ -126,11 +127,11 @@ def _describe(keyspace: Keyspace, window: moment.Window, exact: str, how: Recove
     if how.until:
         account.note("window", f"this source can restore {window}", first=window.first, last=window.last)
     if how.base and (kept := [key for _, key in moment.changes_between(keyspace, window.first, revision)]):
-        account.note("kept", f"changes after the snapshot that are kept: {by_kind_and_name(kept)}", count=len(kept))
-    lost = list(moment.changes_between(keyspace, revision, window.last))
-    for verb, said in _LOST.items():
-        keys = [key for did, key in lost if did == verb]
-        account.lost[verb] = len(keys)
+        account.note("kept", f"changes that the log adds to the snapshot: {by_kind_and_name(kept)}", count=len(kept))
+    lost = undone(keyspace, revision)
+    account.note("changes", changes.effects(lost.summary()) or "the log has no later change", **lost.summary())
+    for verb, keys in lost.keys().items():
+        said, account.lost[verb] = _LOST[verb], len(keys)
         if keys:
             do = "" if verb == "deleted" else "save what you need first; `runbook history` lists every change"
             account.note(verb, f"{said}: {by_kind_and_name(keys)}", do, count=len(keys), names=names(keys[:NAMES]))

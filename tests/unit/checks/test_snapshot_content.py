@@ -141,24 +141,24 @@ def lists(text: str) -> Change:
 def test_nothing_was_written_but_leases_and_events() -> None:
     (told,) = of("WhatIsLost")
     assert (told.severity, told.host) == (OK, "")
-    assert all(datum in told.saw for datum in ("4660", "m1", "2026-04-09T14:00Z"))
+    assert all(datum in told.saw for datum in ("4660", "m1", "2026-04-09T14:00:00Z"))
     golden(timeless(told.saw))
 
 
 def test_what_was_created_changed_and_deleted() -> None:
     def edit(lines: list[str]) -> None:
-        lines.remove("roles 44 44")
-        lines.remove("volume 2 2 pv-1")
-        at = lines.index("secrets 46 46")
-        lines[at] = "secrets 46 52"
+        lines.remove("roles 4 4 kube-system/x")
+        lines.remove("persistentvolumes 5 5 pv-1")
+        lines[lines.index("secrets 2 2 default/known")] = "secrets 2 52 default/known"
         lines += [
-            "volume 60 60 pv-1",
-            "volume 61 99 pv-2",
-            "cert-manager.io/certificates 52 52",
-            "services/specs 99 99",
+            "persistentvolumes 60 60 pv-1",
+            "persistentvolumes 61 99 pv-2",
+            "cert-manager.io/certificates 52 52 shop/web",
+            "services/specs 99 99 shop/web",
         ]
 
-    (told, created, deleted) = of("WhatIsLost", lists(listing(edit)))
+    (told, created, deleted, back, changed) = of("WhatIsLost", lists(listing(edit)))
+    assert (back.data["names"], changed.data["names"]) == (["roles/kube-system/x"], ["secrets/default/known"])
     assert {f.severity for f in (told, created, deleted)} == {WARNS}
     assert "4 created (persistentvolumes 2, certificates.cert-manager.io 1, services 1)" in told.saw
     assert "1 changed (secrets 1)" in told.saw
@@ -166,11 +166,11 @@ def test_what_was_created_changed_and_deleted() -> None:
     assert created.saw.endswith(": pv-1, pv-2")
     assert deleted.saw.endswith(": pv-1")
     counted = {"created": 4, "changed": 1, "deleted": 2, "at_least": False}
-    assert told.data == {"taken": "2026-04-09T14:00:00+00:00", **counted}
+    assert told.data.items() >= {"taken": "2026-04-09T14:00:00+00:00", **counted}.items()
 
 
 def test_the_same_in_a_packed_list() -> None:
-    text = listing(lambda lines: lines.append("pods 52 52"))
+    text = listing(lambda lines: lines.append("pods 52 52 shop/web"))
     packed = "packed\n" + base64.b64encode(gzip.compress(text.partition("\n")[2].encode())).decode()
     assert [f.saw for f in of("WhatIsLost", lists(packed))] == [f.saw for f in of("WhatIsLost", lists(text))]
     assert "1 created (pods 1)" in of("WhatIsLost", lists(packed))[0].saw
@@ -195,7 +195,7 @@ def test_what_cannot_be_compared_is_told_with_the_age(text: str) -> None:
     assert told.severity is WARNS
     golden(timeless(told.saw))
     assert told.do
-    assert list(told.data) == ["taken"], "what was not counted has no figures"
+    assert list(told.data) == ["taken", "why"], "what was not counted has no figures"
 
 
 def test_a_host_that_is_silent_though_its_etcd_lives() -> None:
@@ -267,13 +267,16 @@ KEYS = """/registry/a.io/things/n/x 3 9
 
 
 def test_keys_are_listed_in_pages_of_one_revision(tmp_path: Path) -> None:
-    found = data_loss.living(ran(tmp_path, KEYS, before="https://dead:2379"), 20)
+    found = data_loss.living(ran(tmp_path, KEYS, before="https://dead:2379"))
     assert found is not None
     assert (found.revision, found.member, found.whole, found.why) == (91, "11", True, "")
-    assert +found.created == {"pods": 1}
-    assert +found.changed == {"services/specs": 1}
-    assert found.older == {"a.io/things": 1, "persistentvolumes": 1, "pods": 1, "services/specs": 1}
-    assert found.volumes == {"pv-1": 7}
+    assert found.keys == {
+        b"/registry/a.io/things/n/x": (9, 3, 0),
+        b"/registry/persistentvolumes/pv-1": (7, 7, 0),
+        b"/registry/pods/n/p": (8, 8, 0),
+        b"/registry/pods/n/q": (30, 30, 0),
+        b"/registry/services/specs/n/s": (31, 9, 0),
+    }
     asked = (tmp_path / "log").read_text().splitlines()
     assert [line.count("--rev=0") for line in asked] == [1, *([0] * (len(asked) - 1))]
     assert all("--rev=91" in line for line in asked[1:])
@@ -297,7 +300,7 @@ def test_only_the_first_that_lives_lists(tmp_path: Path) -> None:
 
 
 def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> None:
-    late = data_loss.living(ran(tmp_path, KEYS, seconds=0), 20)
+    late = data_loss.living(ran(tmp_path, KEYS, seconds=0))
     assert late is not None
     assert not late.whole
     (tmp_path / "bin/etcdctl").unlink()
@@ -306,10 +309,10 @@ def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> Non
     assert gone.stdout.startswith("none ")
     failing = script(LIST, "u", "", "9", "0", "", "false").words()
     dead = subprocess.run(failing, capture_output=True, text=True, check=False)
-    silent = data_loss.living(Result(0, dead.stdout), 20)
+    silent = data_loss.living(Result(0, dead.stdout))
     assert silent is not None
     assert (silent.whole, silent.revision) == (False, 0)
-    odd = data_loss.living(ran(tmp_path, "/registry/a/b 1 1\n/registry/a/c\\\\\\\\x 1 1\n/registry/b/d 1 1\n"), 20)
+    odd = data_loss.living(ran(tmp_path, "/registry/a/b 1 1\n/registry/a/c\\\\\\\\x 1 1\n/registry/b/d 1 1\n"))
     assert odd is not None
     assert not odd.whole
     golden(late.why, odd.why)
@@ -334,7 +337,7 @@ def test_the_token_of_the_present_cluster() -> None:
 def test_namespaces_are_named() -> None:
     def edit(lines: list[str]) -> None:
         lines[:] = [line for line in lines if not line.endswith(" kube-system")]
-        lines.append("namespace 60 60 shop")
+        lines.append("namespaces 60 60 shop")
 
     told = [f.saw for f in of("WhatIsLost", lists(listing(edit)))]
     assert all(any(f": {name}" in saw for saw in told) for name in ("shop", "kube-system"))

@@ -7,20 +7,22 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.checks.preflight.data_loss import Losses
 from runbook.model.generation import FORWARD, Generation
 from runbook.model.step import Command, Result
 from runbook.restore import discarded_writes
 from runbook.restore.discarded_writes import Writes
 from runbook.runs.run_state import Replay
+from runbook.snapshots.changes import Changes
 from tests.fake.sessions import BOUND, PROCEDURE, plan
 
 FIGURES = '{"hash": 1, "revision": 50, "totalKey": 1, "totalSize": 1}'
-NONE = Losses({}, {}, {})
+NONE = Changes([], [])
 CASES = {
     "page {began} 1 end": Writes(0, NONE),
     "page {now} 1 end": Writes(9, NONE),
-    "pods {now} {now}\nsecrets 3 {now}\npods 4 4\npage {now} 1 end": Writes(9, Losses({"pods": 1}, {"secrets": 1}, {})),
+    "pods {now} {now} a/b\nsecrets 3 {now} a/c\npods 4 4 a/d\npage {now} 1 end": Writes(
+        9, Changes([b"/registry/pods/a/b"], [b"/registry/secrets/a/c"])
+    ),
     "page {now} 1 more\nlate": Writes(9),
     "failed no answer": Writes(),
 }

@@ -187,8 +187,8 @@ def test_numbers_of_hosts_are_read_without_a_traceback() -> None:
     for text in (NINES, "²", "٣", "-", "", "1" * 25):
         assert questions.stats(("/x",), Result(0, f"{text} {text} 700 a b {text} dir")) == {}
         assert list(questions.backups(Result(0, f"{text} {text} /x"))) == []
-        assert list(key_listing.objects([f"pods {text} {text}", f"volume {text} {text} x"])) == []
-        assert data_loss.living(Result(0, f"plain\npage {text} {text} end\npods {text} {text}"), 1) is None
+        assert list(key_listing.objects([f"pods {text} {text} x"])) == []
+        assert data_loss.living(Result(0, f"plain\npage {text} {text} end\npods {text} {text} x")) is None
         with raises_golden(OSError, mask=r"(?s)(?<=: ).*"):
             remote_reader._parsed(f"{text} {text} {text} {text} {text} {text} x\nabc")
 

@@ -4,7 +4,7 @@ hosts:
       lost.LIST:
         replace:
           page: |-
-            pods 99 99
+            pods 99 99 shop/web
             page
 finds:
 - host: plan

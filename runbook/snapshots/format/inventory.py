@@ -1,0 +1,26 @@
+"""The keys of a snapshot's objects with the revisions of their last changes, packed: a large cluster has a million."""
+
+from __future__ import annotations
+
+import base64
+import zlib
+from collections.abc import Iterable, Iterator, Sequence
+
+CHUNK = 20_000
+"""Keys that are packed together."""
+
+
+def pack(entries: Sequence[bytes]) -> str:
+    """Pack entries, each of them eight bytes of a revision, then the key."""
+    joined = b"".join([len(entry).to_bytes(4, "big") + entry for entry in entries])
+    return base64.b64encode(zlib.compress(joined, 1)).decode()
+
+
+def unpack(chunks: Iterable[str]) -> Iterator[tuple[bytes, int]]:
+    """Yield each key and its revision."""
+    for chunk in chunks:
+        data, at = zlib.decompress(base64.b64decode(chunk)), 0
+        while at < len(data):
+            end = at + 4 + int.from_bytes(data[at : at + 4], "big")
+            yield data[at + 12 : end], int.from_bytes(data[at + 4 : at + 12], "big")
+            at = end

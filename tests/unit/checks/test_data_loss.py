@@ -1,0 +1,173 @@
+"""Before the question: which objects are named, one count for one thing, the bump's advice, the room to go back."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from runbook.checks.preflight import data_loss, rollback_requirements
+from runbook.checks.runner import run_here
+from runbook.cluster import key_listing
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Paths, Plan, Recovery, Snapshot, Verify
+from runbook.model.step import Result, Target
+from runbook.snapshots.changes import Changes
+from runbook.snapshots.recovery.account import Account
+from tests.support.broken_clusters import no_etcd, tail
+from tests.support.healthy_cluster import BOUND, NODES, PLAN, Change, findings, says, status_json, where
+from tests.support.snapshot_file import keyspace, snapshot, text
+
+
+def job(*conditions: tuple[bytes, bytes]) -> bytes:
+    """As an API server stores it. The status follows a specification that is longer than a page."""
+    status = b"".join(text(1, text(1, kind) + text(2, holds)) for kind, holds in conditions)
+    return b"k8s\0" + text(2, text(1, text(1, b"name")) + text(2, b"x" * 5000) + text(3, status))
+
+
+STORED = {
+    "jobs shop/running": job(),
+    "jobs shop/suspended": job((b"Suspended", b"True"), (b"Complete", b"False")),
+    "jobs shop/complete": job((b"SuccessCriteriaMet", b"True"), (b"Complete", b"True")),
+    "jobs shop/failed": b'{"status": {"conditions": [{"type": "Failed", "status": "True"}]}}',
+    "jobs shop/encrypted": b"k8s:enc:aescbc:v1:key:...",
+    "cronjobs shop/nightly": b"v",
+    "namespaces old": b"v",
+    "serviceaccounts old/default": b"v",
+    "serviceaccounts shop/intruder": b"v",
+    "clusterrolebindings intruder is admin": b"v",
+    "secrets shop/token": b"v",
+    "configmaps shop/settings": b"v",
+}
+UNCHANGED = {name: (at, at) for at, name in enumerate(STORED, 2)}
+LAST = len(STORED) + 1
+
+
+@pytest.fixture
+def plan(tmp_path: Path) -> Plan:
+    history = [(UNCHANGED[n][0], f"/registry/{n.replace(' ', '/', 1)}".encode(), v) for n, v in STORED.items()]
+    (path := tmp_path / "s.db").touch(0o600)
+    path.write_bytes(snapshot(keyspace(history)))
+    return replace(PLAN, snapshot=Snapshot(str(path), path), verify=Verify())
+
+
+def serves(objects: dict[str, tuple[int, int]], revision: int = 99) -> Change:
+    rows = [name.replace(" ", f" {create} {mod} ", 1) for name, (create, mod) in objects.items()]
+    return where(key_listing.LIST, says("\n".join(["plain", *rows, f"page {revision} 1 end 1 x"])), on="m1")
+
+
+DEAD = where(key_listing.LIST, says("plain\nfailed no answer\n"), on="")
+
+
+def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
+    return [f for f in findings(*changes, plan=plan) if f.check == check]
+
+
+def named(plan: Plan, *changes: Change) -> dict[str, list[str]]:
+    return {f.data["about"]: f.data["names"] for f in of("WhatIsLost", plan, *changes) if "about" in f.data}
+
+
+def built(plan: Plan, account: Account, **how: Any) -> Plan:
+    source = replace(plan.snapshot, recovery=Recovery(**how), account=json.dumps(asdict(account)))
+    return replace(plan, snapshot=source)
+
+
+def test_nothing_is_named_if_nothing_has_changed(plan: Plan) -> None:
+    assert named(plan, serves(UNCHANGED)) == {}
+
+
+@pytest.mark.parametrize(
+    "now", [{}, {name: (at, 50) for name, (at, _) in UNCHANGED.items()}], ids=["deleted", "changed"]
+)
+def test_only_jobs_that_had_not_ended_may_run_again(plan: Plan, now: dict[str, tuple[int, int]]) -> None:
+    jobs = ["jobs/shop/encrypted", "jobs/shop/running", "jobs/shop/suspended", "cronjobs/shop/nightly"]
+    assert named(plan, serves(now))["jobs"] == jobs
+
+
+def test_without_a_cluster_to_ask_every_unfinished_job_may_run_again(plan: Plan) -> None:
+    assert named(plan, DEAD) == {"jobs": ["jobs/shop/encrypted", "jobs/shop/running", "jobs/shop/suspended"]}
+
+
+def test_access_that_comes_back_also_if_it_was_revoked_by_creating_it_anew(plan: Plan) -> None:
+    now = {name: at for name, at in UNCHANGED.items() if "old" not in name and "admin" not in name}
+    now |= {"serviceaccounts shop/intruder": (60, 60), "secrets shop/token": (now["secrets shop/token"][0], 70)}
+    assert named(plan, serves(now)) == {
+        "namespaces-back": ["old"],
+        "access-back": [
+            "serviceaccounts/shop/intruder",
+            "clusterrolebindings/intruder is admin",
+            "serviceaccounts/old/default",
+        ],
+        "access-changed": ["secrets/shop/token"],
+    }
+
+
+def test_keys_are_listed_as_etcdctl_quotes_them() -> None:
+    found = data_loss.living(Result(0, 'plain\nroles 2 3 a/b \\"c\\\\ é\\u00a0\\xff\npage 9 1 end'))
+    assert found
+    assert list(found.keys) == ['/registry/roles/a/b "c\\ é\u00a0'.encode() + b"\xff"]
+
+
+def test_an_empty_cluster_that_has_passed_the_snapshot_does_not_show_the_loss(plan: Plan) -> None:
+    figures, *_ = of("WhatIsLost", plan, serves({"namespaces default": (3, 3)}))
+    assert figures.data["at_least"]
+
+
+def account_until(last: int) -> Account:
+    account, lost = Account("m2", LAST), Changes([b"/registry/configmaps/shop/a"])
+    account.note("window", "window", first=2, last=last)
+    account.note("changes", "changes", **lost.summary())
+    account.note("created", "1 created", "save it", count=1)
+    return account
+
+
+@pytest.mark.parametrize(("revision", "created"), [(20, 1), (21, 2)])
+def test_the_log_or_the_running_member_counts_never_both(plan: Plan, revision: int, created: int) -> None:
+    now = UNCHANGED | {"configmaps shop/a": (20, 20), "configmaps shop/b": (21, 21)}
+    found = of("WhatIsLost", built(plan, account_until(20), member="m2", until="13"), serves(now, revision))
+    assert [f.data["created"] for f in found if "created" in f.data] == [created]
+    assert not [f for f in found if f.data.get("note") == "created"]
+    assert found[0].data["taken"] == "", "the date of a file that was just built says nothing"
+
+
+@pytest.mark.parametrize("revision", [5, 500])
+def test_a_wiped_node_is_not_taken_for_the_chosen_history(plan: Plan, revision: int) -> None:
+    now = serves({"namespaces default": (3, 3)}, revision)
+    found = of("WhatIsLost", built(plan, account_until(20), member="m2", until="13"), now)
+    assert (found[0].data["created"], found[0].data["deleted"]) == (1, 0)
+    assert [f.data["beside"] for f in found if "beside" in f.data] == ["m1"]
+
+
+@pytest.mark.parametrize(
+    ("how", "on_disk", "severity"),
+    [
+        ({"member": "freshest", "until": "13"}, 900, Severity.OK),
+        ({"member": "m3"}, 900, Severity.OK),
+        ({"member": "m3"}, 1_000_000_900, Severity.WARNS),
+        ({"directory": "/a/copy"}, 900, Severity.WARNS),
+    ],
+)
+@pytest.mark.parametrize("wiped", [False, True])
+def test_no_bump_is_advised_if_the_disks_show_the_revision(
+    plan: Plan, how: dict[str, str], on_disk: int, severity: Severity, wiped: bool
+) -> None:
+    account = Account("m3", LAST)
+    account.note("disk", "a disk", name="m2", revision=on_disk)
+    empty = where(tail("endpoint", "status", "-w", "json"), says(status_json(PLAN, revision=7)), on="")
+    (found,) = of("Bump", built(plan, account, **how), empty if wiped else no_etcd())
+    assert found.severity is severity
+
+
+@pytest.mark.parametrize(("strategy", "measured"), [("swap", "/proc"), ("new-directory", "")])
+def test_the_room_for_a_rollback_is_measured_where_its_copies_go(tmp_path: Path, strategy: Any, measured: str) -> None:
+    """The data directory is another file system than its parent."""
+    (tmp_path / "etcd").symlink_to("/proc")
+    node = replace(NODES[0], paths=Paths(data_dir=str(tmp_path / "etcd"), workspace=str(tmp_path)))
+    (ask,) = rollback_requirements.WayBack().asks(Target(replace(PLAN, strategy=strategy), BOUND, node))
+    (tmp_path / "crictl").symlink_to("/bin/false")
+    out = run_here(replace(ask, argv=("env", f"PATH={tmp_path}:/usr/bin:/bin", *ask.argv))).out
+    devices = [int(line.split()[1]) for line in out.splitlines() if line.startswith("room ")]
+    assert devices == [Path(measured or tmp_path).stat().st_dev, tmp_path.stat().st_dev]

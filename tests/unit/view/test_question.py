@@ -1,0 +1,63 @@
+"""The question before a restore, as a terminal of 80 by 24 shows it."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.base.layout import Screen
+from runbook.cluster.key_listing import LIST
+from runbook.model.plan import Plan, Recovery
+from runbook.view.preview import consent
+from tests.support.golden import golden
+from tests.support.healthy_cluster import BOUND, PLAN, Change, findings, listing, says, where
+
+SCREEN = Screen(80, 24)
+
+
+def accident(lines: list[str]) -> None:
+    lines[:] = [line for line in lines if not line.startswith(("roles", "secrets", "pods 2"))]
+    lines[:] = [line.replace("minions 9 9", "minions 9 99") for line in lines]
+    lines += [f"configmaps {at} {at} shop/order-{at}" for at in range(100, 486)]
+    lines += [f"{kind} 500 500 shop/web" for kind in ("deployments", "replicasets", "secrets", "services/specs")]
+
+
+CASES = {
+    "accident": where(LIST, says(listing(accident)), on="m1"),
+    "unchanged": where(LIST, says(listing()), on="m1"),
+    "dead": where(LIST, says("plain\nfailed context deadline exceeded\n"), on=""),
+}
+
+
+def question(change: Change, shown: Plan = PLAN, screen: Screen = SCREEN) -> list[str]:
+    source = replace(shown.snapshot, source=shown.snapshot.source if shown.snapshot.recovery else "file:///srv/etcd.db")
+    plan = replace(shown, snapshot=replace(source, path=Path("/srv/etcd.db")), file=Path("plan.yaml"))
+    found = [f for f in findings(change) if f.check != "RestoreNeeded"]
+    text = consent.render(plan, BOUND, "24 KiB, revision 51", found, screen=screen)
+    return re.sub(r"\d+ h( \d+ min)?", "AGE", text).splitlines()
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_the_decision_fits_the_last_screen(case: str) -> None:
+    lines = question(CASES[case])
+    decision = lines[lines.index("") + 1 :]
+    assert max(map(len, lines)) <= SCREEN.columns
+    assert len(decision) + 2 <= SCREEN.lines, "with the prompt"
+    assert PLAN.name in "".join(decision[decision.index("") :])
+    golden("\n".join(decision))
+
+
+def test_the_table_adds_up_to_the_verdict() -> None:
+    lines = question(CASES["accident"])
+    rows = [int(found[1]) for line in lines if (found := re.match(r".{17} *(\d+) [a-z]+ .*  [a-z]", line))]
+    assert sum(rows) == 390 + 1 + 12
+    assert re.findall(r"\d+", " ".join(lines[-2:]))[:3] == ["390", "1", "12"]
+
+
+def test_a_narrow_terminal_never_breaks_the_command() -> None:
+    recovered = replace(PLAN.snapshot, source="member://freshest?until=51", recovery=Recovery("freshest", until="51"))
+    lines = question(CASES["accident"], replace(PLAN, snapshot=recovered), Screen(40, 24))
+    assert "  runbook snapshot diff 'member://freshest?until=51' plan.yaml --plan plan.yaml" in lines
