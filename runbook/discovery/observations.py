@@ -103,7 +103,7 @@ class Seen:
 
     @property
     def host_keys(self) -> frozenset[str]:
-        """Its public SSH host keys, type and key."""
+        """The public host keys that its sshd is configured to use, type and key."""
         return frozenset(k for k in self.looked.many.get("host-key", ()) if k)
 
     @property

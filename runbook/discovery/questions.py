@@ -14,7 +14,7 @@ from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, whole
 from runbook.checks.preflight import host_locks, manifests
 from runbook.checks.words import script
-from runbook.cluster import clients, etcd, static_pods
+from runbook.cluster import clients, distributions, etcd, static_pods
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK
@@ -26,23 +26,6 @@ LIMIT = 100
 """Maximum number of Secrets to look at."""
 DIRECTORIES = ("/opt/backup", "/opt/backups", "/var/backups", "/var/lib/etcd-backup", "/backup", "/srv/backup")
 """The usual directories for snapshots on a host."""
-SIGNS = {
-    "/etc/rancher/k3s": "k3s",
-    "/var/lib/rancher/k3s": "k3s",
-    "/etc/rancher/rke2": "RKE2",
-    "/var/lib/rancher/rke2": "RKE2",
-    "/opt/rke/etc": "RKE",
-    "/etc/k0s": "k0s",
-    "/var/lib/k0s": "k0s",
-    "/var/snap/microk8s": "MicroK8s",
-    "/etc/machine-config-daemon": "OpenShift",
-    "/etc/eks": "EKS",
-    "/etc/kubernetes/azure.json": "AKS",
-    "/opt/azure/containers": "AKS",
-    "/home/kubernetes/kube-env": "GKE",
-    "/home/kubernetes/bin/kubelet": "GKE",
-}
-"""Paths that other distributions leave on a host; used if there is no kubeadm control plane."""
 
 LOOK = load(__file__, "questions", "questions.LOOK")
 
@@ -61,7 +44,7 @@ def first() -> list[Command]:
     paths = Paths()
     text = LOOK + manifests.READ
     return [
-        script(text, "|".join(SIGNS), paths.manifests, timeout=20),
+        script(text, "|".join(distributions.SIGNS), paths.manifests, timeout=20),
         script(host_locks.READ, LOCK, paths.workspace, timeout=QUICK),
     ]
 

@@ -11,7 +11,11 @@ say hostname "$(uname -n)"
 say machine "$(uname -m)"
 for a in $(ip -o addr show scope global 2> /dev/null | sed -n 's/.* inet6* \([^ /]*\).*/\1/p')
 do say address "$a"; done
-for f in /etc/ssh/ssh_host_*_key.pub; do [ -r "$f" ] && say host-key "$(cut -d ' ' -f 1,2 "$f" 2> /dev/null)"; done
+# Only the keys that sshd uses: an image may have others that are the same on every host.
+PATH=$PATH:/usr/sbin:/sbin timeout 3 sshd -T -C user=root,host=localhost,addr=127.0.0.1 2> /dev/null |
+  sed -n 's/^hostkey //p' | while read -r f; do
+  [ -r "$f.pub" ] && say host-key "$(cut -d ' ' -f 1,2 "$f.pub" 2> /dev/null)"
+done
 conf=/var/lib/kubelet/config.yaml path=
 for p in /proc/[0-9]*; do
   { read -r comm < "$p/comm"; } 2> /dev/null || continue

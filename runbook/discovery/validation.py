@@ -8,13 +8,12 @@ from runbook.base.errors import HostLocked, NextStep, Refused
 from runbook.base.text import listed
 from runbook.checks.preflight.manifests import not_running
 from runbook.checks.words import on
-from runbook.cluster import etcd_pod
+from runbook.cluster import distributions, etcd_pod
 from runbook.discovery import draft as drafting
 from runbook.discovery import settings
 from runbook.discovery.draft import UNLISTED, Draft, Source, no_control_plane
 from runbook.discovery.duplicate_hosts import mind_clones
 from runbook.discovery.observations import NO_TOOL, Seen, host_of
-from runbook.discovery.questions import SIGNS
 from runbook.guidance.foreign_lock import MEANS
 from runbook.model.command_lines import adoption
 from runbook.model.host_lock import described
@@ -25,7 +24,6 @@ from runbook.view.preview.quoting import grouped
 
 TRUE = "no host is changed, and no plan was written"
 SERVICES = {"etcd": "etcd as a service of the host", "k3s": "k3s", "rke2-server": "RKE2"}
-MANAGED = {"EKS": "AWS", "GKE": "Google", "AKS": "Azure"}
 
 
 def judge(
@@ -167,8 +165,8 @@ def _nothing(heard: Sequence[Seen], headless: Sequence[Seen]) -> None:
     instead = [f"{s.word}: {_instead(s)}" for s in (headless or heard)]
     if kinds and not headless:
         names = listed(kinds)
-        managed = next((k for k in kinds if k in MANAGED), "")
-        means = f"{MANAGED[managed]} runs the control plane of {managed}, including etcd" if managed else ""
+        managed = next((other for other in distributions.OTHERS if other.provider and other.name in kinds), None)
+        means = f"{managed.provider} runs the control plane of {managed.name}, including etcd" if managed else ""
         raise Refused(
             f"this is {names}, not a kubeadm control plane: {'; '.join(instead)}",
             reference="distribution-unsupported",
@@ -186,7 +184,7 @@ def _nothing(heard: Sequence[Seen], headless: Sequence[Seen]) -> None:
 
 
 def _others(s: Seen) -> list[str]:
-    signs = [SIGNS[sign] for sign in s.looked.many.get("sign", ()) if sign in SIGNS]
+    signs = [other.name for other in distributions.recognised(s.looked.many.get("sign", ()))]
     services = [kind for name, kind in SERVICES.items() if s.looked.pairs.get(f"service {name}") == "active"]
     return list(dict.fromkeys([*signs, *services]))
 

@@ -10,46 +10,18 @@ from runbook.checks.base import Answers, Check, heard
 from runbook.checks.preflight.node_names import places_of
 from runbook.checks.scripts import shell
 from runbook.checks.words import is_node, on, script
-from runbook.cluster import static_pods
+from runbook.cluster import distributions, static_pods
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
-
-SIGNS = {
-    "EKS": ("/etc/eks", "/usr/bin/nodeadm"),
-    "GKE": ("/home/kubernetes/kube-env", "/etc/srv/kubernetes"),
-    "AKS": ("/opt/azure/containers",),  # not azure.json: kubeadm's hosts on Azure have it too
-    "k3s": ("/etc/rancher/k3s", "/var/lib/rancher/k3s"),
-    "RKE2": ("/etc/rancher/rke2", "/var/lib/rancher/rke2"),
-    "MicroK8s": ("/var/snap/microk8s",),
-    "k0s": ("/var/lib/k0s", "/etc/k0s"),
-    "Talos": ("/etc/machine-config", "/system/state"),
-    "OpenShift": ("/etc/kubernetes/static-pod-resources", "/var/lib/openshift"),
-}
-"""Directories and files that exist only on hosts of each distribution."""
-MANAGED = ("EKS", "GKE", "AKS")
-OWN_WAY = {
-    "k3s": "k3s server --cluster-reset --cluster-reset-restore-path=FILE",
-    "RKE2": "rke2 server --cluster-reset --cluster-reset-restore-path=FILE",
-    "MicroK8s": "microk8s dbctl restore FILE",
-    "k0s": "k0s restore FILE",
-    "Talos": "talosctl bootstrap --recover-from=FILE",
-    "OpenShift": "cluster-restore.sh DIRECTORY",
-}
 
 LOOK = shell("signs_of_distributions", "distribution.LOOK")
 
 
 def ask(manifests: str) -> Command:
     """Return the read-only command that looks for these signs on a host."""
-    return script(LOOK, manifests, *(path for paths in SIGNS.values() for path in paths))
-
-
-def named(text: str) -> list[str]:
-    """Return the distributions with signs in the output of :data:`LOOK`."""
-    there = {line.removeprefix("sign ") for line in text.splitlines() if line.startswith("sign ")}
-    return [name for name, paths in SIGNS.items() if there & set(paths)]
+    return script(LOOK, manifests, *distributions.SIGNS)
 
 
 def refusal(text: str, members: Collection[str] = ()) -> tuple[str, str] | None:
@@ -60,14 +32,14 @@ def refusal(text: str, members: Collection[str] = ()) -> tuple[str, str] | None:
     lines = text.splitlines()
     if "pod etcd" in lines:
         return None
-    kinds = named(text)
-    managed = [kind for kind in kinds if kind in MANAGED]
+    kinds = distributions.recognised([line.removeprefix("sign ") for line in lines if line.startswith("sign ")])
+    managed = [kind.name for kind in kinds if kind.provider]
     if managed:
         saw = f"this host belongs to {listed(managed)}: the provider manages the control plane and etcd"
         return saw, "ask the provider's support, or restore the Kubernetes objects from a backup"
     if kinds:
-        saw = f"this host runs {listed(kinds)}, which does not run etcd in kubeadm's static pods"
-        return saw, f"restore etcd with the distribution's own command: {listed(OWN_WAY[kind] for kind in kinds)}"
+        saw = f"this host runs {listed(kind.name for kind in kinds)}, which does not run etcd in kubeadm's static pods"
+        return saw, f"restore etcd with the distribution's own command: {listed(kind.restore for kind in kinds)}"
     if "service etcd" in lines:
         saw = "etcd runs as a systemd service, but runbook supports only kubeadm's static pods"
         return saw, "restore etcd manually, or with the tools that installed it"

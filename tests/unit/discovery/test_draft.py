@@ -664,3 +664,9 @@ def test_a_host_whose_manifests_another_run_has_parked() -> None:
         drafted(cluster(m1={"files": files, "lock": lock}))
     assert caught.value.next[-1].startswith("runbook adopt --host root@10.0.1.10 --run prod-20260409t140000z-0a1b")
     golden(*having("ann@desk", drafted(cluster(m1={"lock": lock})).warnings))
+
+
+def test_a_kubeadm_host_on_azure_without_its_manifests_is_not_aks() -> None:
+    with pytest.raises(Refused) as caught:
+        drafted([Machine("w1", files={"other.yaml": "x"}, more=["sign /etc/kubernetes/azure.json"])])
+    assert caught.value.reference == "no-etcd-manifest"

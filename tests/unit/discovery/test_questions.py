@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import os
 import re
 import subprocess
 from pathlib import Path
@@ -10,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.preflight import manifests
-from runbook.cluster import clients, member_database
+from runbook.cluster import clients, distributions, member_database
 from runbook.discovery import questions
 from runbook.discovery.questions import Backup, Looked, Stat
 from runbook.model.step import Result
@@ -25,13 +26,17 @@ def host(tmp_path: Path) -> Path:
     """A host's root directory, as far as it is looked at."""
     for name in ("etc/kubernetes/manifests", "var/lib/kubelet", "root", "tmp", "proc", "usr/local/bin"):
         (tmp_path / name).mkdir(parents=True)
+    (tmp_path / "sbin").mkdir()
+    (tmp_path / "sbin/sshd").write_text(f"#!/bin/sh\necho 'port 22'; echo 'hostkey {tmp_path}/etc/ssh/own key'\n")
+    (tmp_path / "sbin/sshd").chmod(0o755)
     return tmp_path
 
 
 def sh(root: Path, text: str, *words: str) -> Result:
     """The script as it is, with the absolute paths of the host below ``root``."""
     text = re.sub(r"(?<=[ =])(?=/(etc|var/lib/kubelet|root|tmp|proc|opt|usr/local/bin)/)", str(root), text)
-    done = subprocess.run(["sh", "-c", text, "runbook", *words], capture_output=True, text=True, check=False)
+    env = os.environ | {"PATH": f"{root}/sbin:{os.environ['PATH']}"}
+    done = subprocess.run(["sh", "-c", text, "runbook", *words], capture_output=True, text=True, check=False, env=env)
     return Result(done.returncode, done.stdout, done.stderr)
 
 
@@ -271,3 +276,21 @@ esac
         result = sh(tmp_path, text, "no-such-etcdctl", "member", "list")
         answers.append((result.code, result.out))
     assert answers == [(0, "/x member list\n"), (127, ""), (0, "none member list\n")]
+
+
+def test_only_the_host_keys_that_sshd_uses_are_compared(host: Path) -> None:
+    (host / "etc/ssh").mkdir()
+    (host / "etc/ssh/ssh_host_rsa_key.pub").write_text("ssh-rsa FROM-THE-IMAGE root@image\n")
+    (host / "etc/ssh/own key.pub").write_text("ssh-ed25519 OWN root@m1\n")
+    assert look(host).many["host-key"] == ("ssh-ed25519 OWN",)
+    (host / "sbin/sshd").write_text("#!/bin/sh\nexit 255\n")
+    assert "host-key" not in look(host).many
+
+
+def test_the_cloud_configuration_of_kubeadm_on_azure_is_no_sign_of_aks(host: Path) -> None:
+    (host / "etc/kubernetes/azure.json").touch()
+    signs = "|".join(f"{host}{sign}" for sign in distributions.SIGNS)
+    assert "sign" not in look(host, signs).many
+    (host / "opt/azure/containers").mkdir(parents=True)
+    found = [sign.removeprefix(str(host)) for sign in look(host, signs).many["sign"]]
+    assert [other.name for other in distributions.recognised(found)] == ["AKS"]
