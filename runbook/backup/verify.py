@@ -130,7 +130,7 @@ def verify(source: Source, tell: Tell) -> Proof:
     return proof
 
 
-_DAMAGE = ("empty", "truncated", "no-trailer", "trailer", "not-bolt", "bolt", "sha256")
+_DAMAGE = ("empty", "truncated", "altered", "no-trailer", "trailer", "not-bolt", "bolt", "sha256")
 """Reasons of SnapshotDamaged that mean a damaged snapshot, not a problem on this machine."""
 
 

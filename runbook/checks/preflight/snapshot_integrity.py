@@ -206,7 +206,8 @@ def _damage(plan: Plan, facts: Mapping[str, str]) -> str:
     if odd := file_kind.told(facts) or (file_kind.NOT_BOLT if not facts.get("magic") else None):
         return odd.found
     if octets % 512 not in (0, TRAILER):
-        return f"the file is truncated: it has {octets} bytes, but a snapshot has a multiple of 512, or 32 more"
+        size_is = f"it has {octets} bytes, but a snapshot has a multiple of 512, or 32 more"
+        return f"the file is truncated, or something was added: {size_is}"
     if octets % 512 == 0 and not plan.snapshot.allow_missing_trailer:
         return (
             "the file has no checksum at its end; if it is a raw copy of member/snap/db, set "

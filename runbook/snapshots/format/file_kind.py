@@ -81,6 +81,11 @@ def kind(magic: bytes, first: bytes, tar: bytes, *, text: str | None) -> Kind | 
     return NOT_BOLT
 
 
+def is_text(head: bytes) -> bool:
+    """Return True if the bytes look like text. For a wrong file, a check for control characters is enough."""
+    return all(b in b"\t\n\r\f\x1b" or 0x20 <= b < 0x7F or b >= 0x80 for b in head) and not head.startswith(b"\xff")
+
+
 def told(facts: Mapping[str, str]) -> Kind | None:
     """Return the kind from the parsed output of :data:`LOOK`; None for a bbolt database, or without output."""
 

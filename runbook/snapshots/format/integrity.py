@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING
 
 from runbook.base.errors import NextStep, Refused
 from runbook.snapshots.format import file_kind
+from runbook.snapshots.format.alterations import alteration
 from runbook.snapshots.format.bolt import Database, NotBolt
 
 if TYPE_CHECKING:
@@ -41,7 +42,7 @@ class SnapshotDamaged(Refused):
     """The snapshot cannot be used (exit code 3). The message names the file, the problem and the fix.
 
     ``reason`` is one word for programs: missing, unreadable, kind, part, empty, text, packed, truncated, no-trailer,
-    trailer, not-bolt, bolt, sha256, changed.
+    trailer, not-bolt, bolt, sha256, changed, altered.
     """
 
     def __init__(self, path: Path | str, reason: str, found: str, do: str) -> None:
@@ -252,6 +253,11 @@ class _Reading:
         )
 
     def _bad(self, reason: str, found: str, do: str) -> SnapshotDamaged:
+        """Return the error. An alteration on the way would explain some of the reasons, and has its own remedy."""
+        if reason in ("text", "not-bolt", "truncated", "no-trailer", "trailer"):
+            path = "FILE" if "://" in str(self.shown) else str(self.shown)
+            if altered := alteration(self.fd, self.size, path):
+                reason, found, do = altered.reason, altered.found, altered.do
         return SnapshotDamaged(self.shown, reason, found, do)
 
     def _looks_right(self) -> None:
@@ -263,13 +269,16 @@ class _Reading:
             raise self._bad("empty", "the file is empty", "The backup failed. Use another snapshot.")
         head = os.pread(self.fd, 4096, 0)
         start = None
-        if _is_text(head):
+        if file_kind.is_text(head):
             start = "" if _KEY.search(head) else head[:40].decode("utf-8", "replace").split("\n")[0]
         if odd := file_kind.kind(head[16:20], head, head[257:262], text=start):
             raise self._bad(odd.reason, odd.found, odd.do)
         self._whole()
 
     def _whole(self) -> None:
+        if self.size % 512 not in (0, TRAILER) and 0 < self._used() < self.size - TRAILER:
+            found = f"it has {self.size} bytes: more than its database needs, but not a multiple of 512, or 32 more"
+            raise self._bad("truncated", f"truncated, or something was appended: {found}", INTERRUPTED)
         if self.size % 512 not in (0, TRAILER) or self.size < _SMALLEST:
             found = f"truncated: it has {self.size} bytes, but a complete snapshot has a multiple of 512, or 32 more"
             if self.size % 512 in (0, TRAILER):
@@ -278,13 +287,16 @@ class _Reading:
 
     def _not_cut(self, body: int) -> None:
         """Detect a file cut at a multiple of 512 bytes, which is a valid size. Its meta page has the full length."""
-        try:
-            used = Database(self.fd, body).meta.size
-        except NotBolt:
-            return  # the checksum or the content check reports the problem
-        if used > body:
+        if (used := self._used()) > body:
             found = f"truncated: it has {self.size} bytes, but the database in it needs {used}"
             raise self._bad("truncated", found, INTERRUPTED)
+
+    def _used(self) -> int:
+        """Return the length of the database by its meta page; 0 if it has none, which another check reports."""
+        try:
+            return Database(self.fd, self.size).meta.size
+        except NotBolt:
+            return 0
 
     def _no_trailer(self) -> SnapshotDamaged:
         return self._bad(
@@ -349,8 +361,3 @@ def _said(question: Callable[[], bool]) -> bool:
         return question()
     except NotBolt:
         return False
-
-
-def _is_text(head: bytes) -> bool:
-    """Return True if the bytes look like text. For a wrong file, a check for control characters is enough."""
-    return all(b in b"\t\n\r\f\x1b" or 0x20 <= b < 0x7F or b >= 0x80 for b in head) and not head.startswith(b"\xff")

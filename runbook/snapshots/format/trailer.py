@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable, Iterator
 
-from runbook.snapshots.format.bolt import MAGIC
+from runbook.snapshots.format.bolt import HEADER, MAGIC, META
 from runbook.snapshots.format.integrity import TRAILER
 
 
@@ -26,9 +26,10 @@ class Proven:
 
     def __iter__(self) -> Iterator[bytes]:
         """Yield each piece once."""
-        held, begun = b"", False
+        held, head, begun = b"", b"", False
         for piece in self._source:
             held += piece
+            head += piece[: HEADER.size + META.size - len(head)]
             if not begun and len(held) >= 20:
                 begun = True
                 if int.from_bytes(held[16:20], "little") != MAGIC:
@@ -39,6 +40,11 @@ class Proven:
                 self.size += len(out)
                 yield out
         self.size += len(held)
+        if self.size % 512 != TRAILER and 0 < (length := _length(head)) < self.size:
+            raise NotASnapshot(
+                f"something was added to the snapshot: it has {self.size} bytes, "
+                f"but its database and its checksum have {length}"
+            )
         if self.size % 512 != TRAILER:
             raise NotASnapshot(
                 f"the snapshot is truncated: its size, {self.size} bytes, is not a multiple of 512 plus 32"
@@ -55,3 +61,11 @@ class Proven:
     def sha256(self) -> str:
         """SHA-256 of all data passed on, in hex."""
         return self._hash.hexdigest()
+
+
+def _length(head: bytes) -> int:
+    """Return the length of a snapshot by its first meta page; 0 if that is incomplete."""
+    if len(head) < HEADER.size + META.size:
+        return 0
+    _, _, page_size, _, _, _, _, pages, _, _ = META.unpack_from(head, HEADER.size)
+    return int(page_size * pages + TRAILER) if pages else 0

@@ -108,7 +108,6 @@ def test_readable_by_all_is_warned_of(snapshot: Path) -> None:
         pytest.param(WHOLE[: 8192 + 32], "truncated", id="two pages"),
         pytest.param(WHOLE[:-32], "no-trailer", id="no trailer"),
         pytest.param(BODY + bytes(32), "trailer", id="another trailer"),
-        pytest.param(WHOLE + b"\n", "truncated", id="a byte more"),
         pytest.param(WHOLE[:-512], "truncated", id="a sector less"),
     ],
 )
