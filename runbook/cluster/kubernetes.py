@@ -26,7 +26,7 @@ _ROLES = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/mast
 
 def nodes(text: str) -> tuple[KubeNode, ...]:
     """Parse ``kubectl get --raw /api/v1/nodes``."""
-    return tuple(_node(item) for item in _items(text, "NodeList"))
+    return tuple(_node(item) for item in items(text, "NodeList"))
 
 
 def _node(item: Untrusted) -> KubeNode:
@@ -54,7 +54,7 @@ def _condition(status: Untrusted) -> tuple[bool, str]:
 
 def leases(text: str) -> dict[str, int]:
     """Return the revision of each Lease's last write, by name, from the API's list."""
-    metas = [item.child("metadata") for item in _items(text, "LeaseList")]
+    metas = [item.child("metadata") for item in items(text, "LeaseList")]
     return {meta.text("name"): whole(meta.text("resourceVersion")) or 0 for meta in metas}
 
 
@@ -76,7 +76,7 @@ class KubePod:
 
 def pods(text: str) -> tuple[KubePod, ...]:
     """Parse ``kubectl get --raw /api/v1/pods``."""
-    return tuple(_pod(item) for item in _items(text, "PodList"))
+    return tuple(_pod(item) for item in items(text, "PodList"))
 
 
 def _pod(item: Untrusted) -> KubePod:
@@ -97,7 +97,8 @@ def _pod(item: Untrusted) -> KubePod:
     )
 
 
-def _items(text: str, kind: str) -> list[Untrusted]:
+def items(text: str, kind: str) -> list[Untrusted]:
+    """Return the objects in a list of this kind. Raises ParseError."""
     top = Untrusted(from_json(text, kind), kind)
     found = top.text("kind", "")
     if found != kind:

@@ -78,7 +78,7 @@ def well(findings: Iterable[Finding]) -> list[str]:
 
 def telling() -> set[str]:
     """The checks with findings that are always shown (``Check.tells``)."""
-    return {c.id() for c in all_checks("preflight") if c.tells}
+    return {c.id() for group in ("preflight", "verify") for c in all_checks(group) if c.tells}
 
 
 def in_the_way(findings: Iterable[Finding]) -> list[Group]:

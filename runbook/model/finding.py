@@ -54,7 +54,7 @@ class Finding:
     value: str = ""
     """What the check has found out, for programs, such as the snapshot's SHA-256."""
     data: Mapping[str, Any] = field(default_factory=dict, hash=False)
-    """The figures in ``saw``, for the report: numbers and times, never a host's text."""
+    """The figures in ``saw``, for the report: numbers, times and validated names, never a host's free text."""
 
     @property
     def reference(self) -> str:

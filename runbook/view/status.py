@@ -13,6 +13,7 @@ from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.outage import so_far
 from runbook.procedures.registry import by_name
 from runbook.runs.run_state import FOUND, shown_state
+from runbook.view.preview.follow_up import sentence
 from runbook.view.progress import sentences
 from runbook.view.report import aftercare
 
@@ -114,7 +115,7 @@ def text(document: Mapping[str, Any], past: Replay) -> str:
         *_labelled("snapshot", [document["snapshot"]] if document["snapshot"] else []),
         ("state", _state(document, past)),
         ("process", _engine(document["engine"])),
-        *_labelled("waiting", _waiting(document["engine"], past)),
+        *_labelled("waiting", silent_hosts(document["engine"], past)),
         ("step", _step(document, past)),
         ("outage", _outage(document, past)),
         *((f"on {', '.join(hosts)}", said) for said, hosts in _by_state(document, past).items()),
@@ -127,9 +128,9 @@ def text(document: Mapping[str, Any], past: Replay) -> str:
     shown = [(label, printable(said)) for label, said in rows]
     advice = _labelled("next", [visible(line) for line in _advice(document, past)])
     card = _labelled("by hand", [visible(line) for line in document["by_hand"]])
-    work = [todo for todo in document["follow_up"] if not todo["when"]]
+    work = document["follow_up"]
     after = [
-        *_labelled("lost", [printable(aftercare.loss(document["lost"]))] if work else []),
+        *_labelled("lost", [printable(aftercare.loss(document["lost"]))] if aftercare.restored(past) else []),
         *_labelled("to do", [visible(f"{number}. {_work(todo)}") for number, todo in enumerate(work, 1)]),
         *_labelled("warnings", [printable(aftercare.warning(one)) for one in document["open_warnings"]]),
     ]
@@ -137,8 +138,7 @@ def text(document: Mapping[str, Any], past: Replay) -> str:
 
 
 def _work(todo: Mapping[str, str]) -> str:
-    on = f" (on {todo['on']})" if todo["on"] else ""
-    return f"{todo['why']}{on}{': ' if todo['command'] else ''}{todo['command']}"
+    return f"{sentence(todo)}{': ' if todo['command'] else ''}{todo['command']}"
 
 
 def _none_open(all_closed: int) -> list[str]:
@@ -166,7 +166,7 @@ def _engine(engine: Mapping[str, Any] | None) -> str:
     return f"{who} on this machine is working on this run{since}"
 
 
-def _waiting(engine: Mapping[str, Any] | None, past: Replay) -> list[str]:
+def silent_hosts(engine: Mapping[str, Any] | None, past: Replay) -> list[str]:
     """Return which hosts do not answer the process that works on the run, and what happens next."""
     now = datetime.now(UTC)
     silent = {host: between(datetime.fromisoformat(at), now) for host, at in (engine or {}).get("silent", {}).items()}

@@ -436,6 +436,8 @@ class Files:
                 return int(words[0]) >= int(words[2]) + (words[1] == "-gt")
             return (words[0] == words[2]) == {"=": True, "!=": False}[words[1]]
         what, word = words
+        if what == "-L":
+            return False  # the fake has no symbolic links
         if what in ("-n", "-z"):
             return bool(word) == (what == "-n")
         return {"-e": self.exists, "-O": self.exists, "-s": self.exists, "-d": self.is_dir}[what](word)

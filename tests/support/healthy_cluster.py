@@ -17,6 +17,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 import pytest
 from cryptography import x509
@@ -51,10 +52,10 @@ from runbook.checks.preflight import (
     workspace,
 )
 from runbook.checks.runner import inspect
-from runbook.checks.verify import etcd, workloads
+from runbook.checks.verify import etcd, manifest_links, workloads
+from runbook.cluster import add_ons, member_database
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
-from runbook.cluster import member_database
 from runbook.cluster.key_listing import LIST
 from runbook.hosts.address import Address
 from runbook.model.finding import Finding, Severity
@@ -285,6 +286,7 @@ def _script(n: Target, text: str) -> str:
             unlisted_members.ASK,
             running_jobs.LOOK,
             encryption.NAMES,
+            manifest_links.REPLACED,
         ),
     )
     if text in silent:
@@ -377,6 +379,9 @@ def _program(n: Target, words: tuple[str, ...]) -> str | None:
     if words[0] == "stat":
         return "24608\n"
     if words[0].endswith("kubectl"):
+        if words[-1] in (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS):
+            kind = "DaemonSetList" if words[-1] == add_ons.DAEMON_SETS else "DeploymentList"
+            return json.dumps({"kind": kind, "items": []})
         if words[-1].endswith("/leases"):
             return leases_json()
         return pods_json() if words[-1].endswith("/pods") else nodes_json()
@@ -400,6 +405,8 @@ def _etcd(n: Target, words: tuple[str, ...]) -> str | None:
             return status_json(n.plan, [n.name])
         case ["member", "list", *_]:
             return member_json(n.plan, me=n.name)
+        case ["get", "/registry/masterleases/"]:
+            return "".join(f"/registry/masterleases/{urlsplit(o.peer_urls[0]).hostname}\n\n" for o in n.plan.nodes)
         case ["alarm", "list", *_]:
             return sample("etcd-3.5.16-alarm-empty.json")
     return None

@@ -41,7 +41,10 @@ def read_all(n: Target) -> Command:
 
 @dataclass(frozen=True)
 class File:
-    """One entry of the manifests directory. If it is not a static pod, ``pod`` is None, and ``why`` has the reason."""
+    """One entry of the manifests directory. If it is not a static pod, ``pod`` is None, and ``why`` has the reason.
+
+    ``kind`` is ``file``, ``link`` (to a readable file), ``directory`` or ``other``.
+    """
 
     name: str
     kind: str
@@ -71,7 +74,7 @@ def files(text: str) -> Mapping[str, File]:
 
 
 def _file(name: str, kind: str, body: bytes) -> File:
-    if kind != "file":
+    if kind not in ("file", "link"):
         return File(name, kind, "", None, "a directory" if kind == "directory" else "not a readable file")
     try:
         text = body.decode()
@@ -144,26 +147,29 @@ class Manifests(OnManifests):
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Each of the four must run its program: the steps move these files away and back."""
-        bad = []
+        bad: dict[str, str] = {}
         for name, program in FOUR.items():
             file = found.get(name)
             if file is None:
-                bad.append(f"{name} is missing")
+                bad[name] = f"{name} is missing"
             elif file.pod is None:
-                bad.append(f"{name}: {file.why}")
+                bad[name] = f"{name}: {file.why}"
             elif file.pod.main.program != program:
-                bad.append(f"{name} {not_running(file.pod, program)}")
+                bad[name] = f"{name} {not_running(file.pod, program)}"
         if bad:
             other = [name for name in FOUR if (file := found.get(name)) and file.pod]
             look = on(node, "ls", "-la", node.paths.manifests)
             do = f"put kubeadm's manifests back, or correct spec.paths.manifests; to see the directory: {look}"
             if len(other) == len(FOUR):  # all are present, but one starts its program in another way
-                name = bad[0].partition(" ")[0]
+                name = next(iter(bad))
                 edit = on(node, "vi", f"{node.paths.manifests}/{name}")
                 do = f"change {name} so that it starts {FOUR[name]} directly, without a shell: {edit}"
-            yield self.blocks(node.name, f"{node.paths.manifests}: {'; '.join(bad)}", do)
+            yield self.blocks(node.name, f"{node.paths.manifests}: {'; '.join(bad.values())}", do)
         else:
             yield self.ok(node.name, f"all four manifests are in {node.paths.manifests}")
+            if plan.moves and found["etcd.yaml"].kind == "link":
+                saw = "etcd.yaml is a symbolic link; new-directory replaces it with an edited plain file"
+                yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
 
 
 class OtherManifests(OnManifests):
@@ -174,26 +180,26 @@ class OtherManifests(OnManifests):
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
-        second: list[str] = []
-        extra: list[str] = []
+        second: dict[str, str] = {}
+        extra: dict[str, str] = {}
         for file in found.values():
             if file.name in FOUR or file.kind == "directory":
                 continue
             if file.pod is None:
                 # The kubelet's parser may accept more than ours, so a file that mentions etcd counts as a second etcd.
                 smells = any(word in file.text for word in ("etcd", "kube-apiserver"))
-                (second if smells else extra).append(f"{file.name} ({file.why})")
+                (second if smells else extra)[file.name] = f"{file.name} ({file.why})"
             elif file.pod.runs("etcd") or file.pod.runs("kube-apiserver"):
-                second.append(f"{file.name} ({file.pod.container})")
+                second[file.name] = f"{file.name} ({file.pod.container})"
             else:
-                extra.append(f"{file.name} (pod {file.pod.name})")
+                extra[file.name] = f"{file.name} (pod {file.pod.name})"
         if second:
-            saw = f"{node.paths.manifests} has another manifest for etcd or an API server: {listed(second)}"
-            name = second[0].split(" (")[0]
+            saw = f"{node.paths.manifests} has another manifest for etcd or an API server: {listed(second.values())}"
+            name = next(iter(second))
             do = f"move this file to another directory: {on(node, 'mv', f'{node.paths.manifests}/{name}', '/root/')}"
             yield self.blocks(node.name, saw, do)
         if extra:
-            saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(extra)}"
+            saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(extra.values())}"
             do = "make sure that these pods need neither etcd nor the API server, which are down during the restore"
             yield self.warns(node.name, saw, do)
         if not second and not extra:

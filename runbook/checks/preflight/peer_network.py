@@ -7,6 +7,7 @@ from urllib.parse import urlsplit
 
 from runbook.base.text import listed
 from runbook.checks.base import Answers, Check, heard, places
+from runbook.checks.preflight.manifests import read_all, readable
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
 from runbook.checks.words import is_node, on, script
@@ -120,6 +121,13 @@ def api_address(n: Target) -> Command:
     return script(SERVER, "/etc/kubernetes/kubelet.conf", n.node.paths.kubeconfig)
 
 
+HOLDERS = {
+    "kube-vip": "kube-vip holds the address, and needs a working API server to elect its leader",
+    "keepalived": "keepalived holds the address",
+}
+"""Static pods that hold a virtual IP, by a part of their name."""
+
+
 class ApiAddress(Check):
     """Clients reach the API servers without a load balancer."""
 
@@ -128,8 +136,8 @@ class ApiAddress(Check):
     severity, order = Severity.WARNS, 33
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The API URLs of the kubelet and the administrator."""
-        return [api_address(n)] if is_node(n) else ()
+        """The API URLs of the kubelet and the administrator, and the static pods that may hold a virtual IP."""
+        return [api_address(n), read_all(n)] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """A virtual IP or load balancer is down during the outage, and some need the API in order to recover."""
@@ -139,8 +147,10 @@ class ApiAddress(Check):
         for node in plan.nodes:
             own |= {urlsplit(u).hostname or "" for u in (*node.peer_urls, *node.client_urls)}
         fronts: dict[str, list[str]] = {}
-        read = False
-        for node, (result,) in heard(answers, plan.nodes):
+        read, holders = False, set[str]()
+        for node, (result, manifests) in heard(answers, plan.nodes):
+            pods = [file.pod.name for file in (readable(manifests) or {}).values() if file.pod]
+            holders |= {tool for tool in HOLDERS for pod in pods if tool in pod}
             servers = result.out.split()
             read = read or bool(servers)
             for server in dict.fromkeys(servers):
@@ -149,10 +159,8 @@ class ApiAddress(Check):
                     fronts.setdefault(server, []).append(node.name)
         for server, hosts in fronts.items():
             saw = f"clients on {listed(hosts)} reach the API through {server}, a virtual IP or load balancer"
-            do = (
-                "this address does not work during the outage; after the restore, check that it reaches all API "
-                "servers again (kube-vip elects its leader through the API, so it needs a working API server first)"
-            )
+            held = "".join(f"; {text}" for tool, text in HOLDERS.items() if tool in holders)
+            do = f"after the restore, check that {server} reaches every API server again{held}"
             yield self.warns("", saw, do, LATER)
         if read and not fronts:
             yield self.ok("", "clients connect to each API server directly, not through a load balancer")

@@ -1,5 +1,5 @@
 # Prints every name without a leading dot, as the kubelet selects them: kind, then name and content in base64.
-# shellcheck disable=SC2209  # the words file and directory, not the commands
+# shellcheck disable=SC2209  # the words file, link and directory, not the commands
 
 cd -- "$1" || exit 3
 for f in *; do
@@ -8,7 +8,8 @@ for f in *; do
   elif [ -f "$f" ] && [ -r "$f" ]; then kind=file
   else kind=other
   fi
+  if [ "$kind" = file ] && [ -L "$f" ]; then kind=link; fi
   printf '%s %s ' "$kind" "$(printf '%s' "$f" | base64 -w 0)"
-  if [ "$kind" = file ]; then head -c 1048576 -- "$f" | base64 -w 0; fi
+  if [ "$kind" = file ] || [ "$kind" = link ]; then head -c 1048576 -- "$f" | base64 -w 0; fi
   printf '\n'
 done

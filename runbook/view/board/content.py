@@ -18,9 +18,11 @@ from runbook.guidance.run_selection import ENDED
 from runbook.model.finding import Finding, Severity
 from runbook.procedures.registry import by_name
 from runbook.procedures.replay import replay_run
+from runbook.view.preview.follow_up import sentence
 from runbook.view.progress.rows import Mark
 from runbook.view.progress.tracker import Tracker
 from runbook.view.report import data_loss, document, html
+from runbook.view.status import silent_hosts
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
@@ -36,7 +38,7 @@ SIGNS: Mapping[str, tuple[str, Mark]] = {
     "PENDING": ("", Mark.WAITING),
     "ACTING": ("now", Mark.ACTING),
     "DONE": ("good", Mark.DONE),
-    "SKIPPED": ("good", Mark.DONE),
+    "SKIPPED": ("", Mark.ABSENT),
     "BLOCKED": ("bad", Mark.NO),
     "FAILED": ("bad", Mark.NO),
     "UNKNOWN": ("bad", Mark.UNKNOWN),
@@ -101,7 +103,7 @@ def content(past: Replay, engine: AtWork | None, plan: Plan | None = None, bound
         "mood": f"{mood} down" if past.in_outage and not past.outdated else mood,
         "plan": plan_name,
         "state": state,
-        "why": "" if past.refused else past.why,
+        "why": "" if past.refused else _prose(past.why),
         "note": OVER if over else f"As of {datetime.now(UTC):%H:%M:%S} UTC",
         "outage": outage,
         "outage-times": outage_times,
@@ -110,10 +112,10 @@ def content(past: Replay, engine: AtWork | None, plan: Plan | None = None, bound
         "lost": lost,
         "lost-since": lost_since,
         "steps": [_step(row) for row in tracker.rows.values()],
-        "means": [("", said) for said in report["outcome"]["statements"]],
+        "means": [("", _prose(said)) for said in report["outcome"]["statements"]],
         "next": list(_next(past, engine, report)),
         "findings": _findings(past.lines),
-        "loss": [("", saw) for saw in report["lost"]["saw"]] if _counts(report["lost"], past) else [],
+        "loss": [("", _prose(saw)) for saw in report["lost"]["saw"]] if _counts(report["lost"], past) else [],
         "messages": messages[: -MESSAGES - 1 : -1],
     }
     return Content({name: _printable(part) for name, part in parts.items()}, over)
@@ -122,6 +124,11 @@ def content(past: Replay, engine: AtWork | None, plan: Plan | None = None, bound
 def _printable(part: str | Sequence[Item]) -> str | Sequence[Item]:
     """Remove control characters, so that the page and the stream have the same text."""
     return printable(part) if isinstance(part, str) else [tuple(map(printable, item)) for item in part]
+
+
+def _prose(text: str) -> str:
+    """Put quotation marks in place of backticks: the page has no markup within a text."""
+    return html.QUOTED.sub(r"“\1”", text)
 
 
 def _state(report: Mapping[str, Any], past: Replay, engine: AtWork | None) -> tuple[str, str]:
@@ -152,11 +159,12 @@ def _now(tracker: Tracker, past: Replay, engine: AtWork | None, *, over: bool) -
         last = f"last activity at {stamp(past.lines[-1]['at'])}" if past.lines else ""
         return "Ended" if over else "Stopped", last
     row = tracker.current() or tracker.upcoming()
+    silent = silent_hosts(engine.document(), past)
     if row is None:
-        return "In progress", ""
+        return "In progress", ", ".join(silent)
     waiting = tracker.waiting_for()
     spent = [duration(int(between(row.began, datetime.now(UTC))))] if row.began and not row.ended else []
-    return _called(row), ", ".join([*spent, *([f"waiting for {waiting}"] if waiting else [])])
+    return _called(row), ", ".join([*spent, *(silent or ([f"waiting for {waiting}"] if waiting else []))])
 
 
 def _called(row: Row) -> str:
@@ -172,6 +180,8 @@ def _step(row: Row) -> Item:
         by_mark.setdefault(state, []).append(host)
     shown = len(by_mark) > 1 or kind == "bad"
     hosts = "; ".join(f"{', '.join(hosts)}: {WORDS[mark]}" for mark, hosts in by_mark.items()) if shown else ""
+    if row.state == "SKIPPED":
+        return kind, str(mark), _called(row), "", "skipped: nothing to do"
     return kind, str(mark), _called(row), duration(took) if took >= 0.05 else "", hosts
 
 
@@ -183,9 +193,9 @@ def _next(past: Replay, engine: AtWork | None, report: Mapping[str, Any]) -> Ite
     for line in past.by_hand:
         yield "", line, "by hand"
     for todo in report["follow_up"]:
-        yield "", todo["command"], f"on {todo['on']}: {todo['why']}"
+        yield "", todo["command"], _prose(sentence(todo))
     for step in run_commands.advice(past, past.run):
-        yield "", step.command, step.note
+        yield "", step.command, _prose(step.note)
 
 
 def _findings(lines: Sequence[Line]) -> list[Item]:
@@ -202,7 +212,7 @@ def _findings(lines: Sequence[Line]) -> list[Item]:
             severity = {"ok": Severity.OK, "warns": Severity.WARNS}.get(line.get("severity", ""), Severity.BLOCKS)
             found.setdefault(line.get("step", ""), []).append(Finding(check, host, severity, saw, do))
     groups = grouped(finding for findings in found.values() for finding in findings)
-    return [("open" if g.severity == "warns" else "bad", g.where, g.saw, g.do) for g in groups]
+    return [("open" if g.severity == "warns" else "bad", g.where, _prose(g.saw), _prose(g.do)) for g in groups]
 
 
 def _counts(lost: Mapping[str, Any], past: Replay) -> bool:

@@ -8,11 +8,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
-from runbook.cluster.clients import etcdctl
-from runbook.model import data_places
-from runbook.model.step import Action, Binding, Command, Irreversible, Probe, Target, Upload
+from runbook.model.step import Action, Binding, Command, Irreversible, Probe, Upload
 from runbook.view.preview import collect as outlook
-from runbook.view.preview.quoting import Scripts, quote
+from runbook.view.preview.follow_up import follow_up
+from runbook.view.preview.quoting import Scripts
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
@@ -65,39 +64,6 @@ def document(plan: Plan, bound: Binding, procedure: Procedure) -> dict[str, Any]
         "never_restored": list(NEVER_RESTORED),
         "digest": outlook.digest(whole),
     }
-
-
-def follow_up(plan: Plan, bound: Binding) -> list[dict[str, str]]:
-    """Return the work by hand after the run: ``why``, ``on`` (a host), ``command`` and ``when`` (a condition)."""
-    first = Target(plan, bound, Target(plan, bound, plan.nodes[0]).present[0])
-    kubectl = f"kubectl --kubeconfig {quote(first.node.paths.kubeconfig)} -n kube-system"
-    leases = etcdctl(first, "get", "--prefix", "--keys-only", "/registry/masterleases/")
-    proxies = (
-        "restart kube-proxy: it may still have rules for Services and endpoints that the restored cluster does not have"
-    )
-    cni = "restart the network plugin (CNI) too: this command lists the DaemonSets, so that you can find the right one"
-    stale = (
-        "delete the keys of old addresses with `etcdctl del KEY`, or the `kubernetes` endpoints keep dead API servers; "
-        "this command lists the keys"
-    )
-    gitops = (
-        "if you use GitOps (Argo CD, Flux), check what it syncs: it applies Git to the older state, and may repeat the "
-        "accident; this command lists its controllers"
-    )
-    syncing = f"{kubectl} get deployments,statefulsets -A -l 'app.kubernetes.io/part-of in (argocd,flux)'"
-    moved = "only if the address of an API server changed since the snapshot"
-    directory = data_places.after_swap(first)
-    upgrade = (
-        f"set etcd.local.dataDir to {directory}, or etcd will not start after `kubeadm upgrade`; update your plans too"
-    )
-    edit = {"why": upgrade, "on": first.name, "command": f"{kubectl} edit configmap kubeadm-config", "when": ""}
-    return [
-        *([edit] if directory != first.node.paths.data_dir else []),
-        {"why": proxies, "on": first.name, "command": f"{kubectl} rollout restart daemonset kube-proxy", "when": ""},
-        {"why": cni, "on": first.name, "command": f"{kubectl} get daemonsets", "when": ""},
-        {"why": gitops, "on": first.name, "command": syncing, "when": ""},
-        {"why": stale, "on": first.name, "command": " ".join(quote(w) for w in leases.argv), "when": moved},
-    ]
 
 
 # Parts of the document.

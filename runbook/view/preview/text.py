@@ -12,6 +12,7 @@ from runbook.model.step import Action, Command, Irreversible, Phase, Probe
 from runbook.model.webhook import EVENTS
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
+from runbook.view.preview.follow_up import follow_up, sentence
 from runbook.view.preview.quoting import Scripts, action_line, grouped, in_order
 
 if TYPE_CHECKING:
@@ -273,9 +274,8 @@ def _ends(whole: RunOutline, scripts: Scripts) -> list[str]:
     lines += _says("before a rollback, runbook checks", list(whole.may_roll_back.values()))
     lines += ["", "LATER, ONLY WHEN YOU TYPE AND CONFIRM `runbook finish`", *_listed("removes", whole.sweep, scripts)]
     lines += ["", "BY HAND, AFTER THE RUN: runbook does not run these commands"]
-    for todo in preview.follow_up(plan, whole.bound):
-        condition = f"{todo['when']}: " if todo["when"] else ""
-        lines += [f"{PAD}{condition}{todo['why']}:", f"{PAD}  on {todo['on']}: {todo['command']}"]
+    for todo in follow_up(plan, whole.bound):
+        lines += [f"{PAD}{sentence(todo)}:", f"{PAD}  {todo['command']}"]
     return lines
 
 

@@ -11,9 +11,10 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.members import Members
 from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.unlisted_members import Peers
+from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.model.finding import LATER, reference
 from runbook.model.step import Binding
-from runbook.view.preview.document import follow_up
+from runbook.view.preview.follow_up import Found, follow_up, sentence
 from runbook.view.report.data_loss import NOTHING, OPEN, SINCE_RESTORE, lost
 from runbook.view.report.newest_findings import newest
 
@@ -30,12 +31,19 @@ WIDTH, INDENT = 100, 15
 def to_do(past: Replay, plan: Plan | None) -> list[dict[str, str]]:
     """Return the work by hand: ``why``, ``on`` (hosts), ``command`` ("" if there is none) and ``when`` (a condition).
 
-    First the commands that every restore needs, then the advice of checks that was for after the restore.
+    First the commands for what the cluster has, then the advice of checks that was for after the restore.
     """
-    if not _restored(past):
+    if not restored(past):
         return []
-    always = follow_up(plan, Binding(past.run, absent=tuple(past.absent), back=past.back)) if plan else []
+    always = follow_up(plan, Binding(past.run, absent=tuple(past.absent), back=past.back), _found(past)) if plan else []
     return [*always, *_from_checks(past)]
+
+
+def _found(past: Replay) -> Found:
+    """Return the add-ons that the newest check found; nothing if the run has not looked."""
+    data = next((line.get("data") for line in newest(past.lines) if line.get("check") == WorkByHand.id()), None)
+    pairs = data.items() if isinstance(data, dict) else ()
+    return {key: list(map(str, names)) for key, names in pairs if isinstance(names, list)}
 
 
 def _from_checks(past: Replay) -> Iterator[dict[str, str]]:
@@ -53,7 +61,7 @@ def _later(line: Mapping[str, Any]) -> bool:
     return isinstance(data, dict) and LATER.items() <= data.items()
 
 
-def _restored(past: Replay) -> bool:
+def restored(past: Replay) -> bool:
     """Return True if the run has put data in place by a restore, and is not closed."""
     returned = past.state == "rolled-back" and past.back.number > 0
     return not past.closed and (past.state in ("complete", "unverified") or returned)
@@ -65,7 +73,7 @@ def warnings(past: Replay) -> list[dict[str, str]]:
     The loss and the work by hand have their own lists. Whether a restore is needed is no longer a question.
     """
     hosts: dict[tuple[str, str, str], list[Mapping[str, Any]]] = {}
-    for line in newest(past.lines) if _restored(past) else ():
+    for line in newest(past.lines) if restored(past) else ():
         check = str(line.get("check", ""))
         if line.get("severity") == "warns" and not _later(line) and check not in (WhatIsLost.id(), RestoreNeeded.id()):
             seen = "after" if line.get("step") == past.roles.verify else "before"
@@ -97,9 +105,8 @@ def document(past: Replay, plan: Plan | None) -> dict[str, Any]:
 
 
 def text(past: Replay, plan: Plan | None) -> list[str]:
-    """Return the lines for the end of a command; conditional work is only in the report."""
-    work = [todo for todo in to_do(past, plan) if not todo["when"]]
-    if not work:
+    """Return the lines for the end of a command."""
+    if not restored(past):
         return []
     found = lost(past.lines, past)
     kept = (
@@ -108,9 +115,8 @@ def text(past: Replay, plan: Plan | None) -> list[str]:
         else ""
     )
     lines = _wrapped("You lost:", f"{loss(found)}{kept}")
-    for number, todo in enumerate(work, 1):
-        on = f" (on {todo['on']})" if todo["on"] else ""
-        lines += _wrapped("Do by hand:" if number == 1 else "", f"{number}. {todo['why']}{on}")
+    for number, todo in enumerate(to_do(past, plan), 1):
+        lines += _wrapped("Do by hand:" if number == 1 else "", f"{number}. {sentence(todo)}")
         lines += [f"{'':{INDENT + 3}}{todo['command']}"] if todo["command"] else []
     for number, one in enumerate(warnings(past)):
         lines += _wrapped("" if number else "Warnings:", f"! {warning(one)}")

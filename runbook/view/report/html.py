@@ -9,11 +9,13 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import re
 from collections.abc import Callable, Iterable, Mapping
 from importlib import resources
 from typing import TYPE_CHECKING, Any
 
 from runbook.base.text import duration, printable, stamp
+from runbook.view.preview.follow_up import sentence
 from runbook.view.report.chart import chart
 from runbook.view.report.markdown import facts
 
@@ -33,6 +35,8 @@ TITLES = {
     "stuck": "The rollback is stuck",
 }
 """The result in a few words, by the run's state."""
+QUOTED = re.compile(r"`([^`]+)`")
+"""A command or a name within a sentence."""
 GOOD, OPEN = ("complete", "rolled-back"), ("preparing", "outage", "verifying", "rolling-back", "planned")
 
 
@@ -45,6 +49,11 @@ def environment(load: Callable[[str], str]) -> Environment:
         """Remove control characters, which no escaping makes harmless."""
         return printable(value) if isinstance(value, str) and not isinstance(value, Markup) else value
 
+    def with_code(text: str) -> Markup:
+        """Show the words between backticks as code. All of the text is escaped."""
+        parts = enumerate(QUOTED.split(printable(text)))
+        return Markup().join(Markup("<code>{}</code>").format(part) if number % 2 else part for number, part in parts)
+
     made = Environment(
         loader=FunctionLoader(load),
         autoescape=True,
@@ -53,6 +62,7 @@ def environment(load: Callable[[str], str]) -> Environment:
         trim_blocks=True,
         lstrip_blocks=True,
     )
+    made.filters |= {"sentence": sentence, "with_code": with_code}
     made.filters |= {"duration": duration, "stamp": stamp, "clock": clock, "by_action": by_action}
     return made
 

@@ -8,6 +8,7 @@ from typing import Any
 
 from runbook.base.text import duration, printable
 from runbook.runs.run_state import FOUND
+from runbook.view.preview.follow_up import sentence
 from runbook.view.report import aftercare
 
 _SPECIAL = re.compile(r"([\\`*_\[\]<>|&~#$!])")
@@ -171,9 +172,8 @@ def _to_do(report: Mapping[str, Any]) -> list[str]:
     lines = _section("What was lost", [f"{escaped(aftercare.loss(report['lost']))}.", ""])
     work = []
     for number, todo in enumerate(report["follow_up"], 1):
-        parts = [todo["when"], todo["why"], f"on {todo['on']}" if todo["on"] else ""]
         command = f": {code(todo['command'])}" if todo["command"] else ""
-        work.append(f"{number}. {': '.join(escaped(part) for part in parts if part)}{command}")
+        work.append(f"{number}. {escaped(sentence(todo))}{command}")
     return lines + _section("To do by hand", [*work, ""] if work else [])
 
 

@@ -77,7 +77,11 @@ def test_manifests_are_read_whole_with_odd_names(tmp_path: Path) -> None:
     assert set(found) == {*four(NODES[1]), odd, "-n", "dir", "dangling", "link.yaml"}
     assert found["etcd.yaml"].text == four(NODES[1])["etcd.yaml"]
     assert found["link.yaml"].pod == found["etcd.yaml"].pod
-    assert {n: f.kind for n, f in found.items() if f.kind != "file"} == {"dir": "directory", "dangling": "other"}
+    assert {n: f.kind for n, f in found.items() if f.kind != "file"} == {
+        "dir": "directory",
+        "dangling": "other",
+        "link.yaml": "link",
+    }
     assert not (tmp_path / "owned").exists()
 
 

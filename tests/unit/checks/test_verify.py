@@ -64,7 +64,12 @@ def test_all_are_silent_on_a_healthy_cluster() -> None:
 
 def test_a_plan_may_do_without() -> None:
     plan = replace(PLAN, verify=Verify(nodes_ready=False, pods=False))
-    assert {f.check for f in findings(group="verify", plan=plan)} == {"StillReachable", "EtcdHealthy"}
+    assert {f.check for f in findings(group="verify", plan=plan)} == {
+        "StillReachable",
+        "EtcdHealthy",
+        "ManifestLinks",
+        "WorkByHand",
+    }
 
 
 def test_a_silent_host_is_told_once() -> None:

@@ -38,7 +38,6 @@ def test_the_result_has_the_loss_and_the_work_by_hand(desk: Desk) -> None:
     assert "rollout restart daemonset kube-proxy" in said
     assert f"{UPGRADE} (on m1, m2)" in said
     assert "chronyd" not in said, "that advice was for before the restore"
-    assert "masterleases" not in said, "that command is needed only if an address changed"
     past = replay_run(all_runs()[0])
     assert [todo["why"] for todo in aftercare.to_do(past, None)] == [UPGRADE], "without the plan, the journal is enough"
 
@@ -89,7 +88,7 @@ def test_an_unverified_run_and_its_resume_tell_everything(desk: Desk) -> None:
         assert [todo["why"] for todo in found["follow_up"][-2:]] == [UPGRADE, "delete the node"]
         assert [(w["reference"], w["seen"]) for w in found["open_warnings"]] == [("clock", "before"), ("rbac", "after")]
     status = desk.type("status").out
-    assert f"4. {UPGRADE}" in status
+    assert f"5. {UPGRADE}" in status
     assert "an odd role" in status
 
 

@@ -1,6 +1,8 @@
 """The page for bystanders: what it says in each state of a run, and that no text from a host becomes markup."""
 
 from collections.abc import Iterator
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -11,6 +13,7 @@ from selectolax.lexbor import LexborHTMLParser
 from runbook.base.text import printable
 from runbook.model.states import STEP_STATES
 from runbook.procedures.kubeadm.steps.outage import StartEtcd
+from runbook.procedures.kubeadm.steps.verify import RestartWorkerKubelets
 from runbook.procedures.replay import replay
 from runbook.view.board import content as board
 from runbook.view.board.content import Content, content, follow
@@ -151,3 +154,17 @@ def test_no_text_becomes_an_element_or_an_attribute(text: str) -> None:
     parsed, expected = (LexborHTMLParser(page(found)[0]) for found in (hostile, harmless))
     assert skeleton(parsed.root) == skeleton(expected.root)
     assert [node.text() for node in parsed.css("#plan")] == [printable(text)]
+
+
+def test_a_silent_host_is_named(runs: dict[str, lifelike.Told]) -> None:
+    run = runs["plain"]
+    end = next(i for i, line in enumerate(run.lines, 1) if line.get("step") == "StartApiServers")
+    engine = replace(ENGINE, silent={"m3": (datetime.now(UTC) - timedelta(seconds=12)).isoformat()})
+    now_for = str(content(replay(run.lines[:end]), engine, run.plan).parts["now-for"])
+    assert "m3" in now_for
+    assert "m1" not in now_for
+
+
+def test_a_skipped_step_has_no_tick(runs: dict[str, lifelike.Told]) -> None:
+    (step,) = [item for item in items(ended(runs["plain"]), "steps") if item[2] == RestartWorkerKubelets.name()]
+    assert step[:2] == ("", str(Mark.ABSENT))

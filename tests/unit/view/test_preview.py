@@ -37,6 +37,7 @@ from runbook.procedures.kubeadm import scripts
 from runbook.procedures.kubeadm.vocabulary import script
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
+from runbook.view.preview.follow_up import follow_up
 from runbook.view.preview.quoting import Scripts, quote
 from runbook.view.preview.text import render
 from tests.fake.sessions import PROCEDURE, plan
@@ -218,7 +219,7 @@ def test_what_is_never_restored_covered_and_left_to_people() -> None:
     assert "-n kube-system rollout restart daemonset kube-proxy" in text
     assert "/registry/masterleases/" in text
     assert " 3 min)" in text
-    by_hand = preview.follow_up(plan(3), BOUND)
+    by_hand = follow_up(plan(3), BOUND)
     assert all(set(todo) == {"why", "on", "command", "when"} for todo in by_hand)
     assert shlex.split(by_hand[0]["command"])[0] == "kubectl"
     assert any("argocd" in todo["command"] for todo in by_hand)

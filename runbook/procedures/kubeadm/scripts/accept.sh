@@ -17,5 +17,6 @@ number=1
 while [ -e "$saved/$f.$number" ]; do number=$(( number + 1 )); done
 ln -T -- "$saved/$f" "$saved/$f.$number"
 sync -- "$saved"
+if [ -L "$from/$f" ]; then cp -aT -- "$from/$f" "$saved/.$f.link"; fi
 mv -T -- "$saved/.$f" "$saved/$f"
 sync -- "$saved"

@@ -1,5 +1,5 @@
-# Arguments: manifest directory, saved copies, files. Follows symbolic links: a copied link would still lead to the same
-# file.
+# Arguments: manifest directory, saved copies, files. Of a symbolic link, saves the content, and the link itself as
+# ``.FILE.link``.
 
 set -eu
 from=$1
@@ -7,6 +7,7 @@ saved=$2
 shift 2
 mkdir -p -m 700 -- "$saved"
 for f in "$@"; do
+  if [ -L "$from/$f" ]; then cp -aT -- "$from/$f" "$saved/.$f.link"; fi
   cp -aL -- "$from/$f" "$saved/.$f"
   sync -- "$saved/.$f"
   mv -T -- "$saved/.$f" "$saved/$f"

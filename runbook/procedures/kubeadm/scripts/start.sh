@@ -1,5 +1,6 @@
 # Arguments: manifest directory, saved copies, run, component that must not be in place or "", components. The kubelet
-# ignores dot-files, so it never reads a partial manifest.
+# ignores dot-files, so it never reads a partial manifest. A symbolic link returns as a link if its target still has
+# the saved content.
 
 set -eu
 from=$1
@@ -16,9 +17,16 @@ fi
 for name in "$@"; do
   if [ "$name" = kube-apiserver ]; then rm -f -- "${saved%/*}/kubelet-refuses" "${saved%/*}/etcd-unseen"; fi
   if [ ! -e "$from/$name.yaml" ]; then
-    cp -a -- "$saved/$name.yaml" "$from/.$name.yaml.$run"
-    sync -- "$from/.$name.yaml.$run"
-    mv -T -- "$from/.$name.yaml.$run" "$from/$name.yaml"
+    new=$from/.$name.yaml.$run
+    if [ -L "$saved/.$name.yaml.link" ]; then
+      cp -aT -- "$saved/.$name.yaml.link" "$new"
+      cmp -- "$new" "$saved/$name.yaml" > /dev/null 2>&1 || rm -f -- "$new"
+    fi
+    if [ ! -L "$new" ]; then
+      cp -a -- "$saved/$name.yaml" "$new"
+      sync -- "$new"
+    fi
+    mv -T -- "$new" "$from/$name.yaml"
   fi
 done
 sync -- "$from"

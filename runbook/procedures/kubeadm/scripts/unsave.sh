@@ -7,6 +7,6 @@ shift 2
 for f in "$@"; do
   rm -f -- "$saved/.$f"
   if [ -e "$from/$f" ]; then
-    rm -f -- "$saved/$f"
+    rm -f -- "$saved/$f" "$saved/.$f.link"
   fi
 done

@@ -7,4 +7,4 @@ finds:
 - host: plan
   severity: warns
   saw: [m2, 'https://api.internal:6443']
-  do: kube-vip
+  do: 'https://api.internal:6443'

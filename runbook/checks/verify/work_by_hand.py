@@ -1,0 +1,72 @@
+"""After the restore, look which of the usual work by hand applies to this cluster."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from runbook.base.text import listed
+from runbook.base.untrusted import ParseError
+from runbook.checks.base import Answers, Check, heard
+from runbook.checks.preflight.manifests import read_all, readable
+from runbook.checks.preflight.node_names import places_of
+from runbook.checks.verify.workloads import LISTING
+from runbook.checks.words import is_node
+from runbook.cluster import add_ons
+from runbook.cluster.clients import etcdctl, kubectl
+from runbook.model.finding import Finding, Severity
+from runbook.model.network_address import host_key, url_address
+from runbook.model.plan import Plan
+from runbook.model.step import Binding, Command, Result, Target
+
+KUBE_PROXY, CNI, GITOPS, OLD_ADDRESSES = "kube_proxy", "cni", "gitops", "old_addresses"
+"""The keys of the finding's data. Each has a list of names, or is missing if the question had no answer."""
+_TITLES = {KUBE_PROXY: "kube-proxy", CNI: "network plugin", GITOPS: "GitOps", OLD_ADDRESSES: "other API servers"}
+MASTER_LEASES = "/registry/masterleases/"
+
+
+def list_addresses(n: Target) -> Command:
+    """Return the question for the keys under which API servers have announced their addresses."""
+    return etcdctl(n, "get", "--prefix", "--keys-only", MASTER_LEASES)
+
+
+class WorkByHand(Check):
+    """It is known which add-ons need work by hand."""
+
+    advice = "Read the condition of each item of the work by hand, and decide whether it applies."
+    group, severity, order, tells = "verify", Severity.WARNS, 80, True
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The DaemonSets, the Deployments of GitOps tools, and the API servers' addresses in etcd and on the host."""
+        if not is_node(n):
+            return ()
+        paths = (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS)
+        lists = [replace(kubectl(n, "get", "--raw", path, timeout=LISTING), large=True) for path in paths]
+        return [*lists, list_addresses(n), read_all(n)]
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """One host's answer to a question is enough. Without any, the work is listed with its condition."""
+        answered = [results for _, results in heard(answers, plan.nodes)]
+        own = {place for node in plan.nodes for place in places_of(node)} | {_advertised(r[-1]) for r in answered}
+        found: dict[str, list[str]] = {}
+        for daemon_sets, deployments, leases, _ in answered:
+            with contextlib.suppress(ParseError):
+                found[KUBE_PROXY], found[CNI] = add_ons.network(daemon_sets.out)
+            with contextlib.suppress(ParseError):
+                found[GITOPS] = add_ons.gitops(deployments.out)
+            if leases.ok:
+                addresses = (key.removeprefix(MASTER_LEASES) for key in leases.out.split())
+                found[OLD_ADDRESSES] = [one for one in addresses if url_address(one) and host_key(one) not in own]
+        if unknown := [title for key, title in _TITLES.items() if key not in found]:
+            saw = f"could not look for: {listed(unknown)}"
+            yield self.warns("", saw, "decide yourself whether the work by hand for these applies", found)
+        else:
+            yield self.ok(
+                "", "; ".join(f"{title}: {listed(found[key]) or 'none'}" for key, title in _TITLES.items()), found
+            )
+
+
+def _advertised(manifests: Result) -> str:
+    file = (readable(manifests) or {}).get("kube-apiserver.yaml")
+    return host_key(file.pod.flag("advertise-address")) if file and file.pod else ""

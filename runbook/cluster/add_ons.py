@@ -1,0 +1,50 @@
+"""Recognise the add-ons that need attention after a restore: kube-proxy, network plugins and GitOps controllers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from runbook.base.untrusted import Untrusted
+from runbook.cluster.kubernetes import items
+
+PART_OF = "app.kubernetes.io/part-of"
+GITOPS = {"argocd": "Argo CD", "flux": "Flux"}
+"""By the label that their manifests and Helm charts put on their Deployments."""
+DAEMON_SETS = "/apis/apps/v1/daemonsets"
+GITOPS_DEPLOYMENTS = f"/apis/apps/v1/deployments?labelSelector={PART_OF}+in+({','.join(GITOPS)})"
+
+_CNI_DIRECTORY = re.compile(r"/cni(/net\.d|/bin)?/?$")
+"""A network plugin installs its configuration or its program there on each host."""
+_CNI_WITHOUT_THAT_MOUNT = ("weave-net",)
+_NAME = re.compile(r"[a-z0-9][a-z0-9.-]{0,252}")
+
+
+def _named(text: str, kind: str) -> Iterator[tuple[str, str, Untrusted]]:
+    """Yield namespace, name and object. The names are valid in Kubernetes, so a command can have them."""
+    for item in items(text, kind):
+        namespace, name = (item.child("metadata").text(key) for key in ("namespace", "name"))
+        if _NAME.fullmatch(namespace) and _NAME.fullmatch(name):
+            yield namespace, name, item
+
+
+def network(text: str) -> tuple[list[str], list[str]]:
+    """Return NAMESPACE/NAME of kube-proxy and of the network plugins in :data:`DAEMON_SETS`. Raises ParseError."""
+    proxies, plugins = [], []
+    for namespace, name, item in _named(text, "DaemonSetList"):
+        volumes = item.maybe("spec").maybe("template").maybe("spec").children("volumes")
+        paths = [volume.maybe("hostPath").text("path", "") for volume in volumes]
+        if "kube-proxy" in (name, item.child("metadata").maybe("labels").text("k8s-app", "")):
+            proxies.append(f"{namespace}/{name}")
+        elif name in _CNI_WITHOUT_THAT_MOUNT or any(map(_CNI_DIRECTORY.search, paths)):
+            plugins.append(f"{namespace}/{name}")
+    return proxies, plugins
+
+
+def gitops(text: str) -> list[str]:
+    """Return NAMESPACE/TOOL of each installation in :data:`GITOPS_DEPLOYMENTS`, once. Raises ParseError."""
+    found = (
+        (namespace, item.child("metadata").maybe("labels").text(PART_OF, ""))
+        for namespace, _, item in _named(text, "DeploymentList")
+    )
+    return sorted({f"{namespace}/{tool}" for namespace, tool in found if tool in GITOPS})

@@ -1,0 +1,86 @@
+"""The work by hand after a restore. An item has ``why``, ``on`` (hosts), ``command`` and ``when`` (a condition)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from runbook.base.text import listed
+from runbook.checks.verify.work_by_hand import CNI, GITOPS, KUBE_PROXY, MASTER_LEASES, OLD_ADDRESSES, list_addresses
+from runbook.cluster import add_ons
+from runbook.cluster.clients import etcdctl
+from runbook.model import data_places
+from runbook.model.plan import Plan
+from runbook.model.step import Binding, Command, Target
+from runbook.view.preview.quoting import quote
+
+Found = Mapping[str, Sequence[str]]
+"""The data of the check ``WorkByHand``."""
+_Work = Iterator[tuple[str, str, str]]
+"""Condition, reason and command."""
+
+
+def follow_up(plan: Plan, bound: Binding, found: Found | None = None) -> list[dict[str, str]]:
+    """Return the work for what was found in the cluster. What nobody has looked for is listed with a condition."""
+    n = Target(plan, bound, Target(plan, bound, plan.nodes[0]).present[0])
+    work = (item for part in (_data_directory, _network, _gitops, _addresses) for item in part(n, found or {}))
+    return [{"why": why, "on": n.name, "command": command, "when": when} for when, why, command in work]
+
+
+def sentence(todo: Mapping[str, str]) -> str:
+    """Return an item with its condition and its hosts, as every screen and page shows it above the command."""
+    said = f"{todo['when']}: {todo['why']}" if todo["when"] else todo["why"]
+    return f"{said} (on {todo['on']})" if todo["on"] else said
+
+
+def _kubectl(n: Target, *words: str) -> str:
+    return " ".join(map(quote, ("kubectl", "--kubeconfig", n.node.paths.kubeconfig, *words)))
+
+
+def _typed(command: Command) -> str:
+    return " ".join(map(quote, command.argv))
+
+
+def _restart(n: Target, daemon_set: str) -> str:
+    namespace, _, name = daemon_set.partition("/")
+    return _kubectl(n, "-n", namespace, "rollout", "restart", "daemonset", name)
+
+
+def _data_directory(n: Target, _: Found) -> _Work:
+    if (directory := data_places.after_swap(n)) != n.node.paths.data_dir:
+        why = f"set etcd.local.dataDir to {directory}, or etcd will not start after `kubeadm upgrade`"
+        why += "; update your plans too"
+        yield "", why, _kubectl(n, "-n", "kube-system", "edit", "configmap", "kubeadm-config")
+
+
+def _network(n: Target, found: Found) -> _Work:
+    stale = "restart kube-proxy: it may still have rules for Services that are gone"
+    if KUBE_PROXY not in found:
+        yield "only if the cluster has kube-proxy", stale, _restart(n, "kube-system/kube-proxy")
+    for name in found.get(KUBE_PROXY, ()):
+        yield "", stale, _restart(n, name)
+    if CNI not in found:
+        why = "restart it; this command lists the DaemonSets"
+        yield "only if the network plugin (CNI) is a DaemonSet", why, _kubectl(n, "get", "daemonsets", "-A")
+    for name in found.get(CNI, ()):
+        yield "", f"restart the network plugin {name}: it may still have the newer state", _restart(n, name)
+
+
+def _gitops(n: Target, found: Found) -> _Work:
+    danger = "it applies Git to the older state, and may repeat the accident; this command lists its controllers"
+    controllers = ("get", "deployments,statefulsets")
+    if GITOPS not in found:
+        command = _kubectl(n, *controllers, "-A", "-l", f"{add_ons.PART_OF} in ({','.join(add_ons.GITOPS)})")
+        yield f"only if you use GitOps ({listed(add_ons.GITOPS.values())})", f"check what it syncs: {danger}", command
+    for namespace, _, tool in (name.partition("/") for name in found.get(GITOPS, ())):
+        command = _kubectl(n, "-n", namespace, *controllers, "-l", f"{add_ons.PART_OF}={tool}")
+        yield "", f"check what {add_ons.GITOPS.get(tool, tool)} in the namespace {namespace} syncs: {danger}", command
+
+
+def _addresses(n: Target, found: Found) -> _Work:
+    dead = "or the endpoints of the Service kubernetes keep a dead API server"
+    if OLD_ADDRESSES not in found:
+        why = f"delete the key of each old address with `etcdctl del KEY`, {dead}; this command lists the keys"
+        yield "only if the address of an API server changed since the snapshot", why, _typed(list_addresses(n))
+    for address in found.get(OLD_ADDRESSES, ()):
+        command = _typed(etcdctl(n, "del", f"{MASTER_LEASES}{address}"))
+        yield f"only if no API server runs at {address}", f"delete the key of that address, {dead}", command

@@ -1,0 +1,8 @@
+hosts:
+  all:
+    answers:
+      kubectl get --raw /apis/apps/v1/daemonsets: {out: '', err: Forbidden, code: 1}
+finds:
+- host: plan
+  severity: warns
+  saw: kube-proxy

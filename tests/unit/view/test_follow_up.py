@@ -1,0 +1,105 @@
+"""The work by hand is what the restored cluster needs, and every screen and page has the same items."""
+
+import json
+
+import pytest
+from selectolax.lexbor import LexborHTMLParser
+
+from runbook.checks.verify.work_by_hand import MASTER_LEASES, WorkByHand
+from runbook.cluster import add_ons
+from runbook.model.step import Result
+from runbook.runs.directory import all_runs
+from runbook.view.board.content import follow
+from runbook.view.preview.follow_up import follow_up, sentence
+from tests.fake.desk import Desk
+from tests.support.healthy_cluster import BOUND, PLAN, findings
+
+KUBECTL = "kubectl --kubeconfig /etc/kubernetes/admin.conf"
+
+
+def workload(name, *host_paths, **labels):
+    namespace, _, name = name.partition("/")
+    volumes = [{"name": "a", "configMap": {}}, *({"hostPath": {"path": path}} for path in host_paths)]
+    metadata = {"namespace": namespace, "name": name, "labels": labels}
+    return {"metadata": metadata, "spec": {"template": {"spec": {"volumes": volumes}}}}
+
+
+def looked(daemon_sets=(), deployments=(), addresses=("10.0.1.10",), failing=()):
+    answers = {
+        add_ons.DAEMON_SETS: json.dumps({"kind": "DaemonSetList", "items": daemon_sets}),
+        add_ons.GITOPS_DEPLOYMENTS: json.dumps({"kind": "DeploymentList", "items": deployments}),
+        MASTER_LEASES: "".join(f"{MASTER_LEASES}{address}\n\n" for address in addresses),
+    }
+
+    def change(n, command, healthy):
+        asked = command.words()[-1]
+        return healthy if asked not in answers else Result(1) if n.name in failing else Result(0, answers[asked])
+
+    (finding,) = [one for one in findings(change, group="verify") if one.check == WorkByHand.id()]
+    return finding
+
+
+FULL = {
+    "daemon_sets": [
+        workload("kube-system/kube-proxy", "/run/xtables.lock"),
+        workload("calico-system/calico-node", "/etc/cni/net.d", "/opt/cni/bin"),
+        workload("monitoring/node-exporter", "/"),
+        workload("kube-system/--all", "/etc/cni/net.d"),
+    ],
+    "deployments": [
+        *(workload(f"gitops/{name}", **{add_ons.PART_OF: "argocd"}) for name in ("server", "redis")),
+        workload("shop/web"),
+    ],
+    "addresses": ("10.0.1.10", "10.0.9.9"),
+}
+
+
+def test_a_cluster_without_add_ons_needs_nothing():
+    assert follow_up(PLAN, BOUND, looked().data) == []
+
+
+@pytest.mark.parametrize("failing", [(), ("m1", "m3")])
+def test_what_was_found_is_named(failing):
+    *certain, address = follow_up(PLAN, BOUND, looked(**FULL, failing=failing).data)
+    assert [(todo["when"], todo["command"]) for todo in certain] == [
+        ("", f"{KUBECTL} -n kube-system rollout restart daemonset kube-proxy"),
+        ("", f"{KUBECTL} -n calico-system rollout restart daemonset calico-node"),
+        ("", f"{KUBECTL} -n gitops get deployments,statefulsets -l {add_ons.PART_OF}=argocd"),
+    ]
+    assert "10.0.9.9" in address["when"]
+    assert address["command"].endswith(f" del {MASTER_LEASES}10.0.9.9")
+
+
+def test_without_an_answer_every_item_has_its_condition():
+    work = follow_up(PLAN, BOUND, looked(**FULL, failing=("m1", "m2", "m3")).data)
+    assert work == follow_up(PLAN, BOUND)
+    assert [bool(todo["when"]) for todo in work] == [True] * 4
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("cluster", "count"), [(FULL, 4), ({}, 0), ({"failing": ("m1", "m2", "m3")}, 4)])
+def test_every_screen_and_page_has_the_same_items(cluster, count, tmp_path, monkeypatch):
+    finding = looked(**cluster)
+    desk = Desk(tmp_path, monkeypatch)
+    desk.findings["verify"] = [finding]
+    result = desk.type("run", str(desk.plan_path), "--yes").out
+    work = json.loads(desk.type("status", "--output", "json").out)["follow_up"]
+    assert len(work) == count
+    (run,) = all_runs()
+    shown = (
+        result,
+        desk.type("status").out,
+        desk.type("report").out,
+        LexborHTMLParser(desk.type("report", "--output", "html").out).body.text(),
+        " ".join(text for item in follow(run)().parts["next"] for text in item),
+    )
+    for text in map(letters, shown):
+        assert ("daemonsetkubeproxy" in text) == bool(count)
+        for todo in work:
+            assert letters(sentence(todo)) in text
+            assert letters(todo["command"]) in text
+
+
+def letters(text):
+    """Without the marks and line breaks that differ between formats."""
+    return "".join(filter(str.isalnum, text))
