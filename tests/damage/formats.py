@@ -32,23 +32,26 @@ class Entry(NamedTuple):
 
 
 def varint(data: bytes, at: int) -> tuple[int, int]:
-    for count, byte in enumerate(data[at : at + 10]):
+    number = shift = 0
+    for byte in data[at : at + 10]:
+        number, shift, at = number | (byte & 0x7F) << shift, shift + 7, at + 1
         if byte < 0x80:
-            return sum((part & 0x7F) << 7 * n for n, part in enumerate(data[at : at + count + 1])), at + count + 1
+            return number, at
     raise Malformed("a number has no end")
 
 
 def fields(data: bytes) -> dict:
     """A protobuf message with its fields in ascending order."""
-    found, at = {}, 0
+    found, at, last = {}, 0, 0
     while at < len(data):
         tag, at = varint(data, at)
         value, at = varint(data, at)
-        require(tag & 7 in (0, 2) and tag >> 3 > max(found, default=0), "a field is out of place")
+        require(tag & 7 in (0, 2) and tag >> 3 > last, "a field is out of place")
+        last = tag >> 3
         if tag & 7:
             require(at + value <= len(data), "a field is cut off")
             value, at = data[at : at + value], at + value
-        found[tag >> 3] = value
+        found[last] = value
     return found
 
 
