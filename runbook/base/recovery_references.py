@@ -13,12 +13,12 @@ RECOVERY: Mapping[str, tuple[str, str]] = {
         "Take the name from `runbook history --deleted`. For an earlier deletion, use an older snapshot with `until=`.",
     ),
     "member-data-unreadable": (
-        "No member's database and write-ahead log could be read.",
-        "Check the hosts and `spec.paths`, or restore a snapshot.",
+        "No member has a database that could be read and verified.",
+        "Check the hosts and `spec.paths`. If a log is left, apply it to a snapshot: `SNAPSHOT?until=REVISION`.",
     ),
     "members-disagree": (
-        "The members' disks have different histories, for example after a member started with an empty disk.",
-        "Compare their revisions, and name the right one: `member://NODE`.",
+        "The members' disks have different histories or data, for example after a restore by hand on one of them.",
+        "Compare their figures, and name the right one: `member://NODE`.",
     ),
     "moment-outside-window": (
         "The window begins at the snapshot, or at the member's last compaction. It ends with the log.",
@@ -27,6 +27,10 @@ RECOVERY: Mapping[str, tuple[str, str]] = {
     "restore-needless": (
         "A cluster with quorum has all of its data. A restore would only add an outage, and lose the newest writes.",
         "Ask `runbook triage`. To go back in time, add `?until=`. To restore anyway, add `?force=true`.",
+    ),
+    "rollback-source": (
+        "`--from` names the node whose data a rollback restores. It applies once a restored API server was started.",
+        "Name a node of the run that answers, or leave the option out.",
     ),
     "wal-gap": (
         "etcd has already removed the part of its log that follows the snapshot.",

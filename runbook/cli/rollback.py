@@ -35,6 +35,7 @@ from runbook.restore import rollback as use_case
     help="A revision above all that clients have seen. Needed only if the hosts cannot report one.",
 )
 @click.option("--accept-older", is_flag=True, help="Allow old data that is older than the restored snapshot.")
+@click.option("--from", "source", metavar="NODE", help="Take the data of this node, whatever the election says.")
 @WITHOUT
 @ACCEPT_MANIFEST
 @YES
@@ -47,6 +48,7 @@ def rollback(
     keep_uncertain: bool | None,
     above: int | None,
     accept_older: bool,
+    source: str | None,
     without: tuple[str, ...],
     accepting: tuple[str, ...],
     yes: bool,
@@ -58,7 +60,7 @@ def rollback(
     you are asked first.
     """
     found = run_selection.find(run, "rollback")
-    options = Options(keep_uncertain, above or 0, accept_older)
+    options = Options(keep_uncertain, above or 0, accept_older, source or "")
     back = use_case.GoBack(RESTORED if to_restored else OLD, discard_writes, without, accepting, options)
     # Without a terminal, --discard-writes itself is the consent.
     agreed = None if yes or not sys.stdin.isatty() else confirm(False, back.typed(found.id))

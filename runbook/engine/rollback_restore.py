@@ -16,7 +16,7 @@ from typing import NoReturn
 from runbook.base.errors import Halted, HostLocked, NextStep, Refused
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd
-from runbook.engine import changed_manifests
+from runbook.engine import changed_manifests, rollback_source
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once
@@ -26,8 +26,8 @@ from runbook.model.generation import HIGHEST, MARGIN, OLD
 from runbook.model.states import FINISHED, Verdict
 from runbook.model.step import Step, Target
 from runbook.procedures import kept_data
+from runbook.snapshots.recovery.election import Election
 from runbook.snapshots.wal import summary as wal
-from runbook.snapshots.wal.remote_database import DatabaseFacts, read_database
 from runbook.snapshots.wal.remote_reader import Silent, read_logs
 
 NOT_BEGUN = ("PENDING", "BLOCKED")
@@ -61,7 +61,7 @@ class RollbackRestore:
             "shared": [step.id() for step in self._shared()],
             # The run ID keeps the token unique among runs of the same plan: equal tokens would give equal cluster IDs.
             "token": f"{live.bound.run}-back-{number}",
-        }
+        } | ({"named": live.options.source} if live.options.source else {})
         live.run.go("return", why)
         live.take_up()
         try:
@@ -94,7 +94,9 @@ class RollbackRestore:
         after = self.live.situation()
         after["true"] = "\n".join([LEFT_ALONE, *([left] if left else []), after["true"]])
         refused = run_commands.back(self.live.past, self.live.bound.run).command if more else ""
-        after["next"] = (*more, *(step for step in after["next"] if NextStep(step).command != refused))
+        # The responder wants the data that `finish` would remove.
+        harmless = run_commands.without_finish(after["next"])
+        after["next"] = (*more, *(step for step in harmless if step.command != refused))
         raise Refused(message, reference="rollback-refused", **after)
 
     def _shared(self) -> Sequence[Step]:
@@ -136,6 +138,10 @@ class RollbackRestore:
         """The command that begins a rollback by restore."""
         return NextStep(run_commands.back(self.live.past.before, self.live.bound.run).command)
 
+    def _repeated(self) -> str:
+        """The same command with the responder's decisions so far, so that the next one adds to them."""
+        return " ".join([self._typed(), *self.live.options.words()])
+
     # The data to restore.
 
     def before(self, current: StepRun) -> None:
@@ -163,43 +169,56 @@ class RollbackRestore:
     def _choose(self) -> None:
         """Choose the host with the best copy of the set-aside data, and the end of its log; journal both."""
         live = self.live
-        places = {n.name: kept_data.log_place(n) for n in live.executor.nodes}
-        read = read_logs(live.hosts, places)
-        logs = {name: log for name, log in read.items() if isinstance(log, wal.Log) and log.last_index}
-        data = live.back.data[0]
-        silent = {name: said for name, said in read.items() if isinstance(said, Silent)}
-        if silent and not (logs and all(wal.enough(logs.values(), log.voters) for log in logs.values())):
-            self._stuck(silent, f"the write-ahead logs of the {data} data could not be read on every host")
-        if not logs:
-            why = "; ".join(
-                f"{name}: {said if isinstance(said, str) else said.why or 'the log is empty'}"
-                for name, said in read.items()
-            )
-            self.refused("no data to restore", f"no {data} data was found that can be restored: {why}")
-        logs = dict(self._of_one_cluster(logs))
-        # A corrupt log may lack acknowledged entries. Use one only if there is no other.
-        logs = {name: log for name, log in logs.items() if log.tail is not wal.Tail.CORRUPT} or logs
-        winner = wal.elect(logs)
-        log = logs[winner]
-        facts = self._facts(winner)
-        if not wal.enough(logs.values(), log.voters):
-            known = min(log.last_index, max(facts.applied, *(one.known_commit for one in logs.values())))
-            lacking = {name: why for name, said in read.items() if (why := _lacks(said))}
-            log = self._decided(winner, log, known, lacking)
+        try:
+            with rollback_source.read(live.hosts, live.executor.nodes) as kept:
+                kept.only_of(self._cluster_id())
+                source = self._elected(kept)
+        except OSError as error:
+            self.refused("no room on this machine", f"the write-ahead logs could not be copied: {error}")
+        disk, chosen = source.disk, source.election
+        if not (log := disk.log):
+            raise AssertionError("a source has a log")
+        if not chosen.complete:
+            known = min(log.last_index, max(disk.applied, chosen.committed))
+            log = self._decided(disk.name, log, known, chosen)
         gently = bool(kept_data.living(live.hosts, live.executor.nodes, live.procedure.etcd_status))
-        live.journal.append("source", {"source": winner, "cut": kept_data.cut_of(log, facts, gently=gently)})
+        line = {"source": disk.name, "cut": kept_data.cut_of(log, disk.position, gently=gently)}
+        live.journal.append("source", line | {"passed_over": kept.passed_over(source), "unverified": source.unverified})
         live.learned()
 
-    def _facts(self, winner: str) -> DatabaseFacts:
-        """Read the database of the set-aside data. An entry in it was committed, whatever the log says."""
-        n = next(n for n in self.live.executor.nodes if n.name == winner)
+    def _elected(self, kept: rollback_source.KeptData) -> rollback_source.Source:
+        """Hold the election, and journal each host's figures. Raises Refused, and Halted if a silent host matters."""
+        live, data = self.live, self.live.back.data[0]
+        named, outcome, refusal = live.options.source or live.back.named, None, ""
+        if live.options.older and not named and not kept.real:
+            named = next(iter(kept.wiped), "")
+        try:
+            outcome = kept.source(named)
+        except Refused as error:
+            refusal = error.reference
+        live.journal.append("election", {"figures": kept.figures(), "with_data": kept.real})
+        silent = {disk.name: disk.why or "it does not answer" for disk in kept.disks if disk.silent}
+        if silent and not (outcome and (named or outcome.election.complete)):
+            self._stuck(silent, f"the {data} data could not be read on every host")
+        if not outcome:
+            self._no_source(kept, named, disagree=refusal == "members-disagree")
+        return outcome
+
+    def _no_source(self, kept: rollback_source.KeptData, named: str, *, disagree: bool) -> NoReturn:
+        """Raises Refused with each host's figures, and the choices that are left."""
         data = self.live.back.data[0]
-        facts = read_database(self.live.hosts, winner, kept_data.data_place(n))
-        if isinstance(facts, Silent):
-            self._stuck({winner: facts}, f"the {data} data could not be read")
-        if isinstance(facts, str):
-            self.refused("the data cannot be read", f"the {data} data on {winner} cannot be read: {facts}")
-        return facts
+        figures = "".join(f"\n  {name}: {shown}" for name, shown in kept.figures().items())
+        back = self._typed()
+        usable = [d.name for d in kept.disks if d.log and d.name in kept.real and d.name not in kept.unusable]
+        choices = [NextStep(f"{back} --from {name}", f"restores the {data} data of {name}") for name in usable]
+        if disagree:
+            said = f"the hosts' {data} data differs, and nothing shows which is right:{figures}"
+            self.refused("the hosts have different data", said, *choices)
+        if kept.wiped and not kept.real:
+            choices = [NextStep(f"{back} --accept-older", "restores that empty cluster anyway")]
+            self.refused("no data to restore", f"the only {data} data is a new, empty cluster:{figures}", *choices)
+        where = f" on {named}" if named else ""
+        self.refused("no data to restore", f"no {data} data was found{where} that can be restored:{figures}", *choices)
 
     def _stuck(self, silent: Mapping[str, str], what: str) -> NoReturn:
         """Raises Halted until these hosts answer: they may have data that no other host has."""
@@ -207,24 +226,6 @@ class RollbackRestore:
         why = f"{what}: {'; '.join(f'{n}: {s}' for n, s in silent.items())}"
         live.run.go("stick", why)
         raise Halted(f"halted: {why}", reference="host-silent", **live.situation())
-
-    def _of_one_cluster(self, logs: Mapping[str, wal.Log]) -> Mapping[str, wal.Log]:
-        """Return the logs of the cluster to restore. A host that joined later may have set aside other data."""
-        by_cluster: dict[int, dict[str, wal.Log]] = {}
-        for name, log in logs.items():
-            by_cluster.setdefault(log.cluster_id, {})[name] = log
-        known = self._cluster_id()
-        if known in by_cluster:
-            return by_cluster[known]
-        most = max(by_cluster.values(), key=len)
-        if sum(len(some) == len(most) for some in by_cluster.values()) > 1:
-            shown = "; ".join(f"{', '.join(some)}: cluster {id_:x}" for id_, some in by_cluster.items())
-            data = self.live.back.data[0]
-            self.refused(
-                "the hosts have data of different clusters",
-                f"the {data} data on the hosts comes from different clusters, so a rollback cannot use it: {shown}",
-            )
-        return most
 
     def _cluster_id(self) -> int:
         """The ID of the cluster to restore, if this run created it; 0 if it is older than the run."""
@@ -237,11 +238,10 @@ class RollbackRestore:
         token = back.token if back.number else _first(live).token
         return etcd.cluster_id(etcd.member_ids({n.name: n.peer_urls for n in plan.nodes}, token).values())
 
-    def _decided(self, winner: str, log: wal.Log, known: int, lacking: Mapping[str, str]) -> wal.Log:
+    def _decided(self, winner: str, log: wal.Log, known: int, chosen: Election) -> wal.Log:
         """Return the log with or without the entries above ``known``, which may or may not have been acknowledged.
 
-        ``lacking`` has the hosts without an intact log, and why. Entries that only those hosts had are lost, so the
-        responder must decide in any case.
+        Entries that only the other hosts had are lost, so the responder must decide in any case.
         """
         live = self.live
         n = next(n for n in live.executor.nodes if n.name == winner)
@@ -254,11 +254,14 @@ class RollbackRestore:
             )
             named = again.uncertain.writes if isinstance(again, wal.Log) else ()
             writing = again.uncertain.writing if isinstance(again, wal.Log) else 0
-            back = self._typed()
-            missing = "; ".join(f"{name}: {why}" for name, why in lacking.items())
+            back = self._repeated()
+            why = "no majority of the members has an intact write-ahead log of this history"
+            if chosen.best != chosen.winner:
+                why = f"the log of {chosen.best} is newer than that of {winner}"
             entries = f"Its entries {first} to {last} may or may not have been acknowledged to clients. They write:"
             said = [
-                f"the write-ahead logs of a majority of the members cannot be read ({missing}).",
+                f"{why}:",
+                *(f"  {name}: {shown}" for name, shown in live.past.election.items()),
                 f"The log of {winner} ends at entry {last}. Acknowledged writes that it does not have are lost.",
                 *([entries] if above else []),
                 *(f"  entry {write.index}: {write.verb} {write.key}" for write in named),
@@ -328,8 +331,9 @@ class RollbackRestore:
         self.refused(
             "the old data is older than the snapshot",
             f"the old data ends at revision {revision}, but the restored snapshot is newer (revision {restored}): "
-            "the old data may come from a new, nearly empty etcd",
-            NextStep(f"{self._typed()} --accept-older", "restores the old data anyway"),
+            "the old data may come from a new, nearly empty etcd"
+            + "".join(f"\n  {name}: {shown}" for name, shown in live.past.election.items()),
+            NextStep(f"{self._repeated()} --accept-older", "restores the old data anyway"),
         )
 
     def _highest(self, begun: int) -> int:
@@ -350,7 +354,7 @@ class RollbackRestore:
             if unheard := {name: said for name, said in logs.items() if isinstance(said, Silent)}:
                 self._stuck(unheard, "the current revision of the cluster could not be read")
             unknown = [n.name for n in live.executor.nodes if n.name not in shown]
-            back = self._typed()
+            back = self._repeated()
             self.refused(
                 "the current revision is unknown",
                 f"the current revision of the cluster is unknown: it cannot be read from etcd or its write-ahead log "
@@ -358,19 +362,6 @@ class RollbackRestore:
                 NextStep(f"{back} --above REVISION", "REVISION: higher than any revision that a client may have seen"),
             )
         return max([*shown.values(), live.options.above])
-
-
-def _lacks(said: wal.Log | str) -> str:
-    """Why a host's log does not count as intact; "" if it does."""
-    if isinstance(said, str):
-        return said
-    return (
-        said.why or "the log is corrupt"
-        if said.tail is wal.Tail.CORRUPT
-        else ""
-        if said.last_index
-        else "the log is empty"
-    )
 
 
 def _first(live: LiveRun) -> Target:

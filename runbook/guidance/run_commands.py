@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep
 from runbook.guidance import host_facts
@@ -64,7 +64,14 @@ def advice(past: Replay, run: str) -> tuple[NextStep, ...]:
         return (*steps, later) if past.left else steps
     if past.finishing and past.state != "rolling-back":  # an unfinished rollback does the removal itself
         return (NextStep(f"runbook finish {run}", "continues to remove the run's files"),)
-    return _open(past, run)
+    steps = _open(past, run)
+    return without_finish(steps) if past.only_copy else steps
+
+
+def without_finish(steps: Iterable[str]) -> tuple[NextStep, ...]:
+    """Return the steps that remove no data."""
+    typed = (step if isinstance(step, NextStep) else NextStep(step) for step in steps)
+    return tuple(step for step in typed if step.verb != "finish")
 
 
 def _open(past: Replay, run: str) -> tuple[NextStep, ...]:

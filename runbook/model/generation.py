@@ -48,6 +48,8 @@ class Generation:
     sha256: str = ""
     revision: int = 0
     bump: int = 0
+    named: str = ""
+    """The node that the responder named with ``--from``, so that a resumed rollback takes it too."""
 
     @property
     def data(self) -> tuple[str, str]:
@@ -97,9 +99,20 @@ class Options:
 
     ``keep_uncertain``: keep (True) or drop (False) entries that may or may not have been acknowledged; None if
     undecided. ``above``: a revision at least as high as any that clients have seen, in case no host knows it; 0 if not
-    given. ``older``: accept old data that is older than the restored snapshot.
+    given. ``older``: accept old data that is older than the restored snapshot. ``source``: the node whose data
+    returns; "" leaves that to the election.
     """
 
     keep_uncertain: bool | None = None
     above: int = 0
     older: bool = False
+    source: str = ""
+
+    def words(self) -> list[str]:
+        """Return the options of the command that say this."""
+        words = ["--from", self.source] if self.source else []
+        if self.keep_uncertain is not None:
+            words.append("--keep-uncertain" if self.keep_uncertain else "--drop-uncertain")
+        if self.above:
+            words += ["--above", str(self.above)]
+        return words + ["--accept-older"] * self.older

@@ -129,6 +129,8 @@ class Recovery:
     force: bool = False
     from_store: bool = False
     """The URL names only a store. The moment decides the base, and its followed log is used if it has one."""
+    member_dir: str = ""
+    """A directory on the hosts with ``snap`` and ``wal``, for data that was set aside; "" for the data in place."""
 
 
 @dataclass(frozen=True)
@@ -293,6 +295,8 @@ class Plan:
             del plain["notify"]
         if self.strategy == "swap":
             del plain["strategy"]
+        if (recovery := plain["snapshot"]["recovery"]) and not recovery["member_dir"]:
+            del recovery["member_dir"]
         for key in ("signed_by", "recovery", "base", "account"):
             if not plain["snapshot"][key]:
                 del plain["snapshot"][key]

@@ -23,11 +23,11 @@ def parse_recovery(text: str) -> Recovery | None:
     copied = place.startswith("file:///") and place.endswith("/") and not others
     how = (own.get("until", ""), own.get("uncertain") == "drop", own.get("force") == "true")
     if member is not None:
-        if others:
-            raise ValueError(f"has the unknown option {others[0]}; allowed: until, uncertain, force")
+        directory = _member_dir(others)
         if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]*", member):
             raise ValueError(f"does not name a member; write member://{FRESHEST} or member://NODE")
-        return Recovery(member, "", "", *how)
+        # The cluster that runs does not serve data that was set aside, so its quorum does not matter.
+        return Recovery(member, "", "", *how[:2], force=how[2] or bool(directory), member_dir=directory)
     if copied:
         return Recovery("", unquote(place.removeprefix("file://")), "", *how)
     if own and "until" not in own:
@@ -36,6 +36,20 @@ def parse_recovery(text: str) -> Recovery | None:
     if latest or (own and not others and is_store(place)):
         return Recovery("", "", f"{place}?latest=verified", *how, from_store=True)
     return Recovery("", "", f"{place}?{'&'.join(others)}" if others else place, *how) if own else None
+
+
+def _member_dir(options: list[str]) -> str:
+    """Return the value of ``dir=``, or "". Raises ValueError for any other option."""
+    if unknown := [option for option in options if not option.startswith("dir=")]:
+        raise ValueError(f"has the unknown option {unknown[0]}; allowed: until, uncertain, force, dir")
+    if len(options) > 1:
+        raise ValueError("has dir= twice")
+    if not options:
+        return ""
+    path = unquote(options[0].removeprefix("dir=")).rstrip("/")
+    if not path.startswith("/") or ".." in path.split("/") or not path.isprintable():
+        raise ValueError(f"has dir={path!r}; allowed: an absolute path without .., such as /var/lib/etcd/member.bak")
+    return path
 
 
 def snapshot_part(text: str) -> str:

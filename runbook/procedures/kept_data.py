@@ -14,13 +14,13 @@ from runbook.cluster import etcd
 from runbook.model import data_places
 from runbook.model.generation import HIGHEST
 from runbook.model.step import Command, Result, Target
-from runbook.snapshots.wal.remote_database import DatabaseFacts
 from runbook.snapshots.wal.remote_reader import LogPlace
 from runbook.snapshots.wal.source import source_of
 
 if TYPE_CHECKING:
     from runbook.model.generation import Generation
     from runbook.model.transport import Hosts
+    from runbook.snapshots.format.position import Position
     from runbook.snapshots.wal.summary import Log
 
 KEPT_IN_JOURNAL = ("index", "file", "offset", "record", "beyond", "gently")
@@ -48,7 +48,7 @@ def data_place(n: Target) -> str:
     return f"{data_places.hidden(n)}/.{tag}.old"
 
 
-def cut_of(log: Log, database: DatabaseFacts, *, gently: bool) -> dict[str, Any]:
+def cut_of(log: Log, database: Position, *, gently: bool) -> dict[str, Any]:
     """Return where a copy of this log must end, for the journal; ``gently``: the cluster serves meanwhile."""
     source = source_of(log, applied=database.applied, data="", wal="", work="", out="", server="", gently=gently)
     cut = {key: list(value) if isinstance(value := getattr(source, key), tuple) else value for key in KEPT_IN_JOURNAL}

@@ -53,6 +53,7 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
 def _question(plan: Plan, past: Replay) -> str:
     names = ", ".join(n.name for n in plan.nodes if n.name not in past.absent)
     kept = "the discarded restored data" if past.state == "rolled-back" else "the old data"
-    return (
-        f"Remove {kept}, the snapshot copies and the run's directory from {names}? A rollback is impossible afterwards."
-    )
+    said = f"Remove {kept}, the snapshot copies and the run's directory from {names}?"
+    if past.only_copy:
+        said = f"The old data on {', '.join(past.only_copy)} may be the only copy of some writes.\n{said}"
+    return f"{said} A rollback is impossible afterwards."

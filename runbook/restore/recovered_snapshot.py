@@ -40,7 +40,8 @@ def built(plan: Plan, how: Recovery, base: Snapshot | None, held: contextlib.Exi
         if base and not base.node:
             beside(lambda: inspect_source(base))
         enter_lab(plan)
-        with host_disks([Target(plan, Binding(), node) for node in plan.nodes]) as disks:
+        nodes = [Target(plan, Binding(), node) for node in plan.nodes]
+        with host_disks(nodes, member_dir=how.member_dir) as disks:
             account = _on_snapshot(base, disks, how, out) if base else sources.from_members(disks, how, out)
     told = json.dumps({**asdict(account), "base": base.name if base else ""})
     fingerprints = base.fingerprints if base else ()

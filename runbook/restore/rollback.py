@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from runbook.base.text import stamp
+from runbook.base.errors import UsageError
+from runbook.base.text import listed, stamp
+from runbook.base.untrusted import shown
 from runbook.engine import changed_manifests
 from runbook.guidance import preconditions
 from runbook.guidance.approved_plan import bound_plan
@@ -40,12 +42,7 @@ class GoBack:
     def typed(self, run: str) -> str:
         """Return the same command."""
         words = ["--to-restored"] * (self.to == RESTORED) + ["--discard-writes"] * self.discard
-        if self.options.keep_uncertain is not None:
-            words.append("--keep-uncertain" if self.options.keep_uncertain else "--drop-uncertain")
-        if self.options.above:
-            words += ["--above", str(self.options.above)]
-        words += ["--accept-older"] * self.options.older
-        return again("rollback", run, self.without, *words)
+        return again("rollback", run, self.without, *words, *self.options.words())
 
 
 def rollback(
@@ -68,6 +65,7 @@ def rollback(
         asked, past = journal.lines[-1:], replay(journal.lines)
         if word := preconditions.rollback(past, run.id, discard=back.discard, to=back.to):
             return past, word
+        _check_source(past, back, run.id)
     if confirm and past.shown and past.back.to != back.to:
         confirm(_thrown_away(past, discarded_writes.counted(*bound_plan(run, past, back.typed(run.id)), past)))
     with run.locked() as journal:
@@ -78,6 +76,25 @@ def rollback(
         plan, bound = bound_plan(run, past, typed_)
         changed_manifests.named(plan, back.accepting, typed_)
         return carry_out(EngineSession("rollback", run, journal, plan, bound, progress, back.without), work), ""
+
+
+def _check_source(past: Replay, back: GoBack, run: str) -> None:
+    """Raise UsageError for a ``--from`` that cannot be followed."""
+    source, nodes = back.options.source, list(past.header.get("nodes", ()))
+    if not source:
+        return
+    if source not in nodes:
+        why = f"the run has no such node; its nodes are {listed(nodes)}"
+    elif source in (*back.without, *past.absent):
+        why = "that node is absent, so its data cannot be read"
+    elif not (past.served or past.back.number):
+        why = "no restored API server was started, so each host gets its own old data back"
+    elif past.back.to == back.to and past.back.source not in ("", source):
+        why = f"this rollback has already chosen the data of {past.back.source}"
+    else:
+        return
+    plain = replace(back, options=replace(back.options, source=""))
+    raise UsageError(f"--from {shown(source)}: {why}", reference="rollback-source", next=(plain.typed(run),))
 
 
 def _thrown_away(past: Replay, written: discarded_writes.Writes) -> str:

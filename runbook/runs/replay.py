@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
-from runbook.model.generation import Generation
+from runbook.model.generation import OLD, Generation
 from runbook.model.procedure import Roles
 from runbook.runs.journal import Line
 from runbook.runs.run_state import ADOPTED, Earlier, Replay, at
@@ -76,6 +76,15 @@ def _present(past: Replay, line: Line) -> None:
 
 def _source(past: Replay, line: Line) -> None:
     past.back = replace(past.back, source=line["source"], cut=dict(line["cut"]))
+    if past.back.to == OLD:
+        passed_over = line.get("passed_over")
+        past.passed_over = tuple(map(str, passed_over)) if isinstance(passed_over, list) else ()
+
+
+def _election(past: Replay, line: Line) -> None:
+    past.election = dict(line["figures"])
+    if past.back.to == OLD:
+        past.wanted_back = tuple(line["with_data"])
 
 
 def _generation(past: Replay, line: Line) -> None:
@@ -161,6 +170,7 @@ def _generation_begins(past: Replay, line: Line) -> None:
     }
     past.served = False
     past.back = Generation(line["generation"], line["back_to"], line["base"], line["from"], line["token"])
+    past.back = replace(past.back, named=line.get("named", ""))
 
 
 def _generation_undone(past: Replay, line: Line) -> None:
@@ -229,6 +239,7 @@ EVENTS: Mapping[str, Callable[[Replay, Line], None]] = {
     "adopted": _adopted,
     "absent": _absent,
     "present": _present,
+    "election": _election,
     "source": _source,
     "generation": _generation,
     "finishing": _finishing,

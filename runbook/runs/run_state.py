@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from runbook.base.clock import between
-from runbook.model.generation import FORWARD, Generation
+from runbook.model.generation import FORWARD, OLD, Generation
 from runbook.model.procedure import Roles
 from runbook.model.reason import PREPARING_FAILED
 from runbook.runs.journal import Line
@@ -71,6 +71,12 @@ class Replay:
     """The state before each generation that a rollback has started and not undone."""
     generations: int = 0
     """Number of generations that rollbacks have started, undone ones included."""
+    election: dict[str, str] = field(default_factory=dict)
+    """Each host's figures, as the newest rollback saw them."""
+    wanted_back: tuple[str, ...] = ()
+    """The hosts on which a rollback has found old data."""
+    passed_over: tuple[str, ...] = ()
+    """The hosts whose old data has writes that the rollback's source lacks."""
     consented: bool = False
     """The responder has agreed to discard the writes to the restored cluster."""
     by_hand: tuple[str, ...] = ()
@@ -102,6 +108,13 @@ class Replay:
     def procedure(self) -> str:
         """The name of the procedure; ``kubeadm`` if the journal has none."""
         return str(self.header.get("procedure", "kubeadm"))
+
+    @property
+    def only_copy(self) -> tuple[str, ...]:
+        """The hosts with old data that the responder wanted back, and that the cluster does not have."""
+        if not self.back.number:
+            return self.wanted_back
+        return self.passed_over if self.back.to == OLD else ()
 
     def outage_seconds(self, now: datetime | None = None) -> float:
         """Return the total length of the run's outages in seconds; 0 if there were none.

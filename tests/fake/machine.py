@@ -330,11 +330,13 @@ class FakeHost(Files):
     def _piece_of_database(self, args: list[str], out: list[str], err: list[str]) -> Step:
         """A real database that says what it has applied, and of which series it is."""
         yield from ()
-        if self.read(f"{args[0]}/member/snap/db") is None:
-            err.append(f"sh: cd: can't cd to {args[0]}/member/snap\n")
+        if self.read(args[0]) is None:
+            err.append(f"stat: cannot statx '{args[0]}': No such file or directory\n")
             return 1
         meta = {b"consistent_index": self.world.applied.to_bytes(8, "big")}
-        data = keyspace([(1, b"a", b"b")], meta=meta, cluster={b"clusterVersion": b"3.5.0"})
+        puts = range(len(self.world.plan.nodes) + 1, self.world.applied + 1)
+        history = [(revision, b"/k/%d" % index, b"v") for revision, index in enumerate(puts, 2)]
+        data = keyspace(history, 64, meta=meta, cluster={b"clusterVersion": b"3.5.0"})
         at = int(args[1]) - 1
         out.append(f"{len(data)}\n{base64.b64encode(data[at : at + int(args[2])]).decode()}")
         return 0

@@ -21,10 +21,10 @@ from runbook.procedures.kubeadm import scripts
 from runbook.snapshots.format import content
 from runbook.snapshots.format.integrity import inspect_file
 from runbook.snapshots.wal.reader import Reader
-from runbook.snapshots.wal.remote_database import DatabaseFacts, read_database
 from runbook.snapshots.wal.source import Source, source_of
 from runbook.snapshots.wal.summary import Log, Tail, highest_revision
 from tests.support.series import EVERY
+from tests.unit.snapshots.test_remote_database import read_database
 from tests.unit.snapshots.test_wal_remote import Local
 
 pytestmark = pytest.mark.lab
@@ -99,9 +99,7 @@ class Member:
         return reader.log()
 
     def applied(self) -> int:
-        facts = read_database(Local(), "m1", str(self.data))
-        assert isinstance(facts, DatabaseFacts)
-        return facts.applied
+        return read_database(Local(), str(self.data)).applied
 
     def source(self, log: Log, **how: bool) -> Source:
         return source_of(
@@ -290,9 +288,9 @@ def test_the_database_says_what_it_has_applied_and_its_series(
     said = member.status()
     time.sleep(1)  # it is written every 100 ms
     member.kill()
-    facts = read_database(Local(), "m1", str(member.data))
+    facts = read_database(Local(), str(member.data))
     series = subprocess.run([programs["etcd"], "--version"], capture_output=True, text=True, check=True).stdout.split()
-    assert facts == DatabaseFacts(said["index"], series[2].rpartition(".")[0])
+    assert (facts.applied, facts.position.series) == (said["index"], series[2].rpartition(".")[0])
     assert member.read().known_commit <= said["index"]
 
 

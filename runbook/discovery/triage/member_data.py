@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from runbook.base.errors import Refused
 from runbook.discovery.triage.facts import Cluster, Data, Deletion, Member, names
@@ -13,12 +13,29 @@ from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.format.object_names import RESTLESS
 from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.disks import Disk
-from runbook.snapshots.recovery.election import Election, choose, started_alone
+from runbook.snapshots.recovery.election import Standing, elect
 from runbook.snapshots.recovery.history import DELETIONS, Event, events
 from runbook.snapshots.recovery.moment import NAMESPACES, rfc3339
 from runbook.snapshots.wal.summary import Tail
 
 _NAMESPACE = re.compile(NAMESPACES + rb"([a-z0-9-]{1,63})")
+
+
+@dataclass(frozen=True)
+class Election:
+    """The election's winner, and the disks with its history."""
+
+    winner: Disk
+    cluster: tuple[Disk, ...]
+
+
+def choose(disks: Sequence[Disk], member: str, account: Account) -> Election:
+    """Hold the election among these disks. Raises Refused."""
+    chosen = elect([disk.candidate() for disk in disks], member)
+    account.complete = chosen.complete
+    apart = (Standing.EMPTY, Standing.OTHER)
+    cluster = tuple(disk for disk in disks if disk.log and chosen.standing[disk.name] not in apart)
+    return Election(next(disk for disk in disks if disk.name == chosen.winner), cluster)
 
 
 def judge(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool], since: float) -> Cluster:
@@ -50,7 +67,7 @@ def judge(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool
 
 def _is_empty(disk: Disk, configured: bool | None, hosts: int) -> bool:
     """Tell a wiped first node from a real cluster of one. A restored cluster has more revisions than log entries."""
-    if not disk.log or not started_alone(disk.log) or disk.revision > disk.log.last_index:
+    if not disk.log or disk.log.voters != frozenset([disk.log.node_id]) or disk.revision > disk.log.last_index:
         return False
     return hosts > 1 and disk.log.first_index <= 1 if configured is None else not configured
 

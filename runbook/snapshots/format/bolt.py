@@ -31,6 +31,8 @@ _WHOLE = 16
 """The longest leaf, in pages, that is read in one go. Of a longer one, only the table, the keys and the first bytes of
 each value are read."""
 _PAGE_SIZES = frozenset(2**n for n in range(9, 17))
+_Bounds = tuple[bytes, bytes | None]
+"""The lowest key that a page may have, and the first one that belongs to a later page."""
 
 
 class NotBolt(ValueError):
@@ -106,6 +108,11 @@ class Database:
         index = self.value(b"meta", b"consistent_index") or b""
         return int.from_bytes(index, "big") if len(index) == 8 else 0
 
+    def term(self) -> int:
+        """Return the term of the last log entry in the database; 0 if unknown. Raises NotBolt."""
+        term = self.value(b"meta", b"term") or b""
+        return int.from_bytes(term, "big") if len(term) == 8 else 0
+
     def buckets(self) -> list[bytes]:
         """Return the names of all buckets. Raises NotBolt."""
         return [name for name, *_ in self.newest_first(b"", 0)]
@@ -131,29 +138,47 @@ class Database:
         """Yield each key of a bucket, from last to first, with its value's first ``head`` bytes, offset and size.
 
         Yields nothing if the bucket does not exist. Only a few pages are in memory at a time, regardless of the file
-        size.
+        size. As in bbolt's ``tx_check.go``, the keys must be in order, and within the bounds that their parents give.
 
         Raises:
             NotBolt: the tree is damaged or contains a cycle.
         """
         root = self._bucket(bucket) if bucket else self._page(self.meta.root)
-        stack: list[tuple[_Page | int, int]] = [(root, 0)] if root else []
+        stack: list[tuple[_Page | int, int, _Bounds]] = [(root, 0, (b"", None))] if root else []
         used = bytearray(min(self.meta.pages, self._size // self.meta.page_size + 1))
         named = bytearray(len(used))
         while stack:
-            number, depth = stack.pop()
+            number, depth, bounds = stack.pop()
             page, data = self._whole(number) if isinstance(number, int) else (number, b"")
             if depth > _DEEPEST:
                 raise NotBolt(f"has a tree that is more than {_DEEPEST} pages deep, or has a cycle")
             self._mark(used, page)
             if page.flags == LEAF_PAGE:
-                yield from self._leaf(page, data, head)
+                if depth and not page.count:
+                    raise NotBolt(f"has an empty page at byte {page.offset}")
+                yield from self._leaf(page, data, head, bounds)
             else:
-                for _, _, below in ELEMENT.iter_unpack(self._table(page, data)):
+                for below, within in self._children(page, bounds):
                     if below >= len(named) or named[below]:
                         raise NotBolt(f"has a damaged tree: page {below} has two parents, or does not exist")
                     named[below] = 1
-                    stack.append((below, depth + 1))
+                    stack.append((below, depth + 1, within))
+
+    def _children(self, page: _Page, bounds: _Bounds) -> list[tuple[int, _Bounds]]:
+        """Return the pages below a branch, each with the bounds of its keys."""
+        table = self._table(page, b"")
+        elements = list(ELEMENT.iter_unpack(table))
+        start = page.offset + HEADER.size + len(table)
+        data, at, keys = self._within(page, start, sum(size for _, size, _ in elements)), 0, []
+        for index, (pos, size, _) in enumerate(elements):
+            if index * ELEMENT.size + pos != len(table) + at:
+                raise _misplaced(page)
+            keys.append(data[at : at + size])
+            at += size
+        ends = [*keys[1:], bounds[1]]
+        if keys[0] < bounds[0] or any(end is not None and key >= end for key, end in zip(keys, ends, strict=True)):
+            raise _out_of_order(page)
+        return [(below, (key, end)) for (_, _, below), key, end in zip(elements, keys, ends, strict=True)]
 
     def _mark(self, used: bytearray, page: _Page) -> None:
         """Mark a page as used. Raises NotBolt if it already was, so no page is read twice."""
@@ -184,28 +209,29 @@ class Database:
         start = HEADER.size
         return data[start : start + length] if data else self._read(page.offset + start, length)
 
-    def _leaf(self, page: _Page, data: bytes, head: int) -> Iterator[tuple[bytes, bytes, int, int]]:
+    def _leaf(self, page: _Page, data: bytes, head: int, bounds: _Bounds) -> Iterator[tuple[bytes, bytes, int, int]]:
         """Yield one leaf backwards. This is the inner loop: reading a snapshot spends most of its time here."""
         length = page.end - page.offset
         if not data and length <= _WHOLE * self.meta.page_size:
             data = self._read(page.offset, length)
         table = self._table(page, data)
         at = HEADER.size + len(table)
-        room = length - at
+        (lowest, above), following = bounds, 0
         for _, pos, size, value in reversed(list(LEAF.iter_unpack(table))):
             at -= LEAF.size
             start = at + pos + size
             if start + value > length:
                 raise NotBolt(f"has a value at byte {page.offset + start} that exceeds its page")
-            room -= size + value
-            if room < 0:
-                raise NotBolt(f"has overlapping keys and values at byte {page.offset}")
-            if data:
-                end = start + (value if value < head else head)
-                yield data[at + pos : start], data[start:end], page.offset + start, value
-            else:
-                key = self._within(page, page.offset + at + pos, size)
-                yield key, self._read(page.offset + start, min(value, head)), page.offset + start, value
+            # bbolt leaves no gaps, so a wrong count or size shows here.
+            if (following and start + value != following) or (at == HEADER.size and pos != len(table)):
+                raise _misplaced(page)
+            following = at + pos
+            key = data[following:start] if data else self._within(page, page.offset + following, size)
+            if key < lowest or (above is not None and key >= above):
+                raise _out_of_order(page)
+            above, wanted = key, value if value < head else head
+            content = data[start : start + wanted] if data else self._read(page.offset + start, wanted)
+            yield key, content, page.offset + start, value
 
     def read(self, offset: int, length: int) -> bytes:
         """Return bytes of the file, for a value that :meth:`newest_first` returned only in part. Raises NotBolt."""
@@ -330,6 +356,14 @@ class Database:
                 return key
             page = self._page(below)
         raise NotBolt(f"has a tree that is more than {_DEEPEST} pages deep, or has a cycle")
+
+
+def _misplaced(page: _Page) -> NotBolt:
+    return NotBolt(f"has gaps or overlaps between the keys and values at byte {page.offset}")
+
+
+def _out_of_order(page: _Page) -> NotBolt:
+    return NotBolt(f"has keys out of order at byte {page.offset}")
 
 
 def fnv1a(data: bytes) -> int:

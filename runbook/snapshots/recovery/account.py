@@ -20,12 +20,13 @@ class Account:
     """Plain JSON data, for the journal. Each note has an ``id``, ``saw``, ``do`` ("" if all is well) and ``data``.
 
     ``complete`` is False if acknowledged writes may be missing from the log. ``lost`` counts the objects that were
-    created, changed and deleted after ``revision``.
+    created, changed and deleted after ``revision``. ``last_index`` is the last entry of the log that was used.
     """
 
     member: str = ""
     revision: int = 0
     complete: bool = True
+    last_index: int = 0
     lost: dict[str, int] = field(default_factory=lambda: dict.fromkeys(("created", "changed", "deleted"), 0))
     notes: list[dict[str, Any]] = field(default_factory=list)
 

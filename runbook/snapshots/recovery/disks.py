@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import base64
+import collections
 import contextlib
 import hashlib
 import json
 import shutil
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from enum import StrEnum
 from functools import partial
 from pathlib import Path
 from typing import IO, TypeVar
 from urllib.parse import urlsplit
 
+from runbook.base.errors import Refused
 from runbook.base.shell import load
 from runbook.cluster.clients import etcdctl
 from runbook.hosts import remote_command
@@ -23,10 +26,15 @@ from runbook.hosts.connection import WINDOW, Link
 from runbook.hosts.script_output import script_output
 from runbook.hosts.upload import NodeFile, SourceTrouble
 from runbook.model.step import Command, Result, Target
-from runbook.snapshots import scripts
+from runbook.snapshots import scratch, scripts
 from runbook.snapshots.format.bolt import Database, NotBolt
+from runbook.snapshots.format.position import Position, position_of
 from runbook.snapshots.format.reader import beside
-from runbook.snapshots.recovery.rebuild import opened
+from runbook.snapshots.format.verification import verified_changes
+from runbook.snapshots.recovery import comparison
+from runbook.snapshots.recovery.candidate import Candidate
+from runbook.snapshots.recovery.keyspace import Keyspace
+from runbook.snapshots.recovery.rebuild import opened, readable
 from runbook.snapshots.wal import records, remote_reader
 from runbook.snapshots.wal.entries import Entries
 from runbook.snapshots.wal.reader import Reader
@@ -41,66 +49,183 @@ ATTEMPTS = 3
 T = TypeVar("T")
 
 
+class Changing(Unreadable):
+    """A running etcd wrote to the database while it was read. That is no sign of damage."""
+
+
+class _NoEntries(Unreadable):
+    """The log has no valid entry before its end, or before its first damage."""
+
+
+class State(StrEnum):
+    """What is known about a member's data."""
+
+    VERIFIED = "verified"
+    DAMAGED = "damaged"
+    UNKNOWN = "unknown"
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """Whether etcd can start on a disk, with all of its data. ``fault`` is an ID, and ``why`` its explanation."""
+
+    state: State
+    fault: str = ""
+    why: str = ""
+
+
 class Disk(ABC):
     """One member's data. ``why`` says what could not be read, and ``silent`` that its host did not answer.
 
-    ``applied`` and ``revision`` are the database's, 0 if unknown. They belong together only if ``settled``.
+    The figures in ``position`` belong together only if ``settled``. ``changing``: the database could not be read,
+    because etcd kept writing to it. ``old_damage`` is in a file of the log that the database does not need any more;
+    etcd reads that file at its start anyway. ``shortened``: the log's last file lacks the zeros that etcd preallocates.
     """
+
+    parallel = True
+    """Whether it may be read in another thread."""
 
     def __init__(self, name: str) -> None:
         self.name, self.why, self.silent = name, "", False
-        self.applied, self.revision, self.settled = 0, 0, False
-        self.compacted = 0
+        self.position, self.settled, self.changing = Position(), False, False
         self.log: Log | None = None
         self.entries = Entries()
+        self.old_damage, self.shortened = "", False
+        self._file = "db"
+
+    @property
+    def applied(self) -> int:
+        """The index of the last log entry in the database; 0 if unknown."""
+        return self.position.applied
+
+    @property
+    def revision(self) -> int:
+        """The database's revision; 0 if unknown."""
+        return self.position.revision
+
+    @property
+    def compacted(self) -> int:
+        """The revision of the database's last compaction."""
+        return self.position.compacted
+
+    def candidate(self) -> Candidate:
+        """Return what was read, for the election."""
+        return Candidate(self.name, self.log, self.entries, self.position, self.why)
 
     def read_position(self) -> None:
         """Read how far the database is."""
-        for _ in range(ATTEMPTS):
-            try:
-                database = self._database()
-                self.applied, self.revision = database.applied(), database.revision()
-                self.compacted = database.compacted()
-                self.settled, self.why = self._database().meta.txid == database.meta.txid, ""
-            except NotBolt as error:
-                self.why = f"the database {error}"
-            except Unreadable as error:
-                self.why, self.silent = str(error), isinstance(error, Unanswered)
-                return
-            if self.settled:
-                return
+        try:
+            for _ in range(ATTEMPTS):
+                database, fault = self._database(), ""
+                try:
+                    self.position = position_of(database)
+                except NotBolt as error:
+                    fault = f"the database {error}"
+                unchanged = self._database().meta.txid == database.meta.txid
+                self.settled, self.changing = unchanged and not fault, not unchanged and not self.revision
+                self.why = "the database changed while it was read" if self.changing else fault * unchanged
+                if unchanged:
+                    return
+        except NotBolt as error:
+            self.why = f"the database {error}"
+        except Unreadable as error:
+            self.why, self.silent = str(error), isinstance(error, Unanswered)
 
     def read_log(self, after: int = 0) -> None:
         """Read the log, without files that end before the entry ``after``. Raises OSError for this machine's disk."""
+        damage = ""
         for _ in range(0 if self.silent else ATTEMPTS):
             try:
                 names = sorted(self._wal_files())
                 begun = [number for number, name in enumerate(names) if int(name[17:33], 16) <= after]
-                self.log = self._read(names[max(begun, default=0) :])
-                if self.log.tail is Tail.CORRUPT and not after:
-                    after = self.applied  # the damage may be in a file that the database does not need any more
-                if self.log.tail is not Tail.CORRUPT and max(self._wal_files(), default="") == names[-1]:
+                skipped = names[: max(begun, default=0)]
+                log = self.take_log(self._read(names[len(skipped) :]))
+                if log.tail is Tail.CORRUPT and not after:
+                    after, damage = self.applied, log.why  # it may be in a file that the database does not need
+                if log.tail is not Tail.CORRUPT and max(self._wal_files(), default="") == names[-1]:
+                    self.old_damage = damage if skipped else ""
                     return
             except (Unreadable, SourceTrouble) as error:
-                self.log, self.why, self.silent = None, str(error), isinstance(error, Unanswered)
+                self.log, self.silent = None, isinstance(error, Unanswered)
+                self.why = str(error) if self.applied or self.silent else self.why or str(error)
                 if self.silent:
                     return
+                if isinstance(error, _NoEntries) and not after:
+                    after, damage = self.applied, str(error)
+
+    def take_log(self, log: Log) -> Log:
+        """Take the log whose entries were read, and see whether the database fits it."""
+        if log.snapshot_index > self.applied:
+            self._take_leaders_snapshot(log.snapshot_index)
+        if log.last_index < self.applied:
+            log = replace(log, tail=Tail.CORRUPT, why=log.why or "the log ends before the database does")
+        self.log = log
+        return log
+
+    def _take_leaders_snapshot(self, index: int) -> None:
+        """A member logs the leader's snapshot before it renames the file. etcd finishes that at its next start."""
+        before = self._file, self.position, self.settled, self.changing, self.why, self.silent
+        self._file = f"{index:016x}.snap.db"
+        self.read_position()
+        if self.applied < index:
+            self._file, self.position, self.settled, self.changing, self.why, self.silent = before
+
+    def verify(self) -> Verdict:
+        """Copy the database, and check it and the log. Both were read. Raises OSError for this machine's disk."""
+        try:
+            if self.silent:
+                raise Unanswered(self.why)
+            applied = self._verified_database()
+        except Changing as error:
+            return Verdict(State.UNKNOWN, "changed-while-read", str(error))
+        except (Unreadable, SourceTrouble) as error:
+            return Verdict(State.UNKNOWN, "not-read", str(error))
+        except Refused as error:
+            return Verdict(State.DAMAGED, "database-damaged", error.message)
+        log = self.log
+        if not log:
+            return Verdict(State.DAMAGED, "no-log", self.why)
+        if log.tail is Tail.CORRUPT:
+            return Verdict(State.DAMAGED, "log-damaged", log.why)
+        if self.old_damage:
+            return Verdict(State.DAMAGED, "old-log-damaged", self.old_damage)
+        if applied < log.snapshot_index:
+            why = f"the database ends at entry {applied}, but the member has a snapshot of entry {log.snapshot_index}"
+            return Verdict(State.DAMAGED, "database-behind-snap-file", why)
+        return Verdict(State.VERIFIED)
+
+    def _verified_database(self) -> int:
+        """Return the index of its last entry. Raises Refused for damage."""
+        with scratch.room(0) as copy, scratch.room(0) as spool, readable():
+            self.copy_database(copy)
+            database = opened(copy)
+            if database.asks_for_a_login():  # then the log does not show which requests were refused
+                collections.deque(verified_changes(database), 0)
+                return database.applied()
+            keyspace = Keyspace(database, spool)
+            if self.log and database.term() <= self.log.last_term:
+                comparison.ends_as_the_log(keyspace, self.entries)
+                comparison.has_the_logged_values(keyspace, self.entries)
+            return database.applied()
 
     def _read(self, names: Sequence[str]) -> Log:
         self.entries.truncate(0)
-        reader = Reader(sink=self.entries)
+        reader, size = Reader(sink=self.entries), 0
         for name in names:
             reader.begin(name)
+            size = 0
             with contextlib.closing(self._wal(name)) as blocks:
-                all(map(reader.feed, blocks))
+                for block in blocks:
+                    size += len(block)
+                    if not reader.feed(block):
+                        break
             reader.finish()
         log = reader.log()
         if not log.last_index:
-            raise Unreadable(log.why or "there is no write-ahead log")
+            raise _NoEntries(log.why or "there is no write-ahead log")
+        self.shortened = log.tail is not Tail.CORRUPT and size <= log.end.offset
         if log.tail is Tail.TORN and self._continues(log):
             return replace(log, tail=Tail.CORRUPT, why=f"{log.end.file} has a hole at byte {log.end.offset}")
-        if log.last_index < self.applied:
-            return replace(log, tail=Tail.CORRUPT, why=log.why or "the log ends before the database does")
         return log
 
     def _continues(self, log: Log) -> bool:
@@ -139,27 +264,34 @@ class CopiedDisk(Disk):
 
     def __init__(self, directory: Path, name: str = "") -> None:
         super().__init__(name or str(directory))
-        self._file = directory / "member/snap/db"
+        self._snap = directory / "member/snap"
         self._logs = directory / ("wal" if (directory / "wal").is_dir() else "member/wal")
 
     def copy_database(self, out: IO[bytes]) -> None:
         """See :class:`Disk`."""
-        with self._file.open("rb") as file:
-            shutil.copyfileobj(file, out, BLOCK)
-        out.flush()
-        if opened(out).meta.txid != self._database().meta.txid:
-            raise Unreadable(f"a running etcd writes to {self._file}")
+        path = self._snap / self._file
+        for _ in range(ATTEMPTS):
+            before = self._database().meta.txid
+            out.truncate(out.seek(0))
+            with path.open("rb") as file:
+                shutil.copyfileobj(file, out, BLOCK)
+            out.flush()
+            if before == self._database().meta.txid:
+                return
+        raise Changing(f"a running etcd writes to {path}")
 
     def _database(self) -> Database:
+        path = self._snap / self._file
+
         def read(offset: int, length: int) -> bytes:
-            with self._file.open("rb") as file:
+            with path.open("rb") as file:
                 file.seek(offset)
                 return file.read(length)
 
         try:
-            return Database(read, self._file.stat().st_size)
+            return Database(read, path.stat().st_size)
         except OSError as error:
-            raise Unreadable(f"{self._file}: {error.strerror}") from error
+            raise Unreadable(f"{path}: {error.strerror}") from error
 
     def _wal_files(self) -> list[str]:
         return [path.name for path in self._logs.glob("*.wal") if remote_reader.NAME.fullmatch(path.name)]
@@ -171,13 +303,18 @@ class CopiedDisk(Disk):
 
 
 class HostDisk(Disk):
-    """A node's data directory, over its own SSH connection, with at most ``window`` bytes in flight."""
+    """A node's data directory, over its own SSH connection, with at most ``window`` bytes in flight.
 
-    def __init__(self, n: Target, window: int = WINDOW) -> None:
+    ``member_dir`` names data that was set aside: a directory with ``snap`` and ``wal``. No running etcd is asked then.
+    """
+
+    def __init__(self, n: Target, window: int = WINDOW, *, member_dir: str = "") -> None:
         super().__init__(n.name)
         self._target, self._paths, self._no_quorum = n, n.node.paths, False
         self._link = Link(Address.to(n.name, n.node.host, n.node.ssh), window)
-        self._logs = self._paths.wal_dir or f"{self._paths.data_dir}/member/wal"
+        self._set_aside, member = bool(member_dir), member_dir or f"{self._paths.data_dir}/member"
+        self._snap = f"{member}/snap"
+        self._logs = f"{member}/wal" if member_dir else self._paths.wal_dir or f"{member}/wal"
 
     def close(self) -> None:
         """Also drop the connection."""
@@ -186,6 +323,8 @@ class HostDisk(Disk):
 
     def has_quorum(self) -> bool:
         """A linearizable read needs quorum. Unlike `endpoint health`, it also works during an alarm."""
+        if self._set_aside:
+            return False
         self._no_quorum = not self._ask(etcdctl(self._target, "get", "health", "--keys-only", timeout=4, early=True)).ok
         return not self._no_quorum
 
@@ -201,12 +340,12 @@ class HostDisk(Disk):
         Without quorum the file comes first: a member that started without quorum accepts a request, but never answers.
         """
         ways = (self._copied, self._streamed) if self._no_quorum else (self._streamed, self._copied)
-        if not any(way(out) for way in ways):
-            raise Unreadable("etcd writes to its database, and gives no snapshot; use a snapshot with until=")
+        if not (self._copied(out) if self._set_aside else any(way(out) for way in ways)):
+            raise Changing("etcd writes to its database, and gives no snapshot; use a snapshot with until=")
 
     def _copied(self, out: IO[bytes]) -> bool:
         for _ in range(ATTEMPTS):
-            self.download(f"{self._paths.data_dir}/member/snap/db", out)
+            self.download(f"{self._snap}/{self._file}", out)
             if opened(out).meta.txid == self._database().meta.txid:
                 return True
         return False
@@ -236,10 +375,10 @@ class HostDisk(Disk):
         return remote_command.ask(self._link, [command])[0]
 
     def _database(self) -> Database:
-        return remote_database(self._ask, self._paths.data_dir)
+        return remote_database(self._ask, f"{self._snap}/{self._file}")
 
     def _wal_files(self) -> list[str]:
-        command = Command(("sh", "-c", remote_reader.LIST, "runbook", self._logs), changes=False)
+        command = remote_reader.command(remote_reader.LIST, self._logs)
         return list(remote_reader.sizes(self._ask(command), self._logs))
 
     def _wal(self, name: str) -> Generator[bytes, None, None]:
@@ -253,13 +392,15 @@ class HostDisk(Disk):
 
 def in_parallel(disks: Sequence[Disk], work: Callable[[Disk], T]) -> list[T]:
     """Return the result for each disk."""
+    if not all(disk.parallel for disk in disks):
+        return [work(disk) for disk in disks]
     return [future.result() for future in [beside(partial(work, disk)) for disk in disks]]
 
 
 @contextlib.contextmanager
-def host_disks(nodes: Sequence[Target], window: int = WINDOW) -> Iterator[list[HostDisk]]:
+def host_disks(nodes: Sequence[Target], window: int = WINDOW, member_dir: str = "") -> Iterator[list[HostDisk]]:
     """Yield the disks of these nodes, with the positions of their databases."""
     with contextlib.ExitStack() as held:
-        disks = [held.enter_context(contextlib.closing(HostDisk(n, window))) for n in nodes]
+        disks = [held.enter_context(contextlib.closing(HostDisk(n, window, member_dir=member_dir))) for n in nodes]
         in_parallel(disks, Disk.read_position)
         yield disks

@@ -1,134 +1,184 @@
-"""Choose among the members' logs as Raft would: by the last entry's term, then its index. Never by a revision."""
+"""The one election: which member's data is the truth. For ``member://``, rollback and triage. No host is asked.
+
+Within one history, the winner is the log that would win Raft's election: the last entry's term, then its index.
+Between histories, terms and indexes mean nothing. A member that started alone and empty is left out. Any other
+competition is refused, and a person must name the member.
+"""
 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from enum import StrEnum
 
 from runbook.base.errors import Refused
-from runbook.base.text import listed
 from runbook.model.recovery_url import FRESHEST
-from runbook.snapshots.recovery.account import Account
-from runbook.snapshots.recovery.disks import Disk
-from runbook.snapshots.wal.summary import Log, Tail, elect, enough
+from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, memberships, relation, started_empty
 
-COMPARED = 200
-"""Committed entries that two logs must share. Each request has a unique ID, so other histories differ at once."""
+__all__ = ["Election", "Standing", "elect", "figures", "is_wiped", "started_empty"]
+
+
+class Standing(StrEnum):
+    """How a member's data is related to the winner's."""
+
+    SAME = "same"
+    BEHIND = "behind"
+    """The logs share no entry, but this one can be an older state of the winner's history. It proves nothing."""
+    EMPTY = "empty"
+    OTHER = "other"
+    NO_LOG = "no-log"
+    """There is no log, or too little of a damaged one to compare it."""
 
 
 @dataclass(frozen=True)
 class Election:
-    """``cluster`` has the disks with the winner's history. Entries above ``committed`` are uncertain."""
+    """``winner`` and ``best`` are names; they differ if a member was named whose log is not the newest of its history.
 
-    winner: Disk
-    cluster: tuple[Disk, ...]
-    committed: int
-
-
-def choose(disks: Sequence[Disk], member: str, account: Account) -> Election:
-    """Choose among disks whose logs were read, and note all of them. ``member``: a name, or ``freshest``.
-
-    Raises Refused if there is no log, or if the logs have different histories.
+    ``complete``: the winner's log has every acknowledged write. Entries above ``committed`` are uncertain. ``empty``:
+    the winner itself started alone and empty. ``voters`` and ``learners`` are member IDs.
     """
-    for disk in disks:
-        _note(disk, account)
-    logs = {disk.name: disk.log for disk in disks if disk.log}
-    cluster = _cluster(disks, member)
-    logs = {disk.name: logs[disk.name] for disk in cluster}
-    best = elect(logs)
-    winner = next(disk for disk in cluster if disk.name == (best if member == FRESHEST else member))
-    log = logs[winner.name]
-    leads = (log.last_term, log.last_index) == (logs[best].last_term, logs[best].last_index)
-    account.member, account.complete = winner.name, leads and enough(logs.values(), log.voters)
-    account.complete &= len(disks) == 1 or not started_alone(log)
-    _warn(winner, [disk for disk in disks if disk not in cluster], member, account)
-    why = "its log ends with the highest term and index of its cluster" if member == FRESHEST else "the plan names it"
-    saw = f"uses the data of {winner.name}, because {why}"
-    if account.complete:
-        account.note("majority", f"{saw}; a majority of the logs is intact, so it has every write acknowledged so far")
-    elif leads:
-        saw += "; no majority of the logs is intact, so writes that only the other members had are lost"
-        account.note("minority", saw, "if another member's disk can be brought back, do that first")
-    else:
-        account.note("behind", f"{saw}; but the log of {best} is newer", f"use member://{FRESHEST}")
+
+    winner: str
+    best: str
+    standing: Mapping[str, Standing]
+    voters: frozenset[int]
+    learners: frozenset[int]
+    complete: bool
+    committed: int
+    empty: bool
+
+
+def elect(candidates: Sequence[Candidate], member: str = FRESHEST) -> Election:
+    """Choose among all members, also those that could not be read. ``member``: a name, or ``freshest``.
+
+    Raises Refused: ``members-disagree`` if the evidence supports no choice, ``member-data-unreadable`` without data.
+    """
+    named = [c for c in candidates if member in (c.name, FRESHEST)]
+    usable = [c for c in named if c.log] or [c for c in named if c.database.applied]
+    if member == FRESHEST and len(candidates) > 1:
+        usable = [c for c in usable if not is_wiped(c)] or [c for c in named if c.database.applied and not c.log]
+    if not usable:
+        raise Refused(f"found no usable data of a member; {figures(candidates)}", reference="member-data-unreadable")
+    winner = _best(usable)
+    history = _history(winner, candidates)
+    standing = {c.name: _standing(c, history) for c in candidates}
+    best = _best(history)
+    members = membership(max(history, key=lambda c: (c.intact, c.log_end, c.database.applied)))
+    leads = winner.log_end == best.log_end
+    majority = _has_majority(history, winner)
+    if member == FRESHEST and (why := _objection(candidates, history, standing, majority)):
+        raise Refused(f"{why}; {figures(candidates)}", reference="members-disagree")
+    # A cluster of one may have been started beside the real one, whose hosts were not read.
+    complete = leads and majority and (len(members.voters) > 1 or len(candidates) == 1)
     # Another member's commit says nothing about a log that it has overtaken.
-    known = max(max(disk.applied, logs[disk.name].known_commit) for disk in (cluster if leads else [winner]))
-    return Election(winner, tuple(cluster), log.last_index if account.complete else min(known, log.last_index))
+    known = max(_known_commit(c, winner) for c in (history if leads else [winner]))
+    committed = winner.log_end[1] if complete else min(known, winner.log_end[1])
+    empty = is_wiped(winner)
+    return Election(winner.name, best.name, standing, members.voters, members.learners, complete, committed, empty)
 
 
-def note_damage(disk: Disk, account: Account) -> None:
-    """Warn if the log that is used was cut."""
-    if disk.log and disk.log.tail is Tail.CORRUPT:
-        saw = f"the log of {disk.name} is damaged, and its entries after {disk.log.last_index} are lost: {disk.log.why}"
-        account.note("damaged", saw, "if another member's disk can be brought back, do that first")
+def figures(candidates: Sequence[Candidate]) -> str:
+    """Return each host's figures."""
+    return "; ".join(f"{c.name}: {c.described()}" for c in candidates)
 
 
-def _warn(winner: Disk, others: Sequence[Disk], member: str, account: Account) -> None:
-    """Name the data that is left out. Raises Refused if ``freshest`` would pass over a newer database."""
-    note_damage(winner, account)
-    for disk in others:
-        if disk.log:
-            saw = f"{disk.name} has another history, up to revision {disk.revision}; its writes are not restored"
-            account.note("other-history", saw, "no action needed if it started with an empty disk", name=disk.name)
-        elif disk.applied > winner.entries.last and member == FRESHEST:
-            said = f"{disk.name} has no log, but its database is newer than all logs (revision {disk.revision}); "
-            said += "to use it, restore a copy of its member/snap/db with allowMissingTrailer"
-            raise Refused(said, reference="members-disagree")
+def is_wiped(candidate: Candidate) -> bool:
+    """Return True for a member that started empty, and either never had a peer or never took a write."""
+    log = candidate.log
+    if not log or (len(log.changes) > 1 and any(data for _, data in candidate.entries.between(0, log.last_index))):
+        return False
+    return started_empty(candidate)
 
 
-def _started_empty(disk: Disk) -> bool:
-    """Return True if the member never had a peer, and no data from before its log."""
-    log = disk.log
-    return bool(log and log.first_index == log.member_changes == 1 and disk.revision <= log.last_index)
+def _best(candidates: Sequence[Candidate]) -> Candidate:
+    def rank(c: Candidate) -> tuple[object, ...]:
+        end = c.log_end if c.log else (c.database.term, c.database.applied)
+        return end, c.intact, bool(c.log and c.log.first_index <= c.log.last_index)
+
+    return max(sorted(candidates, key=lambda c: c.name), key=rank)
 
 
-def _cluster(disks: Sequence[Disk], member: str) -> list[Disk]:
-    """Return the disks of the one history that can be meant."""
-    if member == FRESHEST:
-        found = [disk for disk in disks if disk.log and not (len(disks) > 1 and started_alone(disk.log))]
-    else:
-        found = [disk for disk in disks for named in disks if named.name == member and _same_history(disk, named)]
-    seen = "; ".join(f"{disk.name}: {_described(disk)}" for disk in disks)
-    # A member that started alone may also be a survivor that was restored, and has served since.
-    highest = max((disk.revision for disk in found), default=0)
-    newer = [disk for disk in disks if disk.log and highest < disk.revision and not _started_empty(disk)]
-    if member == FRESHEST and (newer or not all(_same_history(*pair) for pair in itertools.combinations(found, 2))):
-        said = f"the disks do not show one cluster with one history; {seen}"
-        raise Refused(said, reference="members-disagree")
-    if not found:
-        raise Refused(f"found no usable data of a member; {seen}", reference="member-data-unreadable")
+def _history(winner: Candidate, candidates: Sequence[Candidate]) -> list[Candidate]:
+    """Return the winner, and all whose logs share its history, also by way of a third log."""
+    found = [winner]
+    for known in found:
+        for other in candidates:
+            relations = {} if other in found else {c.name: relation(c, other) for c in found}
+            if relations.get(known.name) is Relation.SAME and Relation.DIFFERENT not in relations.values():
+                found.append(other)
     return found
 
 
-def started_alone(log: Log) -> bool:
-    """Return True for a cluster of one. kubeadm's first node starts one, with its old IDs, if its data is lost."""
-    return log.voters == frozenset([log.node_id]) and log.tail is not Tail.CORRUPT
+def _standing(candidate: Candidate, history: Sequence[Candidate]) -> Standing:
+    if candidate in history:
+        return Standing.SAME
+    if candidate.log and is_wiped(candidate):
+        return Standing.EMPTY
+    if any(relation(candidate, known) is Relation.DIFFERENT for known in history):
+        return Standing.OTHER
+    if not candidate.intact:
+        return Standing.NO_LOG
+    return Standing.BEHIND if _may_precede(candidate, history) else Standing.OTHER
 
 
-def _same_history(one: Disk, other: Disk) -> bool:
-    if not one.log or not other.log or one.log.cluster_id != other.log.cluster_id:
+def _may_precede(candidate: Candidate, history: Sequence[Candidate]) -> bool:
+    """Return True if nothing speaks against a member that was merely down while the others purged their logs."""
+    best, log = _best(history), candidate.log
+    if not log or not best.log or log.last_term > best.log.last_term or log.known_commit > best.log.last_index:
         return False
-    if started_alone(one.log) != started_alone(other.log):
+    if candidate.database.revision > (_highest_revision(history) or candidate.database.revision):
         return False
-    last = min(one.log.known_commit, other.log.known_commit, one.entries.last, other.entries.last)
-    after = max(one.entries.first, other.entries.first, last - COMPARED) - 1
-    return all(a == b for a, b in zip(*(disk.entries.between(after, last) for disk in (one, other)), strict=True))
+    ever = {id_ for c in history for id_ in (*c.database.members, *c.database.removed, *membership(c).voters)}
+    own = membership(candidate).voters
+    if not own <= ever or (len(own) == 1 and (log.restored or len(membership(best).voters) > 1)):
+        return False
+    # A restore by hand keeps the IDs and begins a new log. Only a majority shows that it was the earlier event.
+    return not log.restored or _has_majority(history, best)
 
 
-def _described(disk: Disk) -> str:
-    log = disk.log
-    database = f"database at revision {disk.revision}" if disk.revision else ""
-    if not log:
-        return listed(filter(None, [disk.why, database]))
-    alone = "a cluster of one member" if started_alone(log) else ""
-    end = f"term {log.last_term}, last entry {log.last_index}, commit {log.known_commit}"
-    return listed(filter(None, [end, database or disk.why, alone, log.why]))
+def _objection(
+    candidates: Sequence[Candidate], history: Sequence[Candidate], standing: Mapping[str, Standing], majority: bool
+) -> str:
+    """Return why the winner's history cannot be taken without a person's choice; "" if it can."""
+    winner = history[0]
+    if others := [name for name, stands in standing.items() if stands is Standing.OTHER]:
+        return f"{others[0]} and {winner.name} do not show one history"
+    # A majority that lacks the winner's first entry could not have committed it.
+    voters, begins = membership(winner).voters, winner.log.first_index if winner.log else 0
+    behind = [c.log for c in candidates if standing[c.name] is Standing.BEHIND and c.log]
+    if len({log.node_id for log in behind if log.last_index < begins - 1} & voters) * 2 >= len(voters) > 0:
+        return f"the logs of most members end before that of {winner.name} begins, so they may be another history"
+    highest = _highest_revision(history)
+    end = winner.log_end if winner.log else (winner.database.term, winner.database.applied)
+    for c in (c for c in candidates if standing[c.name] is Standing.NO_LOG and c.database.applied):
+        # A damaged disk may claim anything. It cannot overrule a majority of intact logs.
+        if (c.is_newer_than(end) or c.database.revision > highest > 0) and not (c.log and majority):
+            return f"{c.name} has no usable log, but its database is newer than the data of {winner.name}"
+    alone = [c for c in candidates if c.database.members and (c is winner or not c.log)] if not winner.log else []
+    if any(not a.database.members.keys() & b.database.members.keys() for a, b in itertools.combinations(alone, 2)):
+        return "the databases are of different clusters"
+    return ""
 
 
-def _note(disk: Disk, account: Account) -> None:
-    log = disk.log
-    facts = (
-        {"term": log.last_term, "index": log.last_index, "commit": log.known_commit, "tail": log.tail} if log else {}
-    )
-    account.note("disk", f"{disk.name}: {_described(disk)}", "", name=disk.name, revision=disk.revision, **facts)
+def _highest_revision(history: Sequence[Candidate]) -> int:
+    """An upper bound for the revision at the end of the history; 0 if no database was read."""
+    last = _best(history).log_end[1]
+    return max((c.highest_revision + max(0, last - c.log_end[1]) for c in history if c.database.revision), default=0)
+
+
+def _has_majority(history: Sequence[Candidate], winner: Candidate) -> bool:
+    """Return True if the intact logs include one of every quorum that can have acknowledged a write.
+
+    A change of the members takes effect when a member applies it, so those before and after it both count.
+    """
+    intact = {c.log.node_id for c in history if c.log and c.intact}
+    informed = [c for c in history if c.log_end == winner.log_end and c.intact] or [winner]
+    newest = max(informed, key=lambda c: (bool(c.database.members), c.database.applied))
+    return all(len(intact & members.voters) > len(members.voters) // 2 for members in memberships(newest))
+
+
+def _known_commit(candidate: Candidate, winner: Candidate) -> int:
+    """A database of a later term has other entries than the winner's log at the same indexes."""
+    applied = candidate.database.applied if candidate.database.term <= winner.log_end[0] else 0
+    return max(applied, candidate.log.known_commit if candidate.log else 0)

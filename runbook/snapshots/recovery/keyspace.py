@@ -18,6 +18,7 @@ from typing import IO, NamedTuple
 from runbook.base.errors import Refused
 from runbook.snapshots.format.bolt import Database
 from runbook.snapshots.format.protobuf import varint
+from runbook.snapshots.format.verification import verified_changes
 from runbook.snapshots.wal import requests as pb
 from runbook.snapshots.wal.records import MOST, sparse
 
@@ -72,7 +73,7 @@ class KeyValue(NamedTuple):
 
 
 class Keyspace:
-    """A database and the changes after it, which go to ``spool``. Methods raise NotBolt, IndexError and ValueError.
+    """A verified database and the changes after it, which go to ``spool``. Raises NotBolt, IndexError and ValueError.
 
     ``compactions`` has pairs: the revision when a compaction was applied, and the revision that it compacted. ``ttls``
     has the seconds of every lease that was ever seen. ``confirmed`` is the highest revision that a client or a member
@@ -80,8 +81,6 @@ class Keyspace:
     """
 
     def __init__(self, database: Database, spool: IO[bytes]) -> None:
-        if database.asks_for_a_login():
-            raise _no_auth()
         self.database, self._spool = database, spool
         self.applied, self.revision = database.applied(), database.revision()
         self.compactions = [(0, database.compacted())]
@@ -97,6 +96,8 @@ class Keyspace:
         self._ends = array("Q", [0])
         self._written = self.confirmed = 0
         self._load()
+        if database.asks_for_a_login():
+            raise _no_auth()
 
     def newest_first(self) -> Iterator[Change]:
         """Yield all changes, without applying the log's compactions."""
@@ -104,6 +105,17 @@ class Keyspace:
             yield self._spooled(number)
         for name, stored, _, _ in self.database.newest_first(b"key", MOST):
             yield Change(name, stored)
+
+    def compacted(self, to: int, last: int) -> Iterator[tuple[Change, bool]]:
+        """Yield the changes up to ``last`` that a compaction leaves, and whether each is the newest of its key."""
+        settled: dict[bytes, bool] = {}
+        for change in self.newest_first():
+            key, revision = change.key, change.revision
+            if revision > last or (before := settled.get(key)):
+                continue
+            settled[key] = revision <= to
+            if revision >= to or not change.deletes:
+                yield change, before is None
 
     def apply(self, data: bytes) -> None:
         """Apply the next entry. A request that etcd would refuse changes nothing. Raises Refused."""
@@ -127,6 +139,20 @@ class Keyspace:
         elif kind == pb.REVOKE and (lease := _pair(body)[0]) in self._granted:
             self._granted.remove(lease)
             self._write([(pb.DELETE, {pb.KEY: key}) for key in sorted(self._attached[lease])])
+
+    def would_write(self, kind: int, body: bytes) -> bool:
+        """Return True if the request would make a new revision now, without an alarm. It is not applied."""
+        if kind == pb.REVOKE:
+            return bool(self._attached.get(_pair(body)[0]))
+        operations = list(pb.operations(kind, body, self._holds)) if kind in (pb.PUT, pb.DELETE, pb.TXN) else []
+        return all(self._allowed(*operation) for operation in operations) and any(
+            kind == pb.PUT or (kind == pb.DELETE and self._keys(request.get(pb.KEY, b""), request.get(pb.END, b"")))
+            for kind, request in operations
+        )
+
+    def leases(self) -> dict[int, int]:
+        """Return the seconds of each lease that exists now."""
+        return {lease: self.ttls[lease] for lease in self._granted}
 
     def _alarm(self, body: bytes) -> None:
         before = set(self.alarms)
@@ -153,17 +179,15 @@ class Keyspace:
         raise Refused(f"entry {self.applied} (after revision {self.revision}) {why}", reference="wal-ambiguous")
 
     def _load(self) -> None:
-        deleted = {b""}
-        for name, stored, offset, size in self.database.newest_first(b"key", MOST):
-            change = Change(name, stored)
-            key = change.key
+        deleted = set()
+        for key, deletes, lease, offset, size in verified_changes(self.database):
             if key in self._live or key in deleted:
                 continue
-            if change.deletes:
+            if deletes:
                 deleted.add(key)
                 continue
             self._live[key] = (offset, size)
-            if self._granted and (lease := change.lease) in self._granted:
+            if lease:
                 self._attached[lease].add(key)
 
     def _get(self, key: bytes) -> KeyValue:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -50,29 +51,21 @@ def opened(file: IO[bytes]) -> Database:
     return Database(file.fileno(), size - size % 512)
 
 
-def rebuild(base: IO[bytes], log: Replay, how: Recovery, out: IO[bytes], account: Account) -> None:
-    """Write a snapshot to ``out``, and complete the account. Raises Refused and OSError.
+@dataclass(frozen=True)
+class Replayed:
+    """A database with a log applied. ``base`` is its revision before the log, ``certain`` the last committed one."""
 
-    ``base`` is a snapshot if ``how.base`` is set. Otherwise it is a member's database, and the window also has the
-    revisions since its last compaction.
-    """
+    keyspace: Keyspace
+    entries: Entries
+    base: int
+    certain: int
+
+
+@contextlib.contextmanager
+def readable() -> Iterator[None]:
+    """Raise Refused for damage that is found in the block."""
     try:
-        with scratch.room(0) as spool:
-            keyspace = Keyspace(opened(base), spool)
-            first = keyspace.revision if how.base else max(1, keyspace.database.compacted())
-            _replay(keyspace, log, log.committed)
-            certain = keyspace.revision
-            _replay(keyspace, log, log.entries.last)
-            window = moment.window_of(keyspace, first)
-            revision, exact = moment.find(keyspace, window, how.until, account)
-            if revision > certain:
-                _uncertain(keyspace, certain, revision, how.drop_uncertain, account)
-                if how.drop_uncertain:
-                    revision, exact = certain, "the last revision that is known to be committed"
-            account.revision = revision
-            _describe(keyspace, window, exact, how, account)
-            keyspace.ttls |= _granted(log.entries) if not how.base else {}
-            write_at(keyspace, revision, out)
+        yield
     except NotBolt as error:
         raise Refused(f"the database {error}", reference="member-data-unreadable") from error
     except (IndexError, ValueError, TypeError, RecursionError) as error:
@@ -80,18 +73,60 @@ def rebuild(base: IO[bytes], log: Replay, how: Recovery, out: IO[bytes], account
         raise Refused(said, reference="member-data-unreadable") from error
 
 
+def rebuild(base: IO[bytes], log: Replay, how: Recovery, out: IO[bytes], account: Account) -> None:
+    """Apply a log to the snapshot ``base``, and continue as :func:`write_moment`. Raises Refused and OSError."""
+    with readable(), scratch.room(0) as spool:
+        write_moment(replay(Keyspace(opened(base), spool), log), how, out, account)
+
+
+def replay(keyspace: Keyspace, log: Replay) -> Replayed:
+    """Apply all of the log. Raises Refused, and what :func:`readable` translates."""
+    base = keyspace.revision
+    _at_landmark(keyspace, log)
+    _replay(keyspace, log, log.committed)
+    certain = keyspace.revision
+    _replay(keyspace, log, log.entries.last)
+    return Replayed(keyspace, log.entries, base, certain)
+
+
+def write_moment(replayed: Replayed, how: Recovery, out: IO[bytes], account: Account) -> None:
+    """Write a snapshot to ``out``, and complete the account. Raises Refused and OSError.
+
+    The database is a snapshot if ``how.base`` is set. Otherwise it is a member's, and the window also has the revisions
+    since its last compaction.
+    """
+    keyspace, certain = replayed.keyspace, replayed.certain
+    with readable():
+        window = moment.window_of(keyspace, replayed.base if how.base else max(1, keyspace.database.compacted()))
+        revision, exact = moment.find(keyspace, window, how.until, account)
+        if revision > certain:
+            _uncertain(keyspace, certain, revision, how.drop_uncertain, account)
+            if how.drop_uncertain:
+                revision, exact = certain, "the last revision that is known to be committed"
+        account.revision, account.last_index = revision, keyspace.applied
+        _describe(keyspace, window, exact, how, account)
+        if revision < window.last and not how.base:  # at the end of the log, every lease that is in use is known
+            keyspace.ttls |= _granted(replayed.entries)
+        write_at(keyspace, revision, out)
+
+
 def _replay(keyspace: Keyspace, log: Replay, last: int) -> None:
     if keyspace.applied < last and not log.entries.first - 1 <= keyspace.applied <= last <= log.entries.last:
         has = f"the log has only the entries {log.entries.first} to {log.entries.last}"
         said = f"the data ends at entry {keyspace.applied} (revision {keyspace.revision}), but {has}"
         raise Refused(said, reference="wal-gap")
-    for index, data in log.entries.between(keyspace.applied, last):
+    for _, data in log.entries.between(keyspace.applied, last):
         keyspace.apply(data)
-        for at, revision in log.landmarks:
-            if at == index and revision != keyspace.revision:
+        _at_landmark(keyspace, log)
+
+
+def _at_landmark(keyspace: Keyspace, log: Replay) -> None:
+    for index, revision in log.landmarks:
+        if index == keyspace.applied:
+            if revision != keyspace.revision:
                 said = f"at entry {index}, a member has revision {revision}, but the replay has {keyspace.revision}"
                 raise Refused(said, reference="wal-of-other-cluster")
-            keyspace.confirmed = revision if at == index else keyspace.confirmed
+            keyspace.confirmed = revision
 
 
 def _granted(entries: Entries) -> dict[int, int]:
@@ -167,16 +202,7 @@ def write_at(keyspace: Keyspace, revision: int, out: IO[bytes]) -> None:
 
 def _history(keyspace: Keyspace, compacted: int, last: int, leases: set[int]) -> Iterator[Pair]:
     """Yield the changes that a compaction leaves, and collect the leases of the keys that exist at the end."""
-    newest: set[bytes] = set()
-    settled: set[bytes] = set()
-    for change in keyspace.newest_first():
-        key, revision = change.key, change.revision
-        if revision > last or key in settled:
-            continue
-        if key not in newest:
-            newest.add(key)
+    for change, newest in keyspace.compacted(compacted, last):
+        if newest:
             leases.add(change.lease)
-        if revision <= compacted:
-            settled.add(key)
-        if revision >= compacted or not change.deletes:
-            yield change
+        yield change

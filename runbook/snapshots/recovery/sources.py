@@ -2,57 +2,56 @@
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Iterator, Sequence
 from typing import IO
 
 from runbook.base.errors import Refused
-from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import FRESHEST
-from runbook.snapshots import scratch
-from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.recovery import databases, election_notes
 from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.disks import Disk, in_parallel
-from runbook.snapshots.recovery.election import Election, choose, note_damage
-from runbook.snapshots.recovery.rebuild import Replay, opened, rebuild
-from runbook.snapshots.wal.remote_reader import Unreadable
+from runbook.snapshots.recovery.election import Election, Standing, elect
+from runbook.snapshots.recovery.rebuild import Replay, opened, rebuild, write_moment
 from runbook.snapshots.wal.summary import Tail
 
 
 def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> Account:
     """Write the snapshot to ``out``. The disks' positions were read. Raises Refused and OSError."""
     in_parallel(disks, Disk.read_log)
-    elected = Account()
-    chosen = choose(disks, how.member or FRESHEST, elected)
-    if not (how.until or how.force) and any(in_parallel(chosen.cluster, lambda disk: disk.has_quorum())):
+    member, account = how.member or FRESHEST, Account()
+    chosen = elect([disk.candidate() for disk in disks], member)
+    winner = next(disk for disk in disks if disk.name == chosen.winner)
+    history = [disk for disk in disks if chosen.standing[disk.name] is Standing.SAME]
+    if not (how.until or how.force) and any(in_parallel(history, lambda disk: disk.has_quorum())):
         raise Refused("the cluster has quorum, and serves this data already", reference="restore-needless")
-    failures = []
-    for disk in _databases(chosen, how):
-        account = copy.deepcopy(elected)
-        if disk is not chosen.winner:
-            account.note("database", f"the log is applied to the database of {disk.name}", name=disk.name)
-        try:
-            with scratch.room(0) as base:
-                disk.copy_database(base)
-                out.truncate(out.seek(0))
-                witnesses = chosen.cluster if how.member == FRESHEST else ()
-                rebuild(base, Replay(chosen.winner.entries, chosen.committed, _landmarks(witnesses)), how, out, account)
-            return account
-        except (Unreadable, SourceTrouble, NotBolt) as error:
-            failures.append(f"{disk.name}: {'the database ' if isinstance(error, NotBolt) else ''}{error}")
-        except Refused as error:
-            if error.reference not in ("member-data-unreadable", "wal-gap"):
-                raise
-            failures.append(f"{disk.name}: {error.message}")
-    raise Refused("; ".join(failures), reference="member-data-unreadable")
+    election_notes.note(chosen, disks, member, account)
+    named = member != FRESHEST
+    ordered = in_order(disks, chosen, winner, first=winner if named else None)
+    with databases.trusted(ordered, winner, chosen.committed, only_first=named) as choice:
+        if choice.disk is not winner:
+            account.note("database", f"the log is applied to the database of {choice.disk.name}", name=choice.disk.name)
+        choice.note(account)
+        out.truncate(out.seek(0))
+        write_moment(choice.replayed, how, out, account)
+    return account
 
 
-def _databases(chosen: Election, how: Recovery) -> list[Disk]:
-    """Any member's database fits the log. One that is ahead of a damaged log comes first, then the winner's."""
-    last = chosen.winner.entries.last
-    disks = chosen.cluster if how.member == FRESHEST else [chosen.winner]
-    return sorted(disks, key=lambda disk: (-max(disk.applied, last), disk is not chosen.winner, -disk.applied))
+def in_order(disks: Sequence[Disk], chosen: Election, winner: Disk, first: Disk | None = None) -> list[Disk]:
+    """Return the disks whose databases may fit the winner's log, the most promising first.
+
+    One that is ahead of the log has writes that a damaged log has lost. If the log is complete, it is itself suspect.
+    """
+    end = winner.candidate().log_end
+
+    def rank(disk: Disk) -> tuple[object, ...]:
+        ahead = (disk.position.term, disk.applied) if disk.candidate().is_newer_than(end) else (0, 0)
+        suspect = chosen.complete and ahead != (0, 0)
+        return disk is first, not suspect, bool(disk.log), ahead, disk is winner, disk.applied
+
+    fit = (Standing.SAME, Standing.NO_LOG)
+    usable = [d for d in disks if d is winner or (chosen.standing[d.name] in fit and (d.log or d.applied))]
+    return sorted(usable, key=rank, reverse=True)
 
 
 def from_snapshot(base: IO[bytes], disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> Account:
@@ -64,16 +63,16 @@ def from_snapshot(base: IO[bytes], disks: Sequence[Disk], how: Recovery, out: IO
         try:
             if not disk.log:
                 raise Refused(disk.why, reference="member-data-unreadable")
-            term = int.from_bytes(database.value(b"meta", b"term") or b"", "big")
             known = any(b"%x" % member in members for member in (disk.log.node_id, *(disk.log.voters or ())))
-            if not known or disk.log.last_term < term or disk.log.last_index < database.applied():
+            if not known or disk.log.last_term < database.term() or disk.log.last_index < database.applied():
                 raise Refused("its log does not continue this snapshot", reference="wal-of-other-cluster")
             account = Account(disk.name, complete=disk.log.tail is not Tail.CORRUPT)
-            note_damage(disk, account)
+            election_notes.note_damage(disk, account)
             account.note("log", f"applies the log of {disk.name} to the snapshot of revision {database.revision()}")
             committed = min(max(disk.applied, disk.log.known_commit), disk.log.last_index)
+            landmarks = ((disk.applied, disk.revision),) if disk.settled else ()
             out.truncate(out.seek(0))
-            rebuild(base, Replay(disk.entries, committed, _landmarks([disk])), how, out, account)
+            rebuild(base, Replay(disk.entries, committed, landmarks), how, out, account)
             return account
         except Refused as error:
             error.message = f"{disk.name}: {error.message}"
@@ -91,7 +90,3 @@ def _intact_first(disks: Sequence[Disk], after: int) -> Iterator[Disk]:
         else:
             yield disk
     yield from sorted(damaged, key=lambda disk: -disk.entries.last)
-
-
-def _landmarks(disks: Sequence[Disk]) -> tuple[tuple[int, int], ...]:
-    return tuple((disk.applied, disk.revision) for disk in disks if disk.settled)

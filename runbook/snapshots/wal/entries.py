@@ -41,6 +41,10 @@ class Entries:
             start, end = self._ends[index - self.first : index - self.first + 2]
             yield index, os.pread(self._file.fileno(), end - start, start)
 
+    def at(self, index: int) -> bytes:
+        """Return the data of an entry; b"" if there is none."""
+        return next((data for _, data in self.between(index - 1, index)), b"")
+
     def close(self) -> None:
         """Remove the file."""
         self._file.close()

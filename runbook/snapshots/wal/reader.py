@@ -203,7 +203,8 @@ class _Raft:
         """The first index of each term, and the term."""
         self._state: tuple[int, ...] = (0, 0, 0)
         self._snapshot: tuple[int, int, records.Members | None] = (0, 0, None)
-        self._changes: list[tuple[int, tuple[tuple[int, int], ...]]] = []
+        self._changes: list[tuple[int, tuple[records.MemberChange, ...]]] = []
+        self._restored = False
 
     def log(self, end: Cut, cut: Cut, tail: Tail, why: str, files: tuple[str, ...]) -> Log:
         """Return the log from all records applied."""
@@ -224,7 +225,8 @@ class _Raft:
             tail=tail,
             why=why,
             files=files,
-            member_changes=len(self._changes),
+            changes=tuple(change for _, changed in self._changes for change in changed),
+            restored=self._restored,
             uncertain=self.writes.uncertain(self.last_index) if self.writes else Uncertain(),
         )
 
@@ -236,7 +238,7 @@ class _Raft:
             if at > index:
                 if len(changed) != 1:
                     return None  # joint consensus, which etcd does not use
-                members = members.changed(*changed[0])
+                members = members.changed(changed[0].kind, changed[0].node)
         return members
 
     def step(self, kind: int, data: bytes) -> Callable[[], int]:
@@ -282,7 +284,7 @@ class _Raft:
         self._state = state
         return -1
 
-    def _take_entry(self, entry: records.Entry, changed: tuple[tuple[int, int], ...]) -> int:
+    def _take_entry(self, entry: records.Entry, changed: tuple[records.MemberChange, ...]) -> int:
         if entry.index <= self.last_index:
             self._truncate(entry.index - 1)
         if not self._first or entry.index < self._first:
@@ -297,6 +299,7 @@ class _Raft:
         return entry.index
 
     def _take_snapshot(self, index: int, term: int, members: records.Members | None) -> int:
+        self._restored |= term == 1  # the first leader has the term 2, so only `etcdutl snapshot restore` writes this
         if index >= self._snapshot[0]:
             self._snapshot = (index, term, members)
         own = self._first and (index < self._first or (index <= self.last_index and self._term_at(index) == term))

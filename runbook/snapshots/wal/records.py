@@ -11,6 +11,7 @@ Pure: bytes in, numbers out. Functions that read raise IndexError or ValueError 
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
@@ -40,6 +41,20 @@ class Entry:
     term: int
     kind: int
     data: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class MemberChange:
+    """A proposed change of the members. etcd validates it only when it applies the entry, so it may have been rejected.
+
+    ``forced``: no client asked for this removal; ``--force-new-cluster`` wrote it into this member's log alone.
+    """
+
+    index: int
+    kind: int
+    node: int
+    peer_urls: frozenset[str] = frozenset()
+    forced: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -189,17 +204,25 @@ def _packed(data: bytes) -> Iterator[int]:
         yield number
 
 
-def changes(found: Entry) -> tuple[tuple[int, int], ...]:
-    """Return an entry's changes of the members: kind of change and node ID; nothing for an ordinary entry."""
+def changes(found: Entry) -> tuple[MemberChange, ...]:
+    """Return an entry's changes of the members; nothing for an ordinary entry."""
     if found.kind not in (NORMAL, CONF_CHANGE, CONF_CHANGE_V2) or (found.kind and not found.data):
         raise ValueError("no entry")
     if found.kind == CONF_CHANGE:
-        kind, node = numbers(found.data, 2, 3)
-        return ((kind, node),)
+        request, kind, node = numbers(found.data, 1, 2, 3)
+        context = dict(fields(found.data)).get(4)
+        return (MemberChange(found.index, kind, node, _peer_urls(context), kind == REMOVE_NODE and not request),)
     if found.kind == CONF_CHANGE_V2:
         singles = [v for number, v in fields(found.data) if number == 2 and isinstance(v, bytes)]
-        return tuple((kind, node) for kind, node in (numbers(single, 1, 2) for single in singles))
+        return tuple(MemberChange(found.index, kind, node) for kind, node in (numbers(one, 1, 2) for one in singles))
     return ()
+
+
+def _peer_urls(context: object) -> frozenset[str]:
+    try:
+        return frozenset(map(str, json.loads(context)["peerURLs"])) if isinstance(context, bytes) else frozenset()
+    except (ValueError, KeyError, TypeError, RecursionError):
+        return frozenset()
 
 
 def is_torn(record: bytes, offset: int) -> bool:

@@ -1,62 +1,28 @@
-"""Read a stopped member's database over SSH, read-only: its last applied entry, and the etcd series that wrote it.
-
-A member applies only committed entries, so the applied index proves a commit even if the log's HardState lags: etcd
-writes that state only together with other changes. Both facts are a few pages away from the file's root, so only some
-pieces of the file are read, regardless of its size.
-"""
+"""Read a member's database over SSH, read-only, in pieces. Its position needs only a few, whatever its size."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
-from dataclasses import dataclass
 
 from runbook.base.shell import load
 from runbook.model.step import Command, Result
-from runbook.model.transport import Hosts
 from runbook.snapshots import scripts
 from runbook.snapshots.format import bolt
-from runbook.snapshots.wal.remote_reader import Silent, Unanswered, Unreadable, checked, piece
+from runbook.snapshots.wal.remote_reader import Unreadable, checked, piece
 
 PIECE = load(scripts.__file__, "read_database", "remote_database.PIECE")
-"""Arguments: data directory, number of the first byte (from 1), number of bytes. Read-only. The first line is the
+"""Arguments: the file, number of the first byte (from 1), number of bytes. Read-only. The first line is the
 file's size in bytes."""
 LENGTH = 128 * 1024
 """Bytes per piece. The first piece has all possible positions of the second meta page."""
 MOST_PIECES = 64
 TIME = 60.0
 Ask = Callable[[Command], Result | None]
-_SERIES = re.compile(rb"(\d{1,4}\.\d{1,4})\.\d{1,6}")
 
 
-@dataclass(frozen=True)
-class DatabaseFacts:
-    """``applied``: the index of the last entry in the database, 0 if unknown. ``series``: like "3.5", or ""."""
-
-    applied: int
-    series: str
-
-
-def read_database(hosts: Hosts, host: str, directory: str) -> DatabaseFacts | str:
-    """Return the facts of ``directory``/member/snap/db, or a string that says why it could not be read.
-
-    Sources: go.etcd.io/etcd/server/v3 storage/schema ``meta.go`` (``consistent_index``, eight bytes, big-endian) and
-    ``cluster.go`` (``clusterVersion``, as text).
-    """
-    try:
-        database = remote_database(lambda ask: next(iter(hosts.ask({host: [ask]}).get(host, ())), None), directory)
-        applied = database.applied()
-        version = _SERIES.match(database.value(b"cluster", b"clusterVersion") or b"")
-    except Unanswered as error:
-        return Silent(f"{directory}/member/snap/db: {error}")
-    except (bolt.NotBolt, Unreadable) as error:
-        return f"{directory}/member/snap/db: {error}"
-    return DatabaseFacts(applied, version.group(1).decode() if version else "")
-
-
-def remote_database(ask: Ask, directory: str) -> bolt.Database:
-    """Open the database in a data directory on a host. This and all its methods raise NotBolt and Unreadable."""
-    pieces = _Pieces(ask, directory)
+def remote_database(ask: Ask, path: str) -> bolt.Database:
+    """Open a database file on a host. This and all its methods raise NotBolt and Unreadable."""
+    pieces = _Pieces(ask, path)
     pieces.piece(0)
     return bolt.Database(pieces.read, pieces.size)
 
@@ -64,8 +30,8 @@ def remote_database(ask: Ask, directory: str) -> bolt.Database:
 class _Pieces:
     """The pieces of one file that were read so far."""
 
-    def __init__(self, ask: Ask, directory: str) -> None:
-        self.ask, self.directory = ask, directory
+    def __init__(self, ask: Ask, path: str) -> None:
+        self.ask, self.path = ask, path
         self.size = 0
         self.known: dict[int, bytes] = {}
 
@@ -80,11 +46,18 @@ class _Pieces:
         if number not in self.known:
             if len(self.known) >= MOST_PIECES:
                 raise Unreadable("not an etcd database: too many of its pages refer to other pages")
-            words = (self.directory, str(number * LENGTH + 1), str(LENGTH))
-            command = Command(("sh", "-c", PIECE, "runbook", *words), TIME, changes=False)
-            size, _, text = checked(self.ask(command), "the database").partition("\n")
-            if not size.isdecimal() or len(size) > 15:
-                raise Unreadable("the host did not report the size of the database")
-            self.size = int(size)
-            self.known[number] = piece(text, "the database", LENGTH)
+            (self.size, self.known[number]) = parsed_piece(self.ask(piece_command(self.path, number * LENGTH, LENGTH)))
         return self.known[number]
+
+
+def piece_command(path: str, offset: int, length: int) -> Command:
+    """Return the command that reads a piece of a database file."""
+    return Command(("sh", "-c", PIECE, "runbook", path, str(offset + 1), str(length)), TIME, changes=False)
+
+
+def parsed_piece(result: Result | None, most: int = LENGTH) -> tuple[int, bytes]:
+    """Return the size of the file, and the piece. Raises Unreadable."""
+    size, _, text = checked(result, "the database").partition("\n")
+    if not size.isdecimal() or len(size) > 15:
+        raise Unreadable("the host did not report the size of the database")
+    return int(size), piece(text, "the database", most)

@@ -109,7 +109,7 @@ class _Reading:
         return [self._command(PIECE, name, str(at + 1), str(STRIDE)) for at in starts]
 
     def _command(self, text: str, *words: str) -> Command:
-        return Command(("sh", "-c", text, "runbook", self.place.directory, *words), TIME, changes=False)
+        return command(text, self.place.directory, *words)
 
     def take(self, results: tuple[Result, ...]) -> Log | str | None:
         """Process the answers. Return the log, or why it cannot be read, or None while there is more to read."""
@@ -178,6 +178,11 @@ class _Reading:
         if not log.end.file:
             raise Unreadable(f"{self.place.directory}: {log.why or 'the log is empty'}")
         return log
+
+
+def command(script: str, *words: str) -> Command:
+    """Return the read-only command for :data:`LIST` or :data:`PIECE`."""
+    return Command(("sh", "-c", script, "runbook", *words), TIME, changes=False)
 
 
 class Unreadable(Exception):

@@ -51,6 +51,15 @@ def operations(kind: int, body: bytes, holds: Callable[[Message], bool]) -> Iter
             yield from operations(_IN_TXN.get(number, 0), inner, holds)
 
 
+def possible_writes(kind: int, body: bytes) -> Iterator[tuple[int, Message]]:
+    """Yield the puts and deletes of a request, from all branches of a transaction."""
+    if kind in (PUT, DELETE):
+        yield kind, message(body)
+    elif kind == TXN:
+        for inner in _in_branches(body):
+            yield from possible_writes(*inner)
+
+
 def change_alarms(alarms: set[tuple[int, int]], body: bytes) -> None:
     """Apply an alarm request to the pairs of member and alarm."""
     action, member, alarm = numbers(body, 1, 2, 3)

@@ -1,6 +1,6 @@
-"""etcd's write-ahead log: the contents of one member's log, the winner of an election, how to end a copy at an entry.
+"""etcd's write-ahead log: the contents of one member's log, and how to end a copy at an entry.
 
-Pure. ``reader`` reads a :class:`Log`; this module defines its contents, and the conclusions from several members' logs.
+Pure. ``reader`` reads a :class:`Log`; this module defines its contents.
 The rules are etcd's own (server/storage/wal: decoder.go, wal.go ``ReadAll``, repair.go):
 
 - A later record of an entry replaces that entry and all after it (a leader's log wins a conflict).
@@ -14,7 +14,6 @@ Only numbers are kept and, on request, the keys of entries that may not have bee
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
@@ -50,7 +49,9 @@ class Log:
     ``term``, ``vote`` and ``commit`` are the last HardState's; ``snapshot_index`` and ``snapshot_term`` those of the
     newest snapshot record. ``members`` are those after the last entry, None if the log does not say. ``end`` is the
     position after the last valid record, ``cut`` the one after the requested entry (``upto``), or else the same.
-    ``why`` is the problem at the end, for a message. ``files`` are the names of all existing files.
+    ``why`` is the problem at the end, for a message. ``files`` are the names of all existing files. ``changes`` are
+    the proposed changes of the members; ``members`` counts rejected ones too. ``restored``: the log begins with the
+    restore of a snapshot.
     """
 
     cluster_id: int
@@ -70,7 +71,8 @@ class Log:
     why: str
     files: tuple[str, ...]
     uncertain: Uncertain
-    member_changes: int = 0
+    changes: tuple[records.MemberChange, ...] = ()
+    restored: bool = False
 
     @property
     def known_commit(self) -> int:
@@ -90,27 +92,6 @@ class Log:
     def beyond(self, cut: Cut) -> tuple[str, ...]:
         """Return the files that must be removed from a copy that ends at ``cut``."""
         return tuple(name for name in self.files if name > cut.file)
-
-
-def elect(logs: Mapping[str, Log]) -> str:
-    """Return the name of the log that would win Raft's election: highest last term, then last index, then first name.
-
-    Raises ValueError if there is no log, or if the logs are from several clusters.
-    """
-    if len({log.cluster_id for log in logs.values()}) != 1:
-        raise ValueError("the logs must be of exactly one cluster")
-    return min(logs, key=lambda name: (-logs[name].last_term, -logs[name].last_index, name))
-
-
-def enough(logs: Iterable[Log], voters: Collection[int] | None) -> bool:
-    """Return True if a majority of the voters has a log here that is not corrupt: one has all acknowledged entries.
-
-    A corrupt log does not count: its member may have acknowledged entries that the log has lost.
-    """
-    if not voters:
-        return False
-    good = {log.node_id for log in logs if log.tail is not Tail.CORRUPT and log.last_index}
-    return len(good & set(voters)) > len(set(voters)) // 2
 
 
 def highest_revision(log: Log, revision: int, index: int = 0) -> int | None:

@@ -168,7 +168,15 @@ class Tracker:
 
     def _source(self, line: Line) -> list[str]:
         self._learned()
-        return [f"the {self.past.back.data[0]} data comes from {line['source']}, which has the newest log"]
+        said = [f"the {self.past.back.data[0]} data comes from {line['source']}"]
+        if why := line.get("unverified"):
+            said.append(f"  ! its database was not compared with the log or another member: {why}")
+        if self.past.only_copy:
+            said.append(f"  ! {', '.join(self.past.only_copy)}: the old data there has writes that are not restored")
+        return said
+
+    def _election(self, line: Line) -> list[str]:
+        return [f"the {self.past.back.data[0]} data on {name}: {shown}" for name, shown in line["figures"].items()]
 
     def _generation(self, line: Line) -> list[str]:
         self._learned()

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from runbook.snapshots.wal import records
-from runbook.snapshots.wal.summary import Log, Tail, commit_record, elect, enough, highest_revision
+from runbook.snapshots.wal.summary import Log, Tail, commit_record, highest_revision
 from runbook.snapshots.wal.writes import Write
 from tests.examples import examples
 from tests.support.golden_errors import raises_golden
@@ -335,7 +335,7 @@ def test_the_vote_of_an_older_term_is_not_carried_into_a_newer_one() -> None:
     assert (again.term, again.vote, again.commit) == (4, 0, 21)
 
 
-# --- the election ---
+# --- conclusions ---
 
 
 def a_log(last: int, term: int = 2, node: int = NODE, **changes: object) -> Log:
@@ -343,30 +343,6 @@ def a_log(last: int, term: int = 2, node: int = NODE, **changes: object) -> Log:
         read(grown(begun(), 2, 5).files),
         **{"last_index": last, "last_term": term, "node_id": node, **changes},  # type: ignore[arg-type]
     )
-
-
-def test_the_election_is_won_by_term_then_index_then_name() -> None:
-    assert elect({"m1": a_log(100, 2), "m2": a_log(50, 3), "m3": a_log(60, 3)}) == "m3"
-    assert elect({"m2": a_log(60, 3), "m1": a_log(60, 3)}) == "m1"
-    assert elect({"m1": a_log(60, 3, commit=1), "m2": a_log(61, 3, commit=0)}) == "m2"
-    with raises_golden(ValueError):
-        elect({"m1": a_log(1), "m2": a_log(1, cluster_id=7)})
-    with raises_golden(ValueError):
-        elect({})
-
-
-def test_a_majority_of_the_voters_is_enough() -> None:
-    one, two, learner = a_log(9, node=1), a_log(9, node=2), a_log(9, node=4)
-    assert enough([one, two], [1, 2, 3])
-    assert not enough([one], [1, 2, 3])
-    assert not enough([one, learner], [1, 2, 3]), "a learner does not vote"
-    assert not enough([one, two], [1, 2, 3, 4])
-    assert not enough([one, one], [1, 2, 3])
-    assert enough([one], [1])
-    assert not enough([one, two], None)
-    assert not enough([], [])
-    assert enough([one, a_log(9, node=2, tail=Tail.TORN)], [1, 2, 3])
-    assert not enough([one, a_log(9, node=2, tail=Tail.CORRUPT)], [1, 2, 3])
 
 
 def test_the_highest_revision_that_a_log_allows() -> None:

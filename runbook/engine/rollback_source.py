@@ -1,0 +1,130 @@
+"""Choose the host whose set-aside data a rollback restores: by the one election, and with a verified database."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+
+from runbook.base.errors import Refused
+from runbook.model.recovery_url import FRESHEST
+from runbook.model.step import Target
+from runbook.model.transport import Hosts
+from runbook.procedures import kept_data
+from runbook.snapshots.format.position import Position
+from runbook.snapshots.recovery import databases
+from runbook.snapshots.recovery.candidate import Candidate
+from runbook.snapshots.recovery.disks import Disk
+from runbook.snapshots.recovery.election import Election, Standing, elect, is_wiped
+from runbook.snapshots.recovery.kept_disk import KeptDisk
+from runbook.snapshots.recovery.sources import in_order
+
+
+@dataclass(frozen=True)
+class Source:
+    """The host to restore from. ``unverified`` says why its database could not be verified; "" if it was."""
+
+    disk: Disk
+    election: Election
+    unverified: str
+
+
+@dataclass
+class KeptData:
+    """The set-aside data of all hosts. ``unusable`` says by host why its data cannot be the source."""
+
+    disks: Sequence[Disk]
+    wiped: Sequence[str]
+    """The hosts that have only a new, empty cluster."""
+    unusable: dict[str, str] = field(default_factory=dict)
+
+    def candidates(self) -> list[Candidate]:
+        """Return the evidence for the election."""
+        return [
+            replace(disk.candidate(), log=None, database=Position(), why=why)
+            if (why := self.unusable.get(disk.name))
+            else disk.candidate()
+            for disk in self.disks
+        ]
+
+    def figures(self) -> dict[str, str]:
+        """Return each host's figures."""
+        shown = {disk.name: disk.candidate().described() for disk in self.disks}
+        return shown | {name: f"{shown[name]}; not used: {why}" for name, why in self.unusable.items()}
+
+    @property
+    def real(self) -> list[str]:
+        """The hosts that have, or may have, more than a new, empty cluster."""
+        return [d.name for d in self.disks if (d.log or d.applied or d.silent) and d.name not in self.wiped]
+
+    def only_of(self, cluster_id: int) -> None:
+        """Leave out other clusters, if a host has this one. A host that joined later may have set other data aside."""
+        if any(disk.log and disk.log.cluster_id == cluster_id for disk in self.disks):
+            others = (disk.name for disk in self.disks if disk.log and disk.log.cluster_id != cluster_id)
+            self.unusable |= dict.fromkeys(others, "it is the data of another cluster")
+
+    def source(self, named: str = "") -> Source:
+        """Return the best host whose database can be trusted, or the named one. Raises Refused.
+
+        The snapshot is made on one host, from its own database and log. So a damaged database rules out its log too.
+        """
+        first: Election | None = None
+        ends = {disk.name: disk.candidate().log_end for disk in self.disks}
+        while True:
+            chosen = elect(self.candidates(), named or FRESHEST)
+            first = first or chosen
+            if first.complete and ends[chosen.winner] == ends[first.winner]:
+                chosen = replace(chosen, complete=True, committed=first.committed)
+            usable = [disk for disk in self.disks if disk.name not in self.unusable]
+            winner = next(disk for disk in usable if disk.name == chosen.winner)
+            ordered = in_order(usable, chosen, winner, first=winner if named else None)
+            disk = ordered[0]
+            try:
+                return Source(disk, chosen, _verified(ordered, chosen, named=bool(named)))
+            except Refused as error:
+                if error.reference != "member-data-unreadable":
+                    raise
+                self.unusable[disk.name] = error.message
+                if disk.silent:
+                    raise
+
+    def passed_over(self, source: Source) -> list[str]:
+        """Return the hosts with writes that the source lacks."""
+        end, standing = source.disk.candidate().log_end, source.election.standing
+        others = [disk.candidate() for disk in self.disks if disk is not source.disk and disk.name in self.real]
+        newer = [] if source.election.complete else [c for c in others if c.log_end > end or c.is_newer_than(end)]
+        return [c.name for c in others if standing[c.name] is Standing.OTHER or c in newer]
+
+
+@contextlib.contextmanager
+def read(hosts: Hosts, nodes: Sequence[Target]) -> Iterator[KeptData]:
+    """Yield the data that was set aside for the data in place. Raises OSError for this machine's disk."""
+    with contextlib.ExitStack() as held:
+        disks = []
+        for n in nodes:
+            disk = KeptDisk(hosts, n.name, kept_data.data_place(n), kept_data.log_place(n).directory)
+            disks.append(held.enter_context(contextlib.closing(disk)))
+            disk.read_position()
+            disk.read_log()
+        yield KeptData(disks, [disk.name for disk in disks if is_wiped(disk.candidate())])
+
+
+def _verified(ordered: Sequence[Disk], chosen: Election, *, named: bool) -> str:
+    """Check the first disk. Return why that was not possible, or "". Raises Refused if it is damaged, or outvoted."""
+    disk = ordered[0]
+    if not disk.log:
+        raise Refused("a rollback needs its write-ahead log", reference="member-data-unreadable")
+    try:
+        winner = next(other for other in ordered if other.name == chosen.winner)
+        with databases.trusted(ordered, winner, chosen.committed, only_first=True) as choice:
+            others = choice.differs_from
+    except OSError as error:  # no room on this machine must not prevent the way back
+        return str(error)
+    except Refused as error:
+        if error.reference not in ("wal-needs-auth", "wal-ambiguous"):
+            raise
+        return error.message  # only etcd itself can apply this log
+    if others and not named:
+        said = f"the database of {disk.name} has other data than that of {', '.join(others)}"
+        raise Refused(said, reference="member-data-unreadable" if len(others) > 1 else "members-disagree")
+    return ""

@@ -1,0 +1,65 @@
+"""Tell the responder what the election saw, and what its choice may lose."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.model.recovery_url import FRESHEST
+from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.disks import Disk
+from runbook.snapshots.recovery.election import Election, Standing
+from runbook.snapshots.wal.summary import Tail
+
+_ANOTHER_DISK = "if another member's disk can be brought back, do that first"
+
+
+def note(chosen: Election, disks: Sequence[Disk], member: str, account: Account) -> None:
+    """Note each disk's figures, the winner, and the data that is left out. ``member``: a name, or ``freshest``."""
+    account.member, account.complete = chosen.winner, chosen.complete
+    for disk in disks:
+        _note_disk(disk, chosen.standing[disk.name], account)
+    winner = next(disk for disk in disks if disk.name == chosen.winner)
+    note_damage(winner, account)
+    for disk in disks:
+        if chosen.standing[disk.name] in (Standing.EMPTY, Standing.OTHER):
+            saw = f"{disk.name} has another history, up to revision {disk.revision}; its writes are not restored"
+            account.note("other-history", saw, "no action needed if it started with an empty disk", name=disk.name)
+    if chosen.empty and len(disks) > 1:
+        saw = f"{winner.name} started alone on an empty disk, and its cluster never had kubeadm-config"
+        account.note("empty", saw, "this is what a wiped node looks like; use another member, or a snapshot")
+    if winner.shortened and not chosen.complete:
+        saw = f"the log of {winner.name} may have been cut after entry {winner.entries.last}: its last file lacks the "
+        account.note("shortened", f"{saw}zeros that etcd preallocates", "if this is a copy, make sure that it is whole")
+    if winner.shortened and len(disks) == 1:
+        account.complete = False
+    _note_choice(chosen, winner, member, account)
+
+
+def note_damage(disk: Disk, account: Account) -> None:
+    """Warn if the log that is used was cut."""
+    if disk.log and disk.log.tail is Tail.CORRUPT:
+        saw = f"the log of {disk.name} is damaged, and its entries after {disk.log.last_index} are lost: {disk.log.why}"
+        account.note("damaged", saw, _ANOTHER_DISK)
+
+
+def _note_choice(chosen: Election, winner: Disk, member: str, account: Account) -> None:
+    why = "its log ends with the highest term and index of its cluster" if member == FRESHEST else "the plan names it"
+    saw = f"uses the data of {winner.name}, because {why}"
+    if not winner.log:
+        saw = f"uses the database of {winner.name} without a log, so all writes after revision {winner.revision} are "
+        account.note("no-log", f"{saw}lost; a running member's database is up to 0.1 s behind its log", _ANOTHER_DISK)
+    elif account.complete:
+        account.note("majority", f"{saw}; a majority of the logs is intact, so it has every write acknowledged so far")
+    elif chosen.best == chosen.winner:
+        saw += "; no majority of the logs is intact, so writes that only the other members had are lost"
+        account.note("minority", saw, _ANOTHER_DISK)
+    else:
+        account.note("behind", f"{saw}; but the log of {chosen.best} is newer", f"use member://{FRESHEST}")
+
+
+def _note_disk(disk: Disk, standing: Standing, account: Account) -> None:
+    facts: dict[str, object] = {"name": disk.name, "revision": disk.revision, "standing": str(standing)}
+    if log := disk.log:
+        facts |= {"term": log.last_term, "index": log.last_index, "commit": log.known_commit, "tail": log.tail}
+        facts |= {"cluster_id": f"{log.cluster_id:x}"}
+    account.note("disk", f"{disk.name}: {disk.candidate().described()}", "", **facts)

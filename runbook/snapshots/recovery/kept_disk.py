@@ -1,0 +1,71 @@
+"""Read the data that a run has set aside, over the run's own sessions. Nothing is written on the host."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator, Iterable, Sequence
+from typing import IO
+
+from runbook.model.step import Command, Result
+from runbook.model.transport import Hosts
+from runbook.snapshots.format.bolt import Database
+from runbook.snapshots.recovery.disks import Disk
+from runbook.snapshots.wal import remote_database, remote_reader
+from runbook.snapshots.wal.remote_reader import AT_ONCE, STRIDE
+
+
+class KeptDisk(Disk):
+    """A directory with ``member``, and one with the log. No etcd runs on them, so they do not change."""
+
+    parallel = False  # the run's sessions belong to the engine's thread
+
+    def __init__(self, hosts: Hosts, name: str, directory: str, logs: str) -> None:
+        super().__init__(name)
+        self._hosts, self._snap, self._logs = hosts, f"{directory}/member/snap", logs
+
+    def read_log(self, after: int = 0) -> None:
+        """Read all files, as the etcd that makes the rollback's snapshot will."""
+        super().read_log(-1)
+
+    def copy_database(self, out: IO[bytes]) -> None:
+        """See :class:`Disk`."""
+        out.truncate(out.seek(0))
+        out.writelines(
+            self._pieces(
+                lambda at: remote_database.piece_command(f"{self._snap}/{self._file}", at, STRIDE),
+                lambda result: remote_database.parsed_piece(result, STRIDE)[1],
+                self._database().meta.size,
+            )
+        )
+        out.flush()
+
+    def _database(self) -> Database:
+        return remote_database.remote_database(lambda ask: self._ask([ask])[0], f"{self._snap}/{self._file}")
+
+    def _wal_files(self) -> list[str]:
+        listed = self._ask([remote_reader.command(remote_reader.LIST, self._logs)])[0]
+        return sorted(remote_reader.sizes(listed, self._logs))[-remote_reader.MOST_FILES :]
+
+    def _wal(self, name: str) -> Generator[bytes, None, None]:
+        path = f"{self._logs}/{name}"
+        return self._pieces(
+            lambda at: remote_reader.command(remote_reader.PIECE, self._logs, name, str(at + 1), str(STRIDE)),
+            lambda result: remote_reader.piece(remote_reader.checked(result, path), path),
+            remote_reader.MOST_BYTES // remote_reader.MOST_FILES,
+        )
+
+    def _pieces(
+        self, command: Callable[[int], Command], parse: Callable[[Result], bytes], most: int
+    ) -> Generator[bytes, None, None]:
+        """Yield a file up to ``most`` bytes. The first request is small, because many files are."""
+        offsets, count = range(0, most, STRIDE), 1
+        while offsets:
+            for result in self._ask(map(command, offsets[:count])):
+                yield (data := parse(result))
+                if len(data) < STRIDE:
+                    return
+            offsets, count = offsets[count:], AT_ONCE
+
+    def _ask(self, commands: Iterable[Command]) -> Sequence[Result]:
+        asked = list(commands)
+        results = self._hosts.ask({self.name: asked}).get(self.name, ())
+        return [*results, *[Result(None)] * (len(asked) - len(results))]
