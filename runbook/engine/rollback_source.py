@@ -126,5 +126,7 @@ def _verified(ordered: Sequence[Disk], chosen: Election, *, named: bool) -> str:
         return error.message  # only etcd itself can apply this log
     if others and not named:
         said = f"the database of {disk.name} has other data than that of {', '.join(others)}"
-        raise Refused(said, reference="member-data-unreadable" if len(others) > 1 else "members-disagree")
+        if len(others) > 1:  # outvoted
+            raise Refused(said, reference="member-data-unreadable")
+        raise Refused(said, reference="members-disagree")
     return ""
