@@ -325,7 +325,10 @@ class FakeHost(Files):
         """A real write-ahead log for what the files of a member say: its cluster, all members, some entries."""
         text = self.read(f"{directory}/0.wal") or ""
         cluster, ids = self.world.ids(text)
-        return dict(_log(cluster, ids.get(self.name, 1), tuple(ids.values()), self.world.committed))
+        own = ids.get(self.name, 1)
+        if alone := self.world.alone.get(self.name) if text.startswith("old") else None:
+            return dict(_log(cluster, own, (own,), ENTRIES, alone))
+        return dict(_log(cluster, own, tuple(ids.values()), self.world.committed))
 
     def _piece_of_database(self, args: list[str], out: list[str], err: list[str]) -> Step:
         """A real database that says what it has applied, and of which series it is."""
@@ -336,6 +339,12 @@ class FakeHost(Files):
         meta = {b"consistent_index": self.world.applied.to_bytes(8, "big")}
         puts = range(len(self.world.plan.nodes) + 1, self.world.applied + 1)
         history = [(revision, b"/k/%d" % index, b"v") for revision, index in enumerate(puts, 2)]
+        if self.name in self.world.damaged:
+            del history[5]
+        if key := self.world.alone.get(self.name):
+            history = [
+                (index, key.encode() if index == 2 else b"/k/%d" % index, b"v") for index in range(2, ENTRIES + 1)
+            ]
         data = keyspace(history, 64, meta=meta, cluster={b"clusterVersion": b"3.5.0"})
         at = int(args[1]) - 1
         out.append(f"{len(data)}\n{base64.b64encode(data[at : at + int(args[2])]).decode()}")
@@ -498,13 +507,13 @@ class FakeHost(Files):
 
 
 @functools.cache
-def _log(cluster: int, own: int, members: tuple[int, ...], committed: int) -> dict[str, bytes]:
+def _log(cluster: int, own: int, members: tuple[int, ...], committed: int, key: str = "") -> dict[str, bytes]:
     files = LogFiles(cluster, own).cut().snap(0, 0)
     for index, member in enumerate(members, start=1):
         files.change(index, 1, ADD_NODE, member)
     for index in range(len(members) + 1, ENTRIES + 1):
-        files.entry(index, 2, put(f"/k/{index}"))
-    return files.state(2, 1, committed).files
+        files.entry(index, 9 if key else 2, put(key if key and index == 2 else f"/k/{index}"))
+    return files.state(9 if key else 2, 1, committed).files
 
 
 def _container(name: str) -> dict[str, object]:

@@ -58,6 +58,10 @@ class World:
         """The highest revision that a client has seen: what is served later may never be below it."""
         self.logs_lost: set[str] = set()
         """Hosts whose logs of kept data cannot be read."""
+        self.alone: dict[str, str] = {}
+        """Hosts whose old data is a cluster of its own, with the old IDs and the highest term; and its first key."""
+        self.damaged: set[str] = set()
+        """Hosts whose kept database lacks a revision."""
         self.committed = self.applied = ENTRIES
         """The last entry that each member's log has as committed, and that its database has applied."""
         self.etcdctl: dict[str, Answer] = {

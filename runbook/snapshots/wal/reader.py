@@ -194,7 +194,7 @@ class _Raft:
 
     def __init__(self, writes: Writes | None, sink: Sink | None) -> None:
         self.writes = writes
-        self._sinks = [one for one in (writes, sink) if one]
+        self._sinks = [one for one in (writes, sink) if one is not None]
         self.last_index = 0
         self._first = 0
         """0: no entry yet. The first one may have any index, because earlier files may have been purged."""

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import copy
+import itertools
+import re
 import shutil
 import subprocess
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +16,8 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.snapshots.format import content
+from runbook.snapshots.recovery.disks import CopiedDisk
+from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.wal import records
 from tests.support.members import Member, cluster, disks_of, noted, recover
 from tests.support.wal import proto, put
@@ -190,7 +195,92 @@ def test_a_purged_log() -> None:
             file.seek(5000)
             file.write(b"damage")
         assert recover([member]).revision == revision
+        assert verdict(member) == ("damaged", "old-log-damaged"), "etcd reads all files when it starts"
         oldest.unlink()
         assert refusal([member], revision, old) == "wal-gap"
         recover([member], revision, new)
         assert built([member]) == ALL
+
+
+def change_value(member: Member, key: bytes = b"/early") -> None:
+    """One changed bit in each copy of a value, so that the database is whole in itself."""
+    db = member.data / "member/snap/db"
+    data = bytearray(db.read_bytes())
+    places = [found.end() for found in re.finditer(re.escape(key) + rb"\x10.\x18.\x20.\x2a\x01", data, re.DOTALL)]
+    assert places
+    for at in places:
+        data[at] ^= 1
+    db.write_bytes(data)
+
+
+def verdict(member: Member) -> tuple[str, str]:
+    with disks_of([member]) as (disk,):
+        disk.read_log()
+        found = disk.verify()
+    return found.state, found.fault
+
+
+@pytest.mark.parametrize("damaged", range(3))
+def test_a_changed_value_is_outvoted(members: list[Member], damaged: int) -> None:
+    recover(members)
+    whole = dict(values(members))
+    change_value(members[damaged])
+    assert noted(recover(members))["verified"]["name"] != members[damaged].name
+    assert dict(values(members)) == whole
+
+
+def values(members: list[Member]) -> Iterator[tuple[bytes, bytes]]:
+    with (members[0].box.directory / "built.db").open("rb") as file:
+        yield from ((name, stored) for name, stored, *_ in opened(file).newest_first(b"key"))
+
+
+def test_a_verdict_is_verified_damaged_or_unknown(members: list[Member]) -> None:
+    assert verdict(members[0]) == ("verified", "")
+    shutil.rmtree(members[0].data / "member/wal")
+    assert verdict(members[0]) == ("damaged", "no-log")
+    (members[1].data / "member/snap/db").write_bytes(b"damaged" * 9999)
+    assert verdict(members[1]) == ("damaged", "database-damaged")
+    shutil.rmtree(members[2].data)
+    assert verdict(members[2]) == ("unknown", "not-read")
+
+
+def test_a_database_without_a_log_is_used_with_a_warning(members: list[Member]) -> None:
+    shutil.rmtree(members[0].data / "member/wal")
+    account = recover(members[:1])
+    assert (account.complete, "no-log" in noted(account), built(members)) == (False, True, {"/early"})
+
+
+def test_a_database_that_changes_while_it_is_read_is_unknown(members: list[Member], monkeypatch) -> None:
+    """Each look finds a later transaction, whose pages have replaced those that the reader follows."""
+    numbers, real = itertools.count(100), CopiedDisk._database
+
+    def moving(disk):
+        database = real(disk)
+        database.meta = replace(database.meta, txid=next(numbers), root=1)
+        return database
+
+    monkeypatch.setattr(CopiedDisk, "_database", moving)
+    assert verdict(members[0]) == ("unknown", "changed-while-read")
+
+
+def test_the_leaders_snapshot_counts_before_it_is_renamed(members: list[Member]) -> None:
+    """m1 has logged the snapshot of a leader with m2's data, and still has its own old database."""
+    m1, m2 = members[:2]
+    m2.start(members)
+    members[2].start(members)
+    m2.wait()
+    m2.snapshot().unlink()  # commits the database
+    for member in members[1:]:
+        member.kill()
+    with disks_of([m1, m2]) as (own, leaders):
+        own.read_log()
+    index, term = leaders.applied, leaders.position.term
+    with (m1.data / "member/wal" / own.log.end.file).open("r+b") as file:
+        file.seek(own.log.end.offset)
+        voters = proto(*((1, voter) for voter in own.log.voters))
+        file.write(records.encoded(records.SNAPSHOT, proto((1, index), (2, term), (3, voters)), own.log.end.crc)[0])
+    assert verdict(m1) == ("damaged", "database-behind-snap-file")
+    shutil.copy(m2.data / "member/snap/db", m1.data / f"member/snap/{index:016x}.snap.db")
+    assert verdict(m1) == ("verified", "")
+    recover([m1])
+    assert built(members) == ALL
