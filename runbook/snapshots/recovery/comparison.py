@@ -75,7 +75,8 @@ def _revisions(keyspace: Keyspace) -> Iterator[list[Change]]:
 
 
 def _backwards(entries: Entries, last: int) -> Iterator[tuple[int, int, bytes]]:
-    for index in range(last, entries.first - 1, -1):
+    """Stop where the log was rewritten: ``--force-new-cluster`` drops entries that the database may have already."""
+    for index in range(last, max(entries.first - 1, entries.rewritten), -1):
         yield index, *pb.request(entries.at(index))
 
 

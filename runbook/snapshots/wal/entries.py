@@ -15,6 +15,8 @@ class Entries:
 
     def __init__(self) -> None:
         self.first = 1
+        self.rewritten = 0
+        """The last entry after which the log has replaced its entries; 0 if it never has."""
         self._file = scratch.room(0)
         self._ends = array("Q", [0])
 
@@ -31,6 +33,8 @@ class Entries:
 
     def truncate(self, last: int) -> None:
         """Drop the entries above ``last``."""
+        if last < self.last:
+            self.rewritten = last
         del self._ends[max(1, last - self.first + 2) :]
         self._file.seek(self._ends[-1])
 

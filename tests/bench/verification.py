@@ -1,0 +1,68 @@
+"""Measure `member://freshest` on 500 MB against the released commit that verified nothing, in turn, on one lab."""
+
+from __future__ import annotations
+
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from runbook.lab import Lab
+from tests.bench.recovery import fill
+from tests.lab.kit import Desk
+
+RELEASED = "9968abf"
+ROOT = Path(__file__).parents[2]
+ROUNDS = 3
+MEASURE = """
+import resource, subprocess, sys, time
+began = time.monotonic()
+subprocess.run([sys.executable, "-m", "runbook", *sys.argv[1:]], stdout=subprocess.DEVNULL, check=True)
+print(time.monotonic() - began, resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss * 1.024e-3)
+"""
+"""In a small process, because a child inherits its parent's peak memory. The working directory selects the program."""
+
+
+def released(home):
+    home.mkdir()
+    archive = subprocess.check_output(["git", "-C", ROOT, "archive", RELEASED, "runbook", "schemas"])
+    subprocess.run(["tar", "-x", "-C", home], input=archive, check=True)
+    (home / "schemas").rename(home / "runbook/schemas")
+    subprocess.run([sys.executable, "-m", "compileall", "-q", home], check=True)
+    return home
+
+
+def compare(desk, programs):
+    desk.lab.in_operator(lambda: fill(desk.lab, 122_000, 100))
+    desk.lab.in_operator(lambda: fill(desk.lab, 5000, 1))
+    plan = desk.write_plan(snapshot={"from": "member://freshest?force=true"})
+    for node in desk.lab.nodes:
+        stop = "systemctl stop kubelet; crictl ps -q --name '^etcd$' | xargs -r crictl stop --timeout 0"
+        desk.lab.exec(node.name, ["sh", "-c", stop + "; sync"])
+    found = {name: [] for name in programs}
+    for _ in range(ROUNDS):
+        for name, directory in programs.items():
+            argv = [sys.executable, "-c", MEASURE, "preview", "--check", plan]
+            said = subprocess.check_output(argv, cwd=directory, text=True)
+            found[name].append([float(word) for word in said.split()])
+    medians = {name: [statistics.median(column) for column in zip(*rows, strict=True)] for name, rows in found.items()}
+    for name, (seconds, megabytes) in medians.items():
+        print(f"{name}: {seconds:.1f} s, {megabytes:.0f} MB")
+    (old_time, old_memory), (time, memory) = medians.values()
+    print(f"time {time / old_time:.2f}, memory {memory / old_memory:.2f}")
+
+
+def main():
+    with tempfile.TemporaryDirectory() as home:
+        programs = {RELEASED: released(Path(home, "released")), "this checkout": ROOT}
+        lab = Lab.up(f"bench-{os.getpid()}", nodes=3)
+        try:
+            compare(Desk(lab, Path(home)), programs)
+        finally:
+            lab.down()
+
+
+if __name__ == "__main__":
+    main()
