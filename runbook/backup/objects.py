@@ -33,18 +33,29 @@ def indexed(source: Source, wanted: Wanted, keys: Sequence[EncryptionKey]) -> It
     """Yield the wanted keys of a source. Copies have no name, and end with the block. Raises RunbookError."""
     with contextlib.ExitStack() as held:
         with verify.naming(source.word, source.listing()):
-            if "://" not in source.word and source.word.endswith((".yaml", ".yml")):
+            if is_plan(source.word):
                 file = held.enter_context(scratch.room(0))
                 name = _copy_cluster(planfile.load_hosts(Path(source.word)), file, source.tell)
             else:
                 name, path = _snapshot(source, held)
                 file = held.enter_context(path.open("rb"))
-            try:
-                index = Index(name, opened(file), wanted, keys)
-            except NotBolt as error:
-                raise NotASnapshot(f"{name}: the database {error}") from error
-        source.tell(f"{name}: revision {index.revision}")
-        yield index
+        yield index_of(name, file, source, wanted, keys)
+
+
+def is_plan(word: str) -> bool:
+    """Return True if a source is the path of a plan."""
+    return "://" not in word and word.endswith((".yaml", ".yml"))
+
+
+def index_of(name: str, file: IO[bytes], source: Source, wanted: Wanted, keys: Sequence[EncryptionKey]) -> Index:
+    """Return the wanted keys of a source's open database. Raises RunbookError."""
+    with verify.naming(source.word, source.listing()):
+        try:
+            index = Index(name, opened(file), wanted, keys)
+        except NotBolt as error:
+            raise NotASnapshot(f"{name}: the database {error}") from error
+    source.tell(f"{name}: revision {index.revision}")
+    return index
 
 
 def _snapshot(source: Source, held: contextlib.ExitStack) -> tuple[str, Path]:

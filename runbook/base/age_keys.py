@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 from typing import Any
 
@@ -45,3 +46,9 @@ def identities_of(path: Path) -> list[Any]:
     if not found:
         raise NoKey(f"{path} has neither an age identity (a line AGE-SECRET-KEY-…) nor an SSH private key")
     return found
+
+
+def of_environment() -> list[Any]:
+    """Return the identities in the file that :data:`IDENTITY` names; [] if it is not set. Raises NoKey and OSError."""
+    named = os.environ.get(IDENTITY)
+    return identities_of(Path(named).expanduser()) if named else []

@@ -9,6 +9,10 @@ OBJECTS: Mapping[str, tuple[str, str]] = {
         "The file cannot be read, or is not an EncryptionConfiguration with keys in base64.",
         "Copy the file that the API server's `--encryption-provider-config` names.",
     ),
+    "hosts-unknown": (
+        "The source is built from the data or the log on the members' hosts.",
+        "Add `--plan` with a restore plan or a backup plan of the cluster. `runbook init` writes one.",
+    ),
     "object-encrypted": (
         "The API server encrypted this object, and no given key decrypts it.",
         "Give `--encryption-config` from the time of the snapshot, or leave the object out: `--skip-unreadable`.",
@@ -24,5 +28,9 @@ OBJECTS: Mapping[str, tuple[str, str]] = {
     "object-undecodable": (
         "The value is not a Kubernetes object, or has a format that this version of runbook does not know.",
         "Upgrade runbook, or leave the object out: `--skip-unreadable`.",
+    ),
+    "recovery-url-invalid": (
+        "The source does not name a member or a point in time correctly.",
+        "Write `member://freshest` or `member://NODE`. `?until=` takes a revision, a time or `before-delete:OBJECT`.",
     ),
 }

@@ -26,10 +26,11 @@ _ROLES = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/mast
 
 def nodes(text: str) -> tuple[KubeNode, ...]:
     """Parse ``kubectl get --raw /api/v1/nodes``."""
-    return tuple(_node(item) for item in items(text, "NodeList"))
+    return tuple(node(item) for item in items(text, "NodeList"))
 
 
-def _node(item: Untrusted) -> KubeNode:
+def node(item: Untrusted) -> KubeNode:
+    """Parse one Node. Raises ParseError."""
     meta, status = item.child("metadata"), item.maybe("status")
     ready, why = _condition(status)
     labels = meta.maybe("labels")

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from runbook.base.errors import NextStep
-from runbook.base.text import listed
+from runbook.base.text import listed, printable
 from runbook.checks.words import on
 from runbook.cluster import kubernetes
 from runbook.cluster.member_database import Written
@@ -37,6 +37,14 @@ class Source:
     """Warnings for the responder."""
     hints: tuple[str, ...] = ()
     """Comments on it in the plan."""
+
+
+@dataclass
+class StoredNodes:
+    """The Nodes in etcd's data, by the place that has them, and why other places could not be read."""
+
+    found: dict[str, tuple[kubernetes.KubeNode, ...]] = field(default_factory=dict)
+    failures: list[str] = field(default_factory=list)
 
 
 @dataclass
@@ -257,7 +265,9 @@ def _stranger(draft: Draft, m: Known) -> None:
     draft.warn("nodes", text)
 
 
-def add_workers(draft: Draft, seen: Sequence[Seen], given: Sequence[Seen], known: Mapping[str, bool]) -> None:
+def add_workers(
+    draft: Draft, seen: Sequence[Seen], given: Sequence[Seen], known: Mapping[str, bool], stored: StoredNodes
+) -> None:
     """Add nodes without the control-plane role, by address; ``given`` are workers on the command line.
 
     ``known``: whether known_hosts has a key for a name or an address.
@@ -268,22 +278,29 @@ def add_workers(draft: Draft, seen: Sequence[Seen], given: Sequence[Seen], known
             "workers",
             f"--host {s.word} is not a control plane ({no_control_plane(s)}), so this plan lists it as a worker",
         )
-    nodes = kube_nodes(seen)
+    lists = [("", s.nodes) for s in seen] + [(f"; known from {at}", one) for at, one in reversed(stored.found.items())]
+    nodes: dict[str, tuple[kubernetes.KubeNode, str]] = {}
+    for by, found in lists:  # the newest first; a control plane that registers again has lost its label
+        nodes |= {node.name: (node, by) for node in found if node.name not in nodes or node.control_plane}
     if not nodes:
         reasons = grouped((s.name, s.api_said) for s in seen if s.api_said)
         why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons) or "no host could ask one"
         draft.note("workers", f"unknown: no API server answered ({why})")
         draft.note("workers", "the restore works without workers; add them to remove their phantom pods sooner")
+    if stored.failures and not any(node.control_plane for node, _ in nodes.values()):
+        why = "; ".join(map(printable, stored.failures))
+        draft.warn("workers", f"the workers could not be read from the data ({why}): add them to spec.workers")
     mine = {n.name for n in draft.nodes} | {n.host for n in draft.nodes}
     mine |= {host_of(u) for n in draft.nodes for u in n.peer_urls} | {s.looked.words.get("hostname", "") for s in given}
     mine |= {s.place.host for s in given}
-    for node in nodes:
+    for node, by in nodes.values():
         if not node.control_plane and not {node.name, *node.addresses} & mine:
+            mine |= {node.internal} - {""}  # a machine may have had another name in older data
             places = [*([node.internal] if node.internal else []), node.name]
             host = next((p for p in places if known.get(p)), places[0])
             strange = "" if known.get(host) else "; add its SSH host key to known_hosts"
             draft.workers.append(Worker(host, draft.ssh))
-            draft.note(f"worker {host}", f"{node.name}, {node.internal or 'no InternalIP'}{strange}")
+            draft.note(f"worker {host}", f"{node.name}, {node.internal or 'no InternalIP'}{by}{strange}")
 
 
 def no_control_plane(s: Seen) -> str:

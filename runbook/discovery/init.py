@@ -7,7 +7,7 @@ import shlex
 import socket
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import Future
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from threading import Thread
@@ -19,12 +19,13 @@ from runbook import __version__
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, command
 from runbook.base.text import visible
 from runbook.discovery import backup_writer
-from runbook.discovery.draft import preview_command, run_command
+from runbook.discovery.draft import StoredNodes, preview_command, run_command
 from runbook.discovery.duplicate_hosts import refuse_twins, twice
 from runbook.discovery.observations import survey
 from runbook.discovery.output_file import NOTHING
 from runbook.discovery.plan_writer import render
 from runbook.discovery.snapshot_argument import listing, named, source
+from runbook.discovery.stored_nodes import NodeReader
 from runbook.discovery.validation import judge
 from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab
@@ -133,6 +134,7 @@ class Request:
     tools: str = ""
     kind: str = "restore"
     verb: str = "init"
+    node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
 
     def typed(self) -> str:
         """Return the same command, to be typed again; it overwrites the output file."""
@@ -193,7 +195,9 @@ def ask_hosts(asked: Request) -> tuple[tuple[Seen, ...], Source]:
 
 def plan_from(asked: Request, seen: Sequence[Seen], found: Source) -> Made:
     """Judge the answers, write the plan, and parse it again. Raises Refused and HostLocked."""
-    draft = judge(seen, found, _resolved(seen), _known(seen, asked.ssh))
+    has_workers = (asked.verb, asked.kind) == ("init", "restore")
+    stored = asked.node_reader.read(seen, found.url) if has_workers else StoredNodes()
+    draft = judge(seen, found, _resolved(seen), _known(seen, stored, asked.ssh), stored)
     if asked.kind == "restore":
         _mind_snapshot(draft, found, seen)
     if asked.tools:
@@ -356,9 +360,10 @@ def _resolved(seen: Sequence[Seen]) -> dict[str, set[str]]:
     return dict(found)
 
 
-def _known(seen: Sequence[Seen], ssh: Ssh) -> dict[str, bool]:
+def _known(seen: Sequence[Seen], stored: StoredNodes, ssh: Ssh) -> dict[str, bool]:
     """Return which names and addresses of the cluster's nodes have a key in known_hosts."""
-    places: Iterable[str] = {p for s in seen for n in s.nodes for p in (n.name, n.internal) if p}
+    lists = (*(s.nodes for s in seen), *stored.found.values())
+    places: Iterable[str] = {p for nodes in lists for n in nodes for p in (n.name, n.internal) if p}
     port = next((s.place.ssh.port for s in seen), 22)
     try:
         return {p: bool(known_keys(ssh.known_hosts_file, p, port).keys) for p in places}

@@ -11,7 +11,7 @@ from runbook.checks.words import on
 from runbook.cluster import distributions, etcd_pod
 from runbook.discovery import draft as drafting
 from runbook.discovery import settings
-from runbook.discovery.draft import UNLISTED, Draft, Source, no_control_plane
+from runbook.discovery.draft import UNLISTED, Draft, Source, StoredNodes, no_control_plane
 from runbook.discovery.duplicate_hosts import mind_clones
 from runbook.discovery.observations import NO_TOOL, Seen, host_of
 from runbook.guidance.foreign_lock import MEANS
@@ -31,6 +31,7 @@ def judge(
     source: Source,
     resolved: Mapping[str, Iterable[str]] | None = None,
     known: Mapping[str, bool] | None = None,
+    stored: StoredNodes | None = None,
 ) -> Draft:
     """Return the draft of a plan. Raises Refused if none can be made, HostLocked if another run is the reason.
 
@@ -45,7 +46,7 @@ def judge(
     mind_clones(made, seen)
     drafting.add_nodes(made, seen, resolved or {})
     drafting.common(made, seen)
-    drafting.add_workers(made, seen, given, known or {})
+    drafting.add_workers(made, seen, given, known or {}, stored or StoredNodes())
     settings.owner(made, seen)
     settings.bump(made, seen)
     settings.tools(made, seen)

@@ -52,6 +52,18 @@ def _member_dir(options: list[str]) -> str:
     return path
 
 
+def needs_log(text: str) -> bool:
+    """Return True if a source, valid or not, names a member's data, a point in time, or a followed log."""
+    place, _, query = text.partition("?")
+    copied = place.startswith("file:///") and place.endswith("/") and not query
+    return (
+        place.startswith("member://")
+        or copied
+        or query == "latest"
+        or any(pair.startswith("until=") for pair in query.split("&"))
+    )
+
+
 def snapshot_part(text: str) -> str:
     """Return the ordinary snapshot in a valid URL; "" for a member's data."""
     recovery = parse_recovery(text)

@@ -62,7 +62,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     return Plan(
         name=data["metadata"]["name"],
         ticket=data["metadata"].get("ticket", ""),
-        snapshot=_snapshot(spec["snapshot"], base),
+        snapshot=snapshot_of(spec["snapshot"], base),
         cluster=Cluster(**_fields(spec.get("cluster", {}))),
         nodes=tuple(built_node(node, ssh, paths, base) for node in spec["nodes"]),
         workers=tuple(_worker(worker, ssh, paths, base) for worker in spec.get("workers", [])),
@@ -85,11 +85,12 @@ def local(path: str, base: Path) -> Path:
     return base / os.path.expanduser(path)
 
 
-def _snapshot(values: Values, base: Path) -> Snapshot:
+def snapshot_of(values: Values, base: Path) -> Snapshot:
+    """Build the snapshot from valid values of ``spec.snapshot``. Relative paths begin at ``base``."""
     fields = _fields(values)
     source: str = fields["source"]
     if recovery := parse_recovery(source):
-        older = _snapshot({**values, "from": recovery.base}, base) if recovery.base else None
+        older = snapshot_of({**values, "from": recovery.base}, base) if recovery.base else None
         return Snapshot(source, NOWHERE, recovery=recovery, base=older)
     sha256: str = fields.pop("sha256", "")
     node = None

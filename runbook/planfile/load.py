@@ -27,6 +27,7 @@ __all__ = [
     "PlanErrors",
     "Problem",
     "format_duration",
+    "is_backup",
     "load",
     "load_backup",
     "load_drill",
@@ -72,9 +73,12 @@ def read_backup(data: bytes, file: Path) -> tuple[Backup, tuple[Problem, ...]]:
 
 def load_hosts(path: Path) -> Plan:
     """Load the hosts of a restore plan or a backup plan. Raises PlanErrors like ``load``."""
-    data = _bytes(path)
-    is_backup = _checked(data, path, "")[0]["kind"] == BACKUP
-    return read_backup(data, path)[0].hosts if is_backup else read(data, path)[0]
+    return load_backup(path)[0].hosts if is_backup(path) else load(path)
+
+
+def is_backup(path: Path) -> bool:
+    """Return True if the file has a backup plan. Raises PlanErrors like ``load``."""
+    return bool(_checked(_bytes(path), path, "")[0]["kind"] == BACKUP)
 
 
 def load_drill(path: Path) -> tuple[Drill, tuple[Problem, ...]]:

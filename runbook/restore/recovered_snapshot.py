@@ -9,6 +9,7 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import IO, Any
 
+from runbook.base.errors import Refused
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Plan, Recovery, Snapshot
@@ -36,6 +37,10 @@ def built(plan: Plan, how: Recovery, base: Snapshot | None, held: contextlib.Exi
         with contextlib.closing(CopiedDisk(Path(how.directory))) as disk:
             disk.read_position()
             account = sources.from_members([disk], how, out)
+    elif not plan.nodes:
+        raise Refused(
+            f"{plan.snapshot.source} needs the members' logs, but no plan names their hosts", reference="hosts-unknown"
+        )
     else:
         if base and not base.node:
             beside(lambda: inspect_source(base))

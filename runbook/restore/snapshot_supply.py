@@ -116,6 +116,15 @@ def for_checks(plan: Plan, stream: TextIO) -> Iterator[Plan]:
         yield plan
 
 
+def recovered(plan: Plan, held: contextlib.ExitStack, stream: TextIO) -> Snapshot:
+    """Build the plan's snapshot for a command that starts no run; it lasts while ``held`` is open. Raises Refused."""
+    try:
+        return _fetched(plan, held, stream).snapshot
+    except _Amiss as error:
+        own_advice = error.do != ERRORS[error.reference][1]
+        raise Refused(str(error) if own_advice else error.saw, reference=error.reference) from error
+
+
 def as_it_is(plan: Plan) -> Plan:
     """Return the plan unchanged, for commands that send no snapshot to a host."""
     return plan

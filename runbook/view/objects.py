@@ -7,6 +7,7 @@ import re
 import textwrap
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import asdict
 
 import yaml
 
@@ -48,6 +49,11 @@ def as_yaml(found: Extraction) -> str:
         for title, paths in (("Stripped", found.stripped), ("MISSING, unknown to runbook", found.unknown_fields)):
             if paths.get(name):
                 comments += textwrap.wrap(f"{title}: {listed(paths[name])}", 118, break_on_hyphens=False)
+        for volume in (one for one in found.volumes if one.claim == name):
+            comments += [
+                "If its volume is Released, the claim stays Pending until you type:",
+                printable(volume.command),
+            ]
         text = yaml.dump(body, Dumper=_Dumper, allow_unicode=True, width=1 << 30)
         if not _harmless(text):
             text = yaml.dump(body, Dumper=_Dumper, width=1 << 30)
@@ -58,6 +64,7 @@ def as_yaml(found: Extraction) -> str:
 def as_list(found: Extraction) -> Json:
     """Return a List that kubectl can apply, with the notes as further keys."""
     rest = {key: value for key, value in vars(found).items() if key != "objects"}
+    rest["volumes"] = [asdict(volume) for volume in found.volumes]
     return {"apiVersion": "v1", "kind": "List", "items": list(found.objects.values()), **rest}
 
 
@@ -70,8 +77,20 @@ def notes(found: Extraction) -> Iterator[str]:
         yield f"Left out ({_WHY[reason]}): {listed(f'{kind}: {count}' for kind, count in kinds.items())}"
     for name, paths in found.unknown_fields.items():
         yield f"warning: {name} lacks fields that this version of runbook does not know: {listed(paths)}"
+    yield from _volumes(found)
     if found.masked:
         yield "Secrets are masked, and cannot be applied. For their values, add -o FILE or --show-secrets."
+
+
+def _volumes(found: Extraction) -> Iterator[str]:
+    if found.volumes:
+        yield "A volume whose claim was deleted is Released, and the new claim stays Pending until you free the volume:"
+        yield from (f"  {printable(volume.command)}" for volume in found.volumes)
+    if doomed := [printable(volume.name) for volume in found.volumes if volume.reclaim_policy == "Delete"]:
+        yield (
+            f"warning: the reclaim policy of {listed(doomed)} is Delete: such a volume and its data are deleted with "
+            "the claim. For a new, empty volume, remove spec.volumeName from the claim."
+        )
 
 
 def differences(found: Comparison) -> str:

@@ -7,6 +7,7 @@ import contextlib
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -16,10 +17,12 @@ from typing import Any
 import pytest
 import yaml
 
+from runbook.cluster import add_ons
 from runbook.drill import level_api, programs
 from runbook.lab.guest.jsonhttp import Client
 from runbook.snapshots.objects.decoding import Json, decode, table
 from tests import kubernetes_types
+from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
 from tests.support.members import Member, cluster
 from tests.support.objects import answer, leaves, typed
@@ -101,7 +104,7 @@ class Api:
 
 @pytest.fixture
 def api(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Api]:
-    if not (programs.cached_apiserver().exists() and shutil.which("kubectl")):
+    if not ((programs.cached_apiserver().exists() or shutil.which("kube-apiserver")) and shutil.which("kubectl")):
         pytest.skip("needs kubectl and `make kube-apiserver`")
     flags = [flag for flag in level_api.FLAGS if not re.match("--etcd-.*file", flag)]
     monkeypatch.setattr(level_api, "FLAGS", (*flags, *getattr(request, "param", ())))
@@ -177,6 +180,62 @@ def test_a_lost_namespace_is_applied_again(api: Api, tmp_path: Path) -> None:
     assert answer("diff", before, after, "-n", "shop", *keys)["removed"] == ["pods/shop/web-1"]
 
 
+STORAGE = "accessModes: [ReadWriteOnce], storageClassName: ''"
+WITH_A_VOLUME = f"""---
+{{apiVersion: v1, kind: PersistentVolume, metadata: {{name: data}},
+  spec: {{{STORAGE}, capacity: {{storage: 1Gi}}, hostPath: {{path: /data}}}}}}
+---
+{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: data}},
+  spec: {{{STORAGE}, resources: {{requests: {{storage: 1Gi}}}}}}}}
+"""
+
+
+@pytest.mark.skipif(not shutil.which("kube-controller-manager"), reason="needs kube-controller-manager")
+def test_a_deleted_namespace_with_real_controllers(api: Api) -> None:
+    controllers = "namespace,serviceaccount,root-ca-cert-publisher,endpoint,endpointslice,persistentvolume-binder"
+    flags = ("--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false", "--root-ca-file=ca.crt")
+    api.member.box.serve(
+        "controllers", ["kube-controller-manager", *flags, f"--controllers={controllers},pvc-protection"], lambda: True
+    )
+
+    def get(name: str, path: str) -> str:
+        return api.kubectl("get", "-nshop", name, "--ignore-not-found", f"-ojsonpath={{.{path}}}")
+
+    api.kubectl("create", "namespace", "shop")
+    api.kubectl("create", "-nshop", "-f-", text=WITH_A_VOLUME)
+    api.kubectl("create", "-nshop", "service", "clusterip", "pinned", "--tcp=80", "--clusterip=10.96.0.53")
+    api.kubectl("create", "-nshop", "service", "clusterip", "free", "--tcp=80")
+    eventually("bound", lambda: get("pvc/data", "status.phase") == "Bound")
+    for name in ("cm/kube-root-ca.crt", "sa/default", "endpoints/pinned", "endpoints/free"):
+        eventually(name, lambda name=name: get(name, "metadata.uid"))
+    before = api.member.snapshot()
+    api.kubectl("delete", "namespace", "shop")
+    eventually("released", lambda: get("pv/data", "status.phase") == "Released")
+
+    found = answer("extract", before, "-n", "shop", "--encryption-config", api.config)
+    assert list(found["stripped"]) == [
+        "namespaces/shop",
+        "persistentvolumeclaims/shop/data",
+        "services/shop/free",
+        "services/shop/pinned",
+    ]
+    assert "spec.clusterIP" in found["stripped"]["services/shop/free"]
+    api.kubectl("apply", "-f-", text=json.dumps(found))
+    assert (get("svc/pinned", "spec.clusterIP"), get("pvc/data", "status.phase")) == ("10.96.0.53", "Pending")
+    (volume,) = found["volumes"]
+    api.kubectl(*shlex.split(volume["command"])[1:])
+    eventually("bound again", lambda: get("pvc/data", "status.phase") == "Bound")
+
+
+def test_add_ons_are_found_through_a_real_api_server(api: Api) -> None:
+    for name in ("source-controller", "web"):
+        api.kubectl("create", "deployment", name, "--image=a")
+    api.kubectl("label", "deployment/source-controller", f"{add_ons.PART_OF}=flux")
+    listing = api.kubectl("get", "--raw", add_ons.GITOPS_DEPLOYMENTS)
+    assert (add_ons.gitops(listing), len(json.loads(listing)["items"])) == (["default/flux"], 1)
+    assert add_ons.network(api.kubectl("get", "--raw", add_ons.DAEMON_SETS)) == ([], [])
+
+
 def test_a_snapshot_against_the_living_cluster(desk: Desk, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     (scratch := tmp_path / "scratch").mkdir()
     monkeypatch.setenv("TMPDIR", str(scratch))
@@ -197,3 +256,15 @@ def test_a_snapshot_against_the_living_cluster(desk: Desk, monkeypatch: pytest.M
     desk.lab.crash("m1")
     assert "m1" not in compared(plan)
     assert not list(scratch.iterdir())
+
+
+def test_a_deleted_object_from_the_members_own_data(desk: Desk) -> None:
+    name, plan = "configmaps/shop/gone", desk.write_plan()
+    desk.put(f"/registry/{name}", json.dumps({"metadata": {}, "data": {"a": "1"}}))
+    desk.etcdctl("m1", "del", f"/registry/{name}")
+    before = f"until=before-delete:{name}"
+    for source in ((f"member://freshest?{before}", "--plan", plan), (f"{plan}?{before}",)):
+        found = json.loads(desk.runbook("snapshot", "extract", *source, name, "--output=json").stdout)
+        assert [item["data"] for item in found["items"]] == [{"a": "1"}]
+    words = ("snapshot", "diff", f"member://m2?{before}", "member://freshest", name, "--plan", plan, "--output=json")
+    assert json.loads(desk.runbook(*words).stdout)["removed"] == [name]

@@ -24,6 +24,7 @@ def diff(a: str, b: str, everything: bool, **options: Any) -> None:
     """List the objects that were removed, added or changed from A to B. Differences do not affect the exit code.
 
     A and B are each a file, STORE/NAME, STORE?latest=verified, or a plan (*.yaml) for its cluster's current data.
+    Each may also be member://freshest, and may end with ?until=REVISION, TIME or before-delete:OBJECT.
     OBJECT is KIND/NAMESPACE/NAME, KIND/NAME or /KEY. No cluster is changed.
     """
     request = Request(**options)

@@ -24,6 +24,7 @@ def extract(source: str, raw: bool, skip_unreadable: bool, **options: Any) -> No
     """Print objects of a snapshot as YAML for `kubectl apply`. No cluster is changed.
 
     SOURCE is a file, STORE/NAME, STORE?latest=verified, or a plan (*.yaml) for its cluster's current data.
+    It may also be member://freshest, and may end with ?until=REVISION, TIME or before-delete:OBJECT; both need --plan.
     OBJECT is KIND/NAMESPACE/NAME, KIND/NAME or /KEY.
     """
     request = Request(**options)

@@ -4,20 +4,26 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
 
 import click
 
+from runbook.backup.arguments import Source
 from runbook.backup.fetch import require_free, write_private
-from runbook.backup.objects import indexed
+from runbook.backup.objects import index_of, indexed, is_plan
 from runbook.base.errors import RunbookError
 from runbook.cli.explained import explain
-from runbook.cli.snapshot.options import ENDPOINT, FROM_PLAN, IDENTITY, OUTPUT, REGION
-from runbook.cli.snapshot.output import show, snapshot_of
-from runbook.model.recovery_url import OBJECT
-from runbook.snapshots.objects.encryption import load_keys
+from runbook.cli.snapshot.options import ENDPOINT, IDENTITY, OUTPUT, REGION
+from runbook.cli.snapshot.output import show, snapshot_of, tell
+from runbook.model.plan import Place, Plan
+from runbook.model.recovery_url import FRESHEST, OBJECT, needs_log
+from runbook.planfile import load as planfile
+from runbook.restore import recovered_copy
+from runbook.snapshots.objects.encryption import EncryptionKey, load_keys
 from runbook.snapshots.objects.index import Index, Wanted
 
 _FILE = click.Path(path_type=Path)
@@ -29,7 +35,9 @@ _OPTIONS = (
     ),
     click.option("--show-secrets", is_flag=True, help="Do not mask the values of Secrets."),
     click.option("-o", "file", type=_FILE, help="Write a new file (0600), with the values of Secrets."),
-    *(IDENTITY, FROM_PLAN, ENDPOINT, REGION, OUTPUT),
+    IDENTITY,
+    click.option("--plan", type=_FILE, help="Restore or backup plan with the hosts and the store's settings."),
+    *(ENDPOINT, REGION, OUTPUT),
 )
 
 
@@ -74,20 +82,51 @@ class Request:
     @contextlib.contextmanager
     def opened(self, *words: str) -> Iterator[list[Index]]:
         """Yield an index of each source, and complete the errors of the block."""
-        for word in words:
-            if word.startswith("member://") or "until=" in word.partition("?")[2]:
-                raise click.UsageError(f"{word}: member:// and until= are only for restores; give a snapshot or a plan")
         try:
             if self.file:
                 require_free(self.file)
             keys = [key for config in self.encryption_config for key in load_keys(config)]
-            sources = [snapshot_of(word, self.plan, self.identity_file, self.endpoint, self.region) for word in words]
             with contextlib.ExitStack() as held:
-                yield [held.enter_context(indexed(one, Wanted(self.names, self.namespace), keys)) for one in sources]
+                plan = self.plan or next((Path(word) for word in words if is_plan(word)), None)
+                yield [self._index(word, plan, keys, held) for word in words]
         except RunbookError as error:
             if not error.true:
                 explain(error, f"runbook snapshot {click.get_current_context().info_name} --help")
             raise
+
+    def _index(self, word: str, plan: Path | None, keys: Sequence[EncryptionKey], held: contextlib.ExitStack) -> Index:
+        """Open one source. ``plan`` has the hosts, if it must be built from their data."""
+        wanted, source = Wanted(self.names, self.namespace), self._source(word)
+        path, _, query = word.partition("?")
+        if not needs_log(word):
+            return held.enter_context(indexed(source, wanted, keys))
+        if is_plan(path):
+            word, plan = f"member://{FRESHEST}?{query}", Path(path)
+        elif "://" not in word:
+            word = f"{Path(path).expanduser().resolve().as_uri()}{'/' if Path(path).is_dir() else ''}?{query}"
+        hosts = planfile.load_hosts(plan) if plan else None
+        copy = held.enter_context(recovered_copy.built(word, hosts, source.place, self._identity_file(), sys.stderr))
+        for warning in copy.warnings:
+            tell(f"warning: {warning}")
+        return index_of(source.word, held.enter_context(copy.path.open("rb")), source, wanted, keys)
+
+    def _source(self, word: str) -> Source:
+        """Return a source with the store's settings. Options override those of either kind of plan."""
+        if not (restore := self._restore_plan):
+            return snapshot_of(word, self.plan, self.identity_file, self.endpoint, self.region)
+        store = (restore.snapshot.base or restore.snapshot).store or Place("")
+        found = snapshot_of(
+            word, None, self._identity_file(), self.endpoint or store.endpoint, self.region or store.region
+        )
+        return replace(found, hosts=restore, cluster=restore.name)
+
+    def _identity_file(self) -> Path | None:
+        planned = self._restore_plan and (self._restore_plan.snapshot.base or self._restore_plan.snapshot).identity_file
+        return self.identity_file or planned or None
+
+    @cached_property
+    def _restore_plan(self) -> Plan | None:
+        return planfile.load(self.plan) if self.plan and not planfile.is_backup(self.plan) else None
 
     def deliver(self, text: str) -> None:
         """Print the result, or write it to the file and print the file's name."""

@@ -15,9 +15,10 @@ MASK = "<masked>"
 ANNOTATIONS = ("metadata", "annotations")
 SENSITIVE = (("data",), ("stringData",), ANNOTATIONS)
 """Of a Secret. kubectl, kapp and others copy the data into annotations."""
+LAST_APPLIED = (*ANNOTATIONS, "kubectl.kubernetes.io/last-applied-configuration")
 BOOKKEEPING = (
     *(("metadata", name) for name in ("resourceVersion", "generation", "managedFields", "selfLink")),
-    (*ANNOTATIONS, "kubectl.kubernetes.io/last-applied-configuration"),
+    LAST_APPLIED,
 )
 _LIFE = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences")
 """The garbage collector deletes an object whose owner has a new uid."""
@@ -64,11 +65,22 @@ def assigned(key: bytes, body: Json) -> Iterator[Field]:
     if kind.partition(".")[2] in ("", "apiextensions.k8s.io", "apiregistration.k8s.io"):
         yield ("status",)
     if kind == "services" and at(body, ("spec", "clusterIP")) != "None":
-        yield from (("spec", "clusterIP"), ("spec", "clusterIPs"))
+        yield from (("spec", name) for name in ("clusterIP", "clusterIPs") if not _is_pinned(body, name))
     if kind == "jobs" and not at(body, ("spec", "manualSelector")):
         yield ("spec", "selector")
         for name in ("controller-uid", "batch.kubernetes.io/controller-uid"):
             yield from (("metadata", "labels", name), ("spec", "template", "metadata", "labels", name))
+
+
+def _is_pinned(service: Json, name: str) -> bool:
+    """Return True if a client has set this address. One that the API server allocated has no field manager."""
+    managers = at(service, ("metadata", "managedFields"))
+    owned = [at(one, ("fieldsV1", "f:spec", f"f:{name}")) for one in managers] if isinstance(managers, list) else []
+    try:
+        applied = json.loads(at(service, LAST_APPLIED))
+    except (ValueError, TypeError, RecursionError):
+        applied = None
+    return any(one is not None for one in owned) or bool(at(applied, ("spec", name)))
 
 
 def is_secret(key: bytes, body: Json) -> bool:

@@ -8,16 +8,16 @@ from runbook.base.errors import Refused
 from runbook.base.text import listed
 from runbook.snapshots.format.object_names import RESTLESS, kind_of, matches
 from runbook.snapshots.objects import cleaning
+from runbook.snapshots.objects.controlled import is_controlled
 from runbook.snapshots.objects.decoding import Json
 from runbook.snapshots.objects.index import Index, label
+from runbook.snapshots.objects.volumes import Volume, volumes_of
 
 _FIRST = (
     *("namespaces", "customresourcedefinitions.apiextensions.k8s.io", "priorityclasses", "runtimeclasses"),
     *("networkpolicies", "serviceaccounts", "secrets", "configmaps", "persistentvolumes", "persistentvolumeclaims"),
     *("clusterroles", "roles", "clusterrolebindings", "rolebindings", "services"),
 )
-_DERIVED = ("pods", "replicasets", "controllerrevisions", "endpointslices", "jobs")
-"""Their controllers create them again. A Secret or a claim stays even if it has a controller: it may be unique."""
 
 
 @dataclass
@@ -29,6 +29,7 @@ class Extraction:
     unknown_fields: dict[str, list[str]] = field(default_factory=dict)
     left_out: dict[str, str] = field(default_factory=dict)
     masked: list[str] = field(default_factory=list)
+    volumes: list[Volume] = field(default_factory=list)
 
 
 def extract(index: Index, *, raw: bool, show_secrets: bool, skip_unreadable: bool) -> Extraction:
@@ -46,15 +47,16 @@ def extract(index: Index, *, raw: bool, show_secrets: bool, skip_unreadable: boo
                 raise Refused(f"{name}: {error.message}", reference=error.reference) from None
             result.left_out[name] = error.reference
             continue
-        if choosy and kind_of(key) in _DERIVED and _is_controlled(found.body):
+        if choosy and is_controlled(key, found.body, index):
             result.left_out[name] = "controlled"
             continue
         result.objects[name] = found.body
-        result.stripped[name] = [] if raw else cleaning.strip(found.body, cleaning.assigned(key, found.body))
+        result.stripped[name] = [] if raw else cleaning.strip(found.body, tuple(cleaning.assigned(key, found.body)))
         if found.unknown:
             result.unknown_fields[name] = sorted({path[1:] for path, _ in found.unknown})
         if not show_secrets and cleaning.is_secret(key, found.body) and cleaning.mask(found.body):
             result.masked.append(name)
+    result.volumes = volumes_of(result.objects, index)
     return result
 
 
@@ -84,8 +86,3 @@ def _keys(index: Index) -> set[bytes]:
 
 def _order(key: bytes) -> tuple[int, bytes]:
     return (_FIRST.index(kind) if (kind := kind_of(key)) in _FIRST else len(_FIRST)), key
-
-
-def _is_controlled(body: Json) -> bool:
-    owners = body["metadata"].get("ownerReferences")
-    return isinstance(owners, list) and any(cleaning.at(owner, ("controller",)) for owner in owners)

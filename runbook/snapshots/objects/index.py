@@ -20,16 +20,17 @@ def label(key: bytes) -> str:
 
 @dataclass(frozen=True)
 class Wanted:
-    """Objects by name, or a namespace with its objects. Without either, all keys."""
+    """Objects by name, a namespace with its objects, or the keys with a prefix. Without any of these, all keys."""
 
     names: tuple[str, ...] = ()
     namespace: str = ""
+    prefix: bytes = b""
 
     def __call__(self, key: bytes) -> bool:
         """Return True if the key is wanted."""
         if own := self.namespace.encode():
             return own in key and (namespace_of(key) == own or key == b"/registry/namespaces/" + own)
-        return not self.names or any(matches(name, key) for name in self.names)
+        return any(matches(name, key) for name in self.names) if self.names else key.startswith(self.prefix)
 
 
 class Index:
@@ -59,6 +60,10 @@ class Index:
                 self.deleted[key] = int.from_bytes(revision[:8], "big")
             else:
                 self.live[key] = (offset, size)
+
+    def of(self, wanted: Wanted) -> Index:
+        """Return an index of other keys of the same database."""
+        return Index(self.name, self._database, wanted, self._keys)
 
     def named(self, name: str) -> list[bytes]:
         """Return the keys of this name. If several groups have the kind, the typed group wins, as in kubectl."""

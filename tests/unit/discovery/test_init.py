@@ -9,6 +9,7 @@ import os
 import shutil
 from collections.abc import Sequence
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 import click.testing
@@ -19,6 +20,7 @@ from click.testing import CliRunner
 from runbook.base.errors import NOTE
 from runbook.cli.main import cli
 from runbook.discovery.plan_writer import render
+from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Place
 from runbook.model.step import Target
 from runbook.model.transport import Claim
@@ -32,6 +34,23 @@ from tests.support.store import PUBLIC, Shelf
 ALL = [w for ip in ("10.0.1.10", "10.0.1.11", "10.0.1.12") for w in ("--host", f"root@{ip}")]
 
 
+class Disk:
+    """In place of ``HostDisk``. ``files`` are by address and path."""
+
+    def __init__(self, files, downloads, n):
+        self.files, self.downloads, self.host = files, downloads, n.node.host
+
+    def download(self, path, out):
+        self.downloads.append(self.host)
+        if (self.host, path) not in self.files:
+            raise SourceTrouble("the connection was lost")
+        out.write(self.files[self.host, path])
+        out.flush()
+
+    def close(self):
+        pass
+
+
 class Desk:
     """A responder: machines that answer, files, and what was asked."""
 
@@ -39,12 +58,15 @@ class Desk:
         self.home = home
         self.machines = cluster()
         self.asked: list[Target] = []
+        self.files: dict[tuple[str, str], bytes] = {}
+        self.downloads: list[str] = []
         self.key, self.known, self.out = home / "key", home / "known_hosts", home / "plan.yaml"
         self.key.write_text("-----BEGIN OPENSSH PRIVATE KEY-----\n")
         self.known.touch()
         shutil.copy(DB, home / "etcd.db")
         (home / "etcd.db").chmod(0o600)
         everywhere(monkeypatch, "runbook.hosts.fleet.connect", self.connect)
+        monkeypatch.setattr("runbook.discovery.stored_nodes.HostDisk", partial(Disk, self.files, self.downloads))
         monkeypatch.chdir(home)
 
     def connect(self, targets: Sequence[Target], claim: Claim) -> Machines:

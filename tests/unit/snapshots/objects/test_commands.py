@@ -18,6 +18,7 @@ from runbook.base.errors import Refused, Unavailable
 from runbook.drill import programs
 from runbook.snapshots.objects.cleaning import MASK
 from runbook.snapshots.objects.decoding import decode
+from tests.support.following import Site
 from tests.support.golden import golden
 from tests.support.members import b64, cluster
 from tests.support.objects import answer, typed
@@ -25,6 +26,7 @@ from tests.support.snapshot_file import keyspace, snapshot, text
 from tests.support.store import Shelf
 
 DB, PASSWORD, KEY = "secrets/shop/db", "hunter2-hunter2", bytes(range(32))
+PLANS = Path(__file__).parents[4] / "plans"
 
 
 def protobuf(kind: bytes, body: bytes) -> bytes:
@@ -173,6 +175,12 @@ def test_differences() -> None:
         ("diff a.db a.db -n shpo", 3, "object-not-found"),
         ("diff a.db missing.db", 3, "snapshot-invalid"),
         ("diff a.db missing.yaml", 2, "plan-invalid"),
+        (f"extract member://freshest {DB}", 3, "hosts-unknown"),
+        (f"extract a.db?until=3 {DB}", 3, "hosts-unknown"),
+        (f"extract member://freshest?until=soon {DB}", 2, "recovery-url-invalid"),
+        (f"extract member://m9 {DB} --plan {PLANS}/ha.yaml", 2, "recovery-url-invalid"),
+        (f"extract member://m9 {DB} --plan {PLANS}/backup.yaml", 2, "recovery-url-invalid"),
+        (f"extract missing.yaml?until=3 {DB}", 2, "plan-invalid"),
     ],
 )
 def test_refusals(words: str, code: int, reference: str) -> None:
@@ -227,3 +235,97 @@ def test_the_snapshots_of_a_real_etcd(series: str) -> None:
             found = answer("extract", file, "-n", "shop", "--raw")["items"]
             assert found == [{"metadata": {"resourceVersion": str(revision)}, "data": value}]
         assert answer("diff", before, after)["removed"] == [DB]
+
+
+def test_what_a_controller_makes_is_left_out() -> None:
+    def of(kind: str) -> bytes:
+        return made(metadata={"ownerReferences": [{"kind": kind, "controller": True}]})
+
+    controlled = {
+        "configmaps/shop/kube-root-ca.crt": made(),
+        "serviceaccounts/shop/default": made(),
+        "services/endpoints/shop/web": made(),
+        "statefulsets/shop/db": of("Database"),
+        "cilium.io/ciliumendpoints/shop/web-1": of("Pod"),
+    }
+    kept = {
+        "services/specs/shop/web": made(spec={"selector": {"app": "web"}}),
+        "services/specs/shop/outside": made(spec={}),
+        "services/endpoints/shop/outside": made(),
+        "services/endpoints/shop/alone": made(),
+        "configmaps/shop/state": of("Database"),
+        "serviceaccounts/other/default": made(imagePullSecrets=[{"name": "registry"}]),
+    }
+    file = saved(*controlled.items(), *kept.items())
+    found = answer("extract", file, "-n", "shop")
+    names = ["configmaps/shop/kube-root-ca.crt", "serviceaccounts/shop/default", "endpoints/shop/web"]
+    names += ["statefulsets/shop/db", "ciliumendpoints.cilium.io/shop/web-1"]
+    assert (found["left_out"], len(found["items"])) == (dict.fromkeys(names, "controlled"), 5)
+    assert answer("extract", file, "-n", "other")["left_out"] == {}
+    assert len(answer("extract", file, *names)["items"]) == 5
+    assert answer("extract", file, "-n", "shop", "--raw")["left_out"] == {}
+
+
+def managed(*names: str) -> dict[str, object]:
+    return {"managedFields": [{"fieldsV1": {"f:status": {}}}, {"fieldsV1": {"f:spec": {f"f:{n}": {} for n in names}}}]}
+
+
+def applied(text: str) -> dict[str, object]:
+    return {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": text}}
+
+
+@pytest.mark.parametrize(
+    ("metadata", "kept"),
+    [
+        ({}, []),
+        (managed("ports"), []),
+        (managed("clusterIP"), ["clusterIP"]),
+        (managed("clusterIP", "clusterIPs"), ["clusterIP", "clusterIPs"]),
+        (applied('{"spec": {"clusterIP": "10.96.0.10"}}'), ["clusterIP"]),
+        (applied('{"spec": {"clusterIP": ""}}'), []),
+        (applied("{"), []),
+    ],
+)
+def test_only_a_pinned_cluster_ip_stays(metadata: dict[str, object], kept: list[str]) -> None:
+    service = made(metadata=metadata, spec={"clusterIP": "10.96.0.10", "clusterIPs": ["10.96.0.10"]})
+    (item,) = answer("extract", saved(("services/specs/a/dns", service)), "svc/a/dns")["items"]
+    assert list(item["spec"]) == kept
+
+
+def test_each_bound_claim_has_the_command_that_frees_its_volume() -> None:
+    claims = [(f"persistentvolumeclaims/shop/{name}", made(spec={"volumeName": f"pv-{name}"})) for name in "abc"]
+    volumes = [
+        (f"persistentvolumes/pv-{name}", made(spec={"persistentVolumeReclaimPolicy": policy}))
+        for name, policy in (("a", "Retain"), ("b", "Delete"))
+    ]
+    file = saved(*claims, *volumes, ("persistentvolumeclaims/shop/unbound", made(spec={})))
+    found = answer("extract", file, "-n", "shop")["volumes"]
+    assert [(v["name"], v["reclaim_policy"]) for v in found] == [("pv-a", "Retain"), ("pv-b", "Delete"), ("pv-c", "")]
+    assert answer("extract", file, "pvc/shop/a")["volumes"] == found[:1]
+    golden(typed("extract", file, "pvc/shop/a", "pvc/shop/b").output)
+
+
+@pytest.mark.slow
+def test_objects_from_a_log(tmp_path: Path) -> None:
+    """No snapshot has the ConfigMap: it was created and deleted after the last one."""
+    name, key = "configmaps/shop/a", "/registry/configmaps/shop/a"
+    with cluster(1) as (member,):
+        member.put("/registry/namespaces/shop", made().decode())
+        site = Site(tmp_path, [member])
+        follower = site.follow()
+        first = member.put(key, made(data="1").decode())
+        member.put(key, made(data="2").decode())
+        member.delete(key)
+        follower.round()
+        member.kill()
+        sources = {member.data: (), f"{member.data.as_uri()}/": (), site.shelf.url: ("--identity-file", "age")}
+        for source, more in sources.items():
+            before = f"{source}?until=before-delete:{name}"
+            assert answer("extract", before, name, *more)["items"][0]["data"] == "2"
+            (change,) = answer("diff", f"{source}?until={first}", before, *more)["changed"]
+            assert change["fields"] == [{"path": "data", "before": "1", "after": "2"}]
+            assert (
+                answer("extract", f"{source}?until={first + 99}", name, *more, code=3)["reference"]
+                == "moment-outside-window"
+            )
+        assert answer("diff", before, f"{site.shelf.url}?latest", *more)["removed"] == [name]

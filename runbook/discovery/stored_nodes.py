@@ -1,0 +1,137 @@
+"""Read the cluster's Nodes from etcd's data, so that a plan has its workers even if no API server answers.
+
+The data is copied to an unnamed file on this machine. Only Nodes are decoded, and nothing else is kept.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import IO
+
+from runbook.base import age_keys
+from runbook.base.errors import RunbookError
+from runbook.base.text import duration
+from runbook.base.untrusted import Untrusted
+from runbook.cluster import kubernetes
+from runbook.cluster.kubernetes import KubeNode
+from runbook.discovery.draft import StoredNodes
+from runbook.discovery.observations import Seen, target
+from runbook.hosts.upload import SourceTrouble
+from runbook.model.plan import Place
+from runbook.model.snapshot_url import parse_reference
+from runbook.planfile.builder import snapshot_of
+from runbook.snapshots import scratch
+from runbook.snapshots.download import Coming, bring
+from runbook.snapshots.format.reader import beside
+from runbook.snapshots.objects.index import Index, Wanted
+from runbook.snapshots.recovery.disks import HostDisk
+from runbook.snapshots.recovery.rebuild import opened
+from runbook.snapshots.sealing import Unsealable
+from runbook.snapshots.selection import find
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.registry import open_store
+
+PATIENCE = 45.0
+"""Seconds for all copies together. The restore works without workers, so a slow link must not delay the plan."""
+_Nodes = tuple[KubeNode, ...]
+_Read = Callable[[], _Nodes]
+_TROUBLE = (RunbookError, SourceTrouble, StoreTrouble, Unsealable, age_keys.NoKey, OSError, ValueError)
+
+
+@dataclass
+class NodeReader:
+    """Reads each place once, however many plans one command writes."""
+
+    _begun: dict[str, Future[_Nodes]] = field(default_factory=dict)
+
+    def read(self, seen: Sequence[Seen], url: str) -> StoredNodes:
+        """Return the Nodes of the snapshot if it is a local file, and the newest other Nodes if no API server has them.
+
+        The members' data comes before a snapshot elsewhere: it also has the workers that joined later.
+        """
+        result, deadline = StoredNodes(), time.monotonic() + PATIENCE
+
+        def take(place: str, read: _Read) -> _Nodes:
+            if place not in self._begun:
+                self._begun[place] = beside(read)
+            try:
+                nodes = self._begun[place].result(max(0.0, deadline - time.monotonic()))
+            except TimeoutError:
+                result.failures.append(f"{place}: not read within {duration(PATIENCE)}")
+            except _TROUBLE as error:
+                result.failures.append(f"{place}: {error.message if isinstance(error, RunbookError) else error}")
+            else:
+                result.found |= {place: nodes} if nodes else {}
+                return nodes
+            return ()
+
+        local, remote = _source(seen, url)
+        for place, read in local:
+            take(place, read)
+        if not any(_of_a_cluster(s.nodes) for s in seen):
+            for place, read in (*_members(seen), *remote):
+                if time.monotonic() >= deadline or _of_a_cluster(take(place, read)):
+                    break
+        return result
+
+
+def _of_a_cluster(nodes: _Nodes) -> bool:
+    """Kubeadm labels the control planes. Kubelets that register with a wiped member's empty cluster do not."""
+    return any(node.control_plane for node in nodes)
+
+
+def _members(seen: Sequence[Seen]) -> Iterator[tuple[str, _Read]]:
+    """Yield the members' databases, the newest first."""
+    for s in sorted(seen, key=lambda s: -max([s.dead or 0, *(status.revision for status in s.statuses)])):
+        path = f"{s.paths.data_dir}/member/snap/db"
+        if (stat := s.disk.get(path)) and stat.kind == "regular file":
+            yield f"the data of {s.name}", partial(_on_host, s, path)
+
+
+def _source(seen: Sequence[Seen], url: str) -> tuple[list[tuple[str, _Read]], list[tuple[str, _Read]]]:
+    """Return the file behind a plan's URL: as a list of local files, or as a list of files elsewhere."""
+    source = snapshot_of({"from": url}, Path.cwd()) if url else None
+    if source and source.recovery and source.recovery.directory:
+        path = Path(source.recovery.directory, "member/snap/db")
+        return [(str(path), partial(_local, path))], []
+    source = source.base if source and source.recovery else source
+    if source is None:
+        return [], []
+    if source.store:
+        return [], [(source.source, partial(_in_store, source.source))]
+    if source.node:
+        hosts = [s for s in seen if s.name == source.node]
+        return [], [(source.source, partial(_on_host, s, str(source.path))) for s in hosts]
+    return [(str(source.path), partial(_local, source.path))], []
+
+
+def _local(path: Path) -> _Nodes:
+    with path.open("rb") as file:
+        return _nodes_in(file)
+
+
+def _on_host(s: Seen, path: str) -> _Nodes:
+    with scratch.room(0) as file, contextlib.closing(HostDisk(target(s, 1))) as disk:
+        disk.download(path, file)
+        return _nodes_in(file)
+
+
+def _in_store(url: str) -> _Nodes:
+    reference = parse_reference(url)
+    store = open_store(Place(reference.place_url), None)
+    found = find(store, reference, datetime.now(UTC))
+    with scratch.room(found.plain_size) as file:
+        bring(store, found, age_keys.of_environment(), file, scratch.place(), Coming(found.name, found.size))
+        return _nodes_in(file)
+
+
+def _nodes_in(file: IO[bytes]) -> _Nodes:
+    index = Index("the database", opened(file), Wanted(prefix=b"/registry/minions/"), ())
+    return tuple(kubernetes.node(Untrusted(index.object(key).body, "Node")) for key in sorted(index.live))

@@ -1,0 +1,107 @@
+"""A plan has its workers, whatever its source, also if no API server answers."""
+
+import json
+import threading
+from pathlib import Path
+
+import pytest
+
+from runbook.discovery import stored_nodes
+from runbook.planfile import load as planfile
+from tests.support.discovered_hosts import IPS, cluster
+from tests.support.snapshot_file import keyspace, snapshot
+from tests.support.store import Shelf
+from tests.unit.discovery.test_init import ALL, Desk
+
+DB, FILE = "/var/lib/etcd/member/snap/db", "0 0 600 root root 32768 regular file"
+ROLE = {"node-role.kubernetes.io/control-plane": ""}
+
+
+def node(name, labels=None):
+    address = IPS.get(name) or f"10.0.2.{name[1:]}"
+    status = {"addresses": [{"type": "InternalIP", "address": address}]}
+    return {"metadata": {"name": name, "labels": labels or {}}, "status": status}
+
+
+def data(*workers, deleted=(), control_planes=IPS):
+    nodes = [*(node(name, ROLE) for name in control_planes), *map(node, (*workers, *deleted))]
+    writes = [*((one["metadata"]["name"], json.dumps(one).encode()) for one in nodes), *((n, None) for n in deleted)]
+    return keyspace([(at, f"/registry/minions/{name}".encode(), value) for at, (name, value) in enumerate(writes, 2)])
+
+
+@pytest.fixture
+def desk(tmp_path, monkeypatch):
+    """A dead cluster whose members have lost their data."""
+    found = Desk(tmp_path, monkeypatch)
+    found.machines = cluster(**{name: {"etcd": False, "api": False, "db": False} for name in IPS})
+    return found
+
+
+def keeps(desk, number, content, revision):
+    machine = desk.machines[number]
+    machine.lies, machine.dead = {DB: FILE}, revision
+    desk.files |= {(machine.ip, DB): content} if content else {}
+
+
+def workers(desk, source):
+    done = desk.init(*ALL, "--snapshot", source)
+    desk.said = done.stderr
+    return [worker.host for worker in planfile.read(done.stdout.encode(), Path("plan.yaml"))[0].workers]
+
+
+def test_from_the_newest_member_without_deleted_nodes(desk):
+    keeps(desk, 0, data("w1", "w3"), 10)
+    keeps(desk, 2, data("w1", "w2", deleted=["w3"]), 20)
+    assert workers(desk, "member://freshest") == ["10.0.2.1", "10.0.2.2"]
+    assert desk.downloads == [IPS["m3"]]
+
+
+@pytest.mark.parametrize("newest", [None, bytes(32768), data(control_planes=())], ids=["lost", "damaged", "empty"])
+def test_from_the_next_member(desk, newest):
+    keeps(desk, 0, newest, 20)
+    keeps(desk, 1, data("w1"), 10)
+    assert workers(desk, "member://freshest") == ["10.0.2.1"]
+
+
+def test_the_api_server_of_an_empty_cluster_is_not_believed(desk):
+    desk.machines[0].api = True
+    desk.machines[0].nodes = json.dumps({"kind": "NodeList", "items": [node("m1"), node("m4"), node("w2")]})
+    keeps(desk, 1, data("w1", "w2", control_planes=[*IPS, "m4"]), 10)
+    assert workers(desk, "member://freshest") == ["10.0.2.2", "10.0.2.1"]
+
+
+@pytest.mark.parametrize(
+    "source", ["a.db", "a.db?until=5", "copy", "host://m2/a.db", "{}?latest=verified", "{}?latest"]
+)
+def test_from_every_kind_of_snapshot(desk, source):
+    Path("a.db").write_bytes(whole := snapshot(data("w1")))
+    Path("copy/member/snap").mkdir(parents=True)
+    Path("copy/member/snap/db").write_bytes(data("w1"))
+    (shelf := Shelf(desk.home / "store")).put(whole)
+    desk.machines[1].lies, desk.files[IPS["m2"], "/a.db"] = {"/a.db": FILE}, whole
+    assert workers(desk, source.format(shelf.url)) == ["10.0.2.1"]
+
+
+def test_a_worker_that_joined_after_the_snapshot_is_included(desk):
+    Path("a.db").write_bytes(snapshot(data("w1")))
+    keeps(desk, 0, data("w2"), 10)
+    assert workers(desk, "a.db") == ["10.0.2.2", "10.0.2.1"]
+
+
+def test_nothing_is_downloaded_from_a_cluster_that_answers(desk):
+    desk.machines = cluster()
+    keeps(desk, 0, data("w1"), 10)
+    assert "10.0.2.1" not in workers(desk, "member://freshest")
+    assert desk.downloads == []
+
+
+def test_a_slow_copy_does_not_hold_up_the_plan(desk, monkeypatch):
+    over = threading.Event()
+    monkeypatch.setattr(stored_nodes, "PATIENCE", 0.05)
+    monkeypatch.setattr(stored_nodes, "_on_host", lambda *_: over.wait())
+    keeps(desk, 0, data("w1"), 10)
+    try:
+        assert workers(desk, "member://freshest") == []
+    finally:
+        over.set()
+    assert "spec.workers" in desk.said
