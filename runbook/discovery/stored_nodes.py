@@ -25,6 +25,7 @@ from runbook.discovery.draft import StoredNodes
 from runbook.discovery.observations import Seen, target
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Place
+from runbook.model.recovery_url import FRESHEST
 from runbook.model.snapshot_url import parse_reference
 from runbook.planfile.builder import snapshot_of
 from runbook.snapshots import scratch
@@ -101,6 +102,9 @@ def _source(seen: Sequence[Seen], url: str) -> tuple[list[tuple[str, _Read]], li
     if source and source.recovery and source.recovery.directory:
         path = Path(source.recovery.directory, "member/snap/db")
         return [(str(path), partial(_local, path))], []
+    if source and source.recovery and (directory := source.recovery.member_dir):
+        hosts = [s for s in seen if s.name and source.recovery.member in (s.name, FRESHEST)]
+        return [], [(f"{directory} on {s.name}", partial(_on_host, s, f"{directory}/snap/db")) for s in hosts]
     source = source.base if source and source.recovery else source
     if source is None:
         return [], []

@@ -82,6 +82,11 @@ def test_from_every_kind_of_snapshot(desk, source):
     assert workers(desk, source.format(shelf.url)) == ["10.0.2.1"]
 
 
+def test_from_data_that_was_set_aside(desk):
+    desk.files[IPS["m2"], "/var/lib/etcd/member.bak/snap/db"] = data("w1")
+    assert workers(desk, "member://m2?dir=/var/lib/etcd/member.bak") == ["10.0.2.1"]
+
+
 def test_a_worker_that_joined_after_the_snapshot_is_included(desk):
     Path("a.db").write_bytes(snapshot(data("w1")))
     keeps(desk, 0, data("w2"), 10)
