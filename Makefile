@@ -104,11 +104,13 @@ bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python -m tests.bench.fleet drill
 	$(BIN)/python -m tests.bench.tampering
 
-real: setup tools ## run the scenarios on a real kubeadm cluster (needs Go, root and 10 GB); S=plain runs one
-	$(BIN)/python -m tests.real run $(S)
+KUBERNETES_OPTION = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
+
+real: setup tools ## run the scenarios on a real kubeadm cluster (needs root, micromamba and Go); S=plain runs one
+	$(BIN)/python -m tests.real run $(KUBERNETES_OPTION) $(S)
 
 real-up: setup tools ## boot the real cluster, and keep it between runs of make real
-	$(BIN)/python -m tests.real up
+	$(BIN)/python -m tests.real up $(KUBERNETES_OPTION)
 
 real-down: setup ## remove the real cluster
 	$(BIN)/python -m tests.real down
@@ -134,8 +136,8 @@ tools: setup ## download the programs that the lab runs
 stores: setup ## build the object stores that the tests start (S3 and GCS need Go, Azure needs npm)
 	$(BIN)/python -m tests.stores.building
 
-kube-apiserver: setup ## build the kube-apiserver that drills and their tests use (needs Go; 6 minutes)
-	$(BIN)/python -m tests.real apiserver
+kube-apiserver: setup ## install the kube-apiserver that drills and their tests use (needs micromamba)
+	$(BIN)/python -m tests.real apiserver $(KUBERNETES_OPTION)
 
 etcd-3.6: setup ## build etcd 3.6 from its Go modules (needs Go)
 	$(BIN)/python -m runbook.lab.etcdbuild 3.6

@@ -9,9 +9,10 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError, Missing
-from tests.real.building import apiserver, ensure, passed_file
+from tests.real.building import apiserver, ensure, passed_file, versions
 from tests.real.cluster import up
 from tests.real.lab import NAME, check_machine, down
+from tests.real.releases import DEFAULT
 
 SCENARIOS = Path(__file__).with_name("scenarios.py")
 
@@ -24,26 +25,28 @@ def main(argv: list[str]) -> int:
         ("build", "build what the cluster is made of"),
         ("up", "boot the cluster"),
         ("run", "run scenarios"),
+        ("apiserver", "get only kube-apiserver, for drills"),
     ):
         each = verbs.add_parser(verb, help=what)
-        each.add_argument("--etcd", choices=["3.6", "3.5"], default="3.6")
+        each.add_argument("--kubernetes", choices=versions(), default=DEFAULT, help="default: %(default)s")
+        if verb != "apiserver":
+            each.add_argument("--etcd", choices=["3.6", "3.5"], help="default: what that kubeadm installs")
         if verb == "run":
             each.add_argument("scenario", nargs="*", help="such as plain, or rest; default: all")
     verbs.add_parser("down", help="take the cluster away")
-    verbs.add_parser("apiserver", help="build only kube-apiserver, for drills")
     chosen = parser.parse_args(argv)
     try:
         if chosen.verb == "build":
             check_machine()
-            ensure(chosen.etcd)
+            ensure(chosen.kubernetes, chosen.etcd)
         elif chosen.verb == "apiserver":
-            print(apiserver())
+            print(apiserver(chosen.kubernetes))
         elif chosen.verb == "up":
-            up(etcd=chosen.etcd)
+            up(kubernetes=chosen.kubernetes, etcd=chosen.etcd)
         elif chosen.verb == "down":
             print(f"the real cluster {'is gone' if down() else 'was not up'}")
         else:
-            return run(chosen.scenario, chosen.etcd)
+            return run(chosen.scenario, chosen.kubernetes, chosen.etcd)
     except (Missing, LabError) as error:
         print(f"real: {error}", file=sys.stderr)
         return 1
@@ -61,12 +64,15 @@ def selection(scenarios: list[str]) -> list[str]:
     return ["-k", " or ".join(f"test_{name}" for name in scenarios)]
 
 
-def run(scenarios: list[str], etcd: str) -> int:
+def run(scenarios: list[str], kubernetes: str, etcd: str) -> int:
     """Run them on the cluster that is up, or on one that is booted for them and taken away afterwards."""
-    mine = not Lab(NAME).is_up
+    lab = Lab(NAME)
+    mine = not lab.is_up
+    if not mine:
+        print(f"real: using the cluster that is up: Kubernetes {lab.spec['kubernetes']}, etcd {lab.spec['etcd']}")
     try:
         if mine:
-            up(etcd=etcd)
+            up(kubernetes=kubernetes, etcd=etcd)
         argv = [sys.executable, "-m", "pytest", "-q", "-n", "0", "--timeout", "3600", "-p", "no:cacheprovider"]
         return subprocess.run([*argv, "-m", "real", str(SCENARIOS), *selection(scenarios)], check=False).returncode
     finally:

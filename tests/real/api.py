@@ -22,7 +22,8 @@ class Api:
 
     def __init__(self, lab: Lab, server: Host | None = None) -> None:
         self.lab = lab
-        self.argv = [str(program("kubectl")), "--kubeconfig", str(lab.kubeconfig), "--request-timeout=20s"]
+        kubectl = str(program(lab.spec["kubernetes"], "kubectl"))
+        self.argv = [kubectl, "--kubeconfig", str(lab.kubeconfig), "--request-timeout=20s"]
         if server is not None:
             self.argv += ["--server", f"https://{server.ip}:6443"]
 

@@ -1,19 +1,20 @@
 """What the real cluster is made of, built or unpacked once into the project's cache: `python -m tests.real build`.
 
-Kubernetes and crictl are built from their Go modules, which `kubesource/` pins by checksum; containerd, runc, the CNI
-plugins and systemd are Debian's signed packages. No image registry is asked: `images.py` packs the programs.
+Kubernetes comes from conda-forge (`releases.py`). crictl, and a version of Kubernetes that conda-forge lacks, are built
+from their Go modules, which `kubesource/` pins by checksum. containerd, runc, the CNI plugins and systemd are Debian's
+signed packages. No image registry is asked: `images.py` packs the programs.
 """
 
 from __future__ import annotations
 
 import hashlib
-import json
 import os
 import re
 import shutil
 import subprocess
 import sys
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -21,26 +22,20 @@ from runbook.drill.programs import cached_apiserver
 from runbook.lab import etcdbuild, toolchain
 from runbook.lab.errors import Missing
 from runbook.lab.programs import cache_dir, locked, on_path
+from tests.real import releases
 from tests.real.images import write_image
 
 SOURCE = Path(__file__).with_name("kubesource")
 VERSION_OF = "k8s.io/component-base/version"
-PROGRAMS = {
-    "kubeadm": "k8s.io/kubernetes/cmd/kubeadm",
-    "kubelet": "k8s.io/kubernetes/cmd/kubelet",
-    "kube-apiserver": "k8s.io/kubernetes/cmd/kube-apiserver",
-    "kube-controller-manager": "k8s.io/kubernetes/cmd/kube-controller-manager",
-    "kube-scheduler": "k8s.io/kubernetes/cmd/kube-scheduler",
-    "kubectl": "k8s.io/kubernetes/cmd/kubectl",
-    "crictl": "sigs.k8s.io/cri-tools/cmd/crictl",
-    "pause": "./pause",
-}
+KUBERNETES = tuple(releases.PACKAGE_OF)
+TOOLS = {"crictl": "sigs.k8s.io/cri-tools/cmd/crictl", "pause": "./pause"}
+"""Built with Go for every version of Kubernetes."""
 ON_HOSTS = ("kubeadm", "kubelet", "kubectl", "crictl")
 COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 PACKAGES = ["containerd", "containernetworking-plugins", "runc", "systemd"]
 PAUSE_IMAGE = "registry.k8s.io/pause:3.10.1"
 ROOM = {"building": 10, "running": 3}
-"""GiB that must be free on the cache's disk: for Go's own cache and the programs, and for another start."""
+"""GiB that must be free on the cache's disk: to build Kubernetes with Go, and for everything else."""
 LONGEST = 3 * 3600
 """Seconds for one program; the first one takes by far the longest, and others may use the machine too."""
 
@@ -57,46 +52,52 @@ class Parts:
     etcd_version: str
 
 
-def ensure(etcd: str = "3.6") -> Parts:
-    """Build what is not there yet; `etcd` is the series, 3.6 or 3.5. Raises Missing with one sentence."""
+def ensure(kubernetes: str = releases.DEFAULT, etcd: str = "") -> Parts:
+    """Get what is not there yet. Raises Missing with one sentence.
+
+    `kubernetes` is one of `versions()`. `etcd` is the series, 3.6 or 3.5; by default the one that kubeadm installs.
+    """
     home = cache_dir() / "real"
-    _room(home)
+    etcd = etcd or (releases.RELEASES[kubernetes].etcd if kubernetes in releases.RELEASES else "3.6")
+    with locked(home):
+        _room(home, kubernetes)
+        programs = _kubernetes(kubernetes, KUBERNETES) | _tools()
     # The lab's own: etcd of that series, ssh and what else the hosts need. It has a lock of its own.
     tools = toolchain.ensure(etcd if etcd in etcdbuild.SERIES else "")
     etcd_version = tools.etcd_version()
     if not etcd_version.startswith(f"{etcd}."):
         raise Missing(f"etcd {etcd} is wanted for the real cluster, and the one on PATH is {etcd_version or 'no etcd'}")
     with locked(home):
-        programs = _programs(home)
         packages = toolchain.unpacked(home, "packages", PACKAGES, purpose="containerd, runc and systemd")
-        parts = Parts(version(), programs, packages, home / "images", _etcd(tools.programs), etcd_version)
+        parts = Parts(f"v{kubernetes}", programs, packages, home / "images", _etcd(tools.programs), etcd_version)
         _images(parts)
     return parts
 
 
-def apiserver() -> Path:
-    """Build only kube-apiserver, where drills look for it. Raises Missing."""
+def apiserver(kubernetes: str = releases.DEFAULT) -> Path:
+    """Get only kube-apiserver, and put it where drills look for it. Raises Missing."""
     target = cached_apiserver()
     target.parent.mkdir(parents=True, exist_ok=True)
-    if _built(cache_dir() / "real"):
-        shutil.copy(program(target.name), target)
-    elif go := on_path("go"):
-        _build(go, target.name, PROGRAMS[target.name], target.parent)
-    else:
-        raise Missing("kube-apiserver is built from its Go modules, and there is no go on PATH")
-    return target
+    with locked(cache_dir() / "real"):
+        shutil.copy(_kubernetes(kubernetes, [target.name])[target.name], target.with_suffix(".new"))
+        return target.with_suffix(".new").replace(target)
 
 
-def version() -> str:
-    """Kubernetes' version, as `kubesource/go.mod` pins it, with its "v"."""
-    found = re.search(r"k8s\.io/kubernetes (v[\d.]+)", (SOURCE / "go.mod").read_text())
+def versions() -> list[str]:
+    """The versions of Kubernetes to choose from."""
+    return list(dict.fromkeys([*releases.RELEASES, source_version()]))
+
+
+def source_version() -> str:
+    """The version of Kubernetes that is built with Go, as `kubesource/go.mod` pins it."""
+    found = re.search(r"k8s\.io/kubernetes v([\d.]+)", (SOURCE / "go.mod").read_text())
     assert found, "kubesource/go.mod names no version of k8s.io/kubernetes"
     return found[1]
 
 
-def program(name: str) -> Path:
-    """Where a program is once it was built."""
-    return cache_dir() / "real/programs" / name
+def program(kubernetes: str, name: str) -> Path:
+    """Where a program of this version of Kubernetes is kept."""
+    return cache_dir() / "real" / f"kubernetes-{kubernetes.removeprefix('v')}" / name
 
 
 def passed_file() -> Path:
@@ -113,50 +114,54 @@ def _etcd(programs: dict[str, Path]) -> dict[str, Path]:
     return {name: programs[name] for name in toolchain.ETCD}
 
 
-def _room(home: Path) -> None:
-    home.mkdir(parents=True, exist_ok=True)
-    needed = ROOM["running" if _built(home) else "building"]
+def _room(home: Path, kubernetes: str) -> None:
+    building = kubernetes not in releases.RELEASES and _lacking(kubernetes, KUBERNETES)
+    needed = ROOM["building" if building else "running"]
     free = shutil.disk_usage(home).free / (1 << 30)
     if free < needed:
         raise Missing(f"{home} needs {needed} GiB of free disk for the real cluster, and has {free:.1f}")
 
 
-# --- Go -----------------------------------------------------------------------------------------------------------
+# --- programs -----------------------------------------------------------------------------------------------------
 
 
-def _programs(home: Path) -> dict[str, Path]:
-    folder = home / "programs"
-    if not _built(home):
-        go = on_path("go")
-        if go is None:
-            raise Missing(
-                "Kubernetes is built from its Go modules, and there is no go on PATH: install Go 1.24 or newer"
-            )
+def _kubernetes(version: str, names: Sequence[str]) -> dict[str, Path]:
+    if lacking := _lacking(version, names):
+        folder = program(version, lacking[0]).parent
         folder.mkdir(exist_ok=True)
-        for name, package in PROGRAMS.items():
-            _build(go, name, package, folder)
-        (folder / ".stamp.json").write_text(json.dumps(_stamp()))
-    return {name: folder / name for name in PROGRAMS}
+        if version in releases.RELEASES:
+            otherwise = f"choose KUBERNETES={source_version()}, which is built with Go in 10 to 40 minutes"
+            releases.install(version, lacking, folder, otherwise=otherwise)
+        else:
+            for name in lacking:
+                _build(name, f"k8s.io/kubernetes/cmd/{name}", folder)
+    return {name: program(version, name) for name in names}
 
 
-def _built(home: Path) -> bool:
-    try:
-        return bool(json.loads((home / "programs/.stamp.json").read_text()) == _stamp())
-    except (OSError, ValueError):
-        return False
+def _lacking(version: str, names: Sequence[str]) -> list[str]:
+    return [name for name in names if not program(version, name).exists()]
 
 
-def _stamp() -> dict[str, str]:
+def _tools() -> dict[str, Path]:
     texts = b"".join(path.read_bytes() for path in sorted(SOURCE.rglob("*")) if path.is_file())
-    return {"module": hashlib.sha256(texts).hexdigest()}
+    folder = cache_dir() / "real" / f"tools-{hashlib.sha256(texts).hexdigest()[:12]}"
+    folder.mkdir(exist_ok=True)
+    for name, package in TOOLS.items():
+        if not (folder / name).exists():
+            _build(name, package, folder)
+    return {name: folder / name for name in TOOLS}
 
 
-def _build(go: Path, name: str, package: str, folder: Path) -> None:
-    major, minor, _ = version().lstrip("v").split(".")
-    facts = {"gitVersion": version(), "gitMajor": major, "gitMinor": minor, "gitTreeState": "clean"}
+def _build(name: str, package: str, folder: Path) -> None:
+    go = on_path("go")
+    if go is None:
+        raise Missing(f"{name} is built from its Go modules, and there is no go on PATH: install Go 1.24 or newer")
+    major, minor, _ = source_version().split(".")
+    facts = {"gitVersion": f"v{source_version()}", "gitMajor": major, "gitMinor": minor, "gitTreeState": "clean"}
     flags = " ".join(["-s -w", *(f"-X {VERSION_OF}.{key}={value}" for key, value in facts.items())])
+    beside = folder / f"{name}.new"
     env = {**os.environ, "CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-mod=readonly -trimpath -buildvcs=false"}
-    argv = ["nice", "-n", "19", str(go), "build", "-ldflags", flags, "-o", str(folder / name), package]
+    argv = ["nice", "-n", "19", str(go), "build", "-ldflags", flags, "-o", str(beside), package]
     print(f"real: building {name} from its Go modules", file=sys.stderr, flush=True)
     begun = time.monotonic()
     try:
@@ -165,6 +170,7 @@ def _build(go: Path, name: str, package: str, folder: Path) -> None:
         raise Missing(f"`go build {package}` did not end within {LONGEST // 3600} hours") from None
     if done.returncode != 0:
         raise Missing(f"`go build {package}` failed: {' / '.join(done.stderr.strip().splitlines()[-3:])}")
+    beside.replace(folder / name)
     print(f"real: {name} took {time.monotonic() - begun:.0f} s", file=sys.stderr, flush=True)
 
 
@@ -173,7 +179,10 @@ def _build(go: Path, name: str, package: str, folder: Path) -> None:
 
 def _images(parts: Parts) -> None:
     parts.images.mkdir(exist_ok=True)
-    wanted = {name: (f"registry.k8s.io/{name}:{parts.version}", [parts.programs[name]]) for name in COMPONENTS}
+    wanted = {
+        f"{name}-{parts.version}": (f"registry.k8s.io/{name}:{parts.version}", [parts.programs[name]])
+        for name in COMPONENTS
+    }
     wanted["pause"] = (PAUSE_IMAGE, [parts.programs["pause"]])
     wanted[f"etcd-{parts.etcd_version}"] = (etcd_image(parts.etcd_version)[0], list(parts.etcd.values()))
     for name, (reference, programs) in wanted.items():

@@ -19,8 +19,9 @@ from runbook.lab.build import write_private
 from runbook.lab.errors import LabError
 from runbook.lab.layout import GUEST, OPERATOR_IP, Host
 from tests.real.api import Api, is_ready
-from tests.real.building import COMPONENTS, Parts, ensure, etcd_image
+from tests.real.building import COMPONENTS, PAUSE_IMAGE, Parts, ensure, etcd_image
 from tests.real.lab import boot, check_machine, start_beside, wait
+from tests.real.releases import DEFAULT
 
 SOCKET = "unix:///run/containerd/containerd.sock"
 ENDPOINT = f"{OPERATOR_IP}:6443"
@@ -30,11 +31,11 @@ LONGEST = 900.0
 """Seconds for one kubeadm command; it takes 10 to 40 where nothing else runs."""
 
 
-def up(*, nodes: int = 3, workers: int = 1, etcd: str = "3.6") -> Lab:
+def up(*, nodes: int = 3, workers: int = 1, kubernetes: str = DEFAULT, etcd: str = "") -> Lab:
     """Build what is missing, boot the hosts, and make a cluster of them. Raises Missing or LabError."""
     check_machine()
-    parts = ensure(etcd)
-    tools = toolchain.ensure(etcd if etcd == "3.6" else "")
+    parts = ensure(kubernetes, etcd)
+    tools = toolchain.ensure("3.6" if parts.etcd_version.startswith("3.6.") else "")
     with said("the hosts boot"):
         lab = boot(parts, tools, nodes=nodes, workers=workers)
     start_beside(lab, "tests.real.balancer", "6443", *(h.ip for h in lab.nodes))
@@ -88,16 +89,23 @@ def load_images(lab: Lab, host: Host) -> None:
         return lab.exec(host.name, ["ctr", "version"]).returncode == 0
 
     wait(f"containerd answers on {host.name}", answers, 60)
-    etcd = f"etcd-{lab.spec['etcd']}.tar"
-    names = ["pause.tar"] if host.worker else ["pause.tar", etcd, *(f"{c}.tar" for c in COMPONENTS)]
+    etcd, version = f"etcd-{lab.spec['etcd']}.tar", lab.spec["kubernetes"]
+    names = ["pause.tar"] if host.worker else ["pause.tar", etcd, *(f"{c}-{version}.tar" for c in COMPONENTS)]
     for name in names:
         argv = ["ctr", "-n", "k8s.io", "images", "import", f"{GUEST}/images/{name}"]
         lab.exec(host.name, argv, timeout=300, check=True)
+    # kubeadm would pull the pause image of its own release.
+    listed = lab.exec(host.name, ["kubeadm", "config", "images", "list", "--kubernetes-version", version], check=True)
+    for name in {name for name in listed.stdout.split() if "/pause:" in name} - {PAUSE_IMAGE}:
+        lab.exec(host.name, ["ctr", "-n", "k8s.io", "images", "tag", PAUSE_IMAGE, name], check=True)
 
 
 def kubeadm(lab: Lab, host: Host, verb: str, config: Sequence[dict[str, Any]], *flags: str) -> None:
     """Run it with a configuration; raises LabError with its last words."""
-    lab.exec(host.name, ["sh", "-c", "umask 077; cat > /root/kubeadm.yaml"], yaml.safe_dump_all(config), check=True)
+    minor = int(lab.spec["kubernetes"].split(".")[1])
+    api = "kubeadm.k8s.io/v1beta4" if minor >= 31 else "kubeadm.k8s.io/v1beta3"
+    text = yaml.safe_dump_all({"apiVersion": api, **part} for part in config)
+    lab.exec(host.name, ["sh", "-c", "umask 077; cat > /root/kubeadm.yaml"], text, check=True)
     argv = ["kubeadm", verb, "--config", "/root/kubeadm.yaml", *flags]
     try:
         done = lab.exec(host.name, argv, timeout=LONGEST)
@@ -133,14 +141,13 @@ def first_config(parts: Parts, host: Host, token: str, key: str) -> list[dict[st
         "failSwapOn": False,
         "oomScoreAdj": 0,
     }
-    return [{"apiVersion": "kubeadm.k8s.io/v1beta4", **part} for part in (init, cluster)] + [kubelet]
+    return [init, cluster, kubelet]
 
 
 def join_config(host: Host, token: str, key: str) -> list[dict[str, Any]]:
     """For `kubeadm join`; with the certificates' key it becomes a control-plane node."""
     found = {"token": token, "apiServerEndpoint": ENDPOINT, "unsafeSkipCAVerification": True}
     config: dict[str, Any] = {
-        "apiVersion": "kubeadm.k8s.io/v1beta4",
         "kind": "JoinConfiguration",
         "discovery": {"bootstrapToken": found},
         "nodeRegistration": registration(host),

@@ -26,9 +26,9 @@ def desk(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealDesk]:
     nodes = marker.args[0] if marker else 3
     if wrong := unusable(lab, nodes):
         print(f"real: a new cluster is made, because {wrong}")
-        series = lab.spec["etcd"].rpartition(".")[0]
+        kubernetes, series = lab.spec["kubernetes"].removeprefix("v"), lab.spec["etcd"].rpartition(".")[0]
         down()
-        lab = up(nodes=nodes, workers=0 if nodes == 1 else 1, etcd=series)
+        lab = up(nodes=nodes, workers=0 if nodes == 1 else 1, kubernetes=kubernetes, etcd=series)
     found = RealDesk(lab, tmp_path)
     found.furnish()
     begun = time.monotonic()

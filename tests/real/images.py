@@ -7,6 +7,7 @@ import io
 import json
 import os
 import platform
+import struct
 import subprocess
 import tarfile
 from collections.abc import Sequence
@@ -15,6 +16,7 @@ from typing import Any
 
 FOLDERS = ("etc", "etc/ssl", "etc/ssl/certs", "tmp", "usr", "usr/local", "usr/local/bin", "var")
 PLACE = "usr/local/bin"
+PT_INTERP = 3
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
@@ -53,7 +55,20 @@ def _fill(tar: tarfile.TarFile, programs: Sequence[Path]) -> None:
 def _libraries(program: Path) -> list[str]:
     """What a program needs that is not static, such as Debian's etcd: its libraries and their loader."""
     done = subprocess.run(["ldd", str(program)], capture_output=True, text=True, check=False)
-    return [word for line in done.stdout.splitlines() for word in line.split() if word.startswith("/")]
+    return [*_loader(program), *(word for word in done.stdout.split() if word.startswith("/"))]
+
+
+def _loader(program: Path) -> list[str]:
+    """The loader that a 64-bit ELF file names. A position-independent Go program has one, although ldd lists none."""
+    with program.open("rb") as file:
+        table, size, count = struct.unpack("<32xQ14xHH", file.read(58))
+        for number in range(count):
+            file.seek(table + number * size)
+            kind, offset, length = struct.unpack("<I4xQ16xQ", file.read(40))
+            if kind == PT_INTERP:
+                file.seek(offset)
+                return [file.read(length).rstrip(b"\0").decode()]
+    return []
 
 
 def _describe(tar: tarfile.TarFile, reference: str, program: str, layer: str, size: int) -> None:

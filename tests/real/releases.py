@@ -1,0 +1,104 @@
+"""The releases of Kubernetes that conda-forge has built, pinned by checksum, and their installation with micromamba."""
+
+from __future__ import annotations
+
+import json
+import platform
+import subprocess
+import sys
+import tempfile
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from runbook.lab.errors import Missing
+from runbook.lab.programs import on_path
+
+PACKAGE_OF = {
+    "kubeadm": "kubernetes-node",
+    "kubelet": "kubernetes-node",
+    "kube-apiserver": "kubernetes-server",
+    "kube-controller-manager": "kubernetes-server",
+    "kube-scheduler": "kubernetes-server",
+    "kubectl": "kubernetes-client",
+}
+LONGEST = 1800
+"""Seconds for the download of 130 MB."""
+
+
+@dataclass(frozen=True)
+class Release:
+    """The build for linux-64, the SHA-256 of each package, and the series of etcd that its kubeadm installs."""
+
+    build: str
+    sha256: dict[str, str]
+    etcd: str
+
+
+RELEASES = {
+    "1.29.4": Release(
+        "hca7a7c1_0",
+        {
+            "kubernetes-client": "ca4a46621883ace084fc4ce3ccc36850f15f0e860b1e997f04aa88b3aeb664c9",
+            "kubernetes-node": "1b2c35e8f021cb8aa0f98c54456645bb42dd646ad32a060bf58ab0fb7942db6b",
+            "kubernetes-server": "5faca8d0481bde579f00d1fda0b4a97e0b33f36526a9ea1188a75a0fbfe381d3",
+        },
+        etcd="3.5",
+    ),
+    "1.31.4": Release(
+        "h6d84b8b_0",
+        {
+            "kubernetes-client": "88cc0f8eec6115f9139d5d30ebad3f3e1c67480bb327ace3e45e1853258b5a56",
+            "kubernetes-node": "9e274292d2ea18eafc4901e1343a4efd36bb8ed441d2cdd24498a3ec4d421006",
+            "kubernetes-server": "ff4ff75dcfa1b8642d89129c31eca5b10898364553d1e4a8815766a5e8a636f8",
+        },
+        etcd="3.5",
+    ),
+    "1.34.3": Release(
+        "h6950dcc_0",
+        {
+            "kubernetes-client": "1d64241b9bc5bd6513094543b98e19ce80918b9df392cee6e001aebaafadcc8e",
+            "kubernetes-node": "d1f62e267993e810823d9feecd9937b0295115d285a703e345630a9df4131c16",
+            "kubernetes-server": "631a0431adb3dde7c9599b4dc0f8b8b2c53d2c7bb3b1dc558f66adef0024c907",
+        },
+        etcd="3.6",
+    ),
+}
+DEFAULT = "1.34.3"
+
+
+def install(version: str, programs: Sequence[str], folder: Path, *, otherwise: str) -> None:
+    """Put these programs of a pinned release into the folder, and leave nothing else. Raises Missing.
+
+    `otherwise` says what to do on a machine that cannot use conda-forge's build.
+    """
+    if (sys.platform, platform.machine()) != ("linux", "x86_64"):
+        raise Missing(f"Kubernetes {version} is pinned for Linux on x86-64 only: {otherwise}")
+    micromamba = on_path("micromamba")
+    if micromamba is None:
+        raise Missing(
+            f"Kubernetes {version} comes from conda-forge, and there is no micromamba on PATH: "
+            f"install micromamba (a single program), or {otherwise}"
+        )
+    release, packages = RELEASES[version], sorted({PACKAGE_OF[name] for name in programs})
+    print(f"real: installing Kubernetes {version} from conda-forge", file=sys.stderr, flush=True)
+    with tempfile.TemporaryDirectory(dir=folder) as scratch:
+        prefix = Path(scratch, "environment")
+        argv = [str(micromamba), "create", "--yes", "--quiet", "--no-deps", "--override-channels", "-c", "conda-forge"]
+        argv += ["--root-prefix", f"{scratch}/root", "--prefix", str(prefix)]
+        _run([*argv, *(f"{package}={version}={release.build}" for package in packages)])
+        for package in packages:
+            record = json.loads((prefix / f"conda-meta/{package}-{version}-{release.build}.json").read_text())
+            if record["sha256"] != release.sha256[package]:
+                raise Missing(f"{package} {version} has the SHA-256 {record['sha256']}, not {release.sha256[package]}")
+        for name in programs:
+            (prefix / "bin" / name).replace(folder / name)
+
+
+def _run(argv: list[str]) -> None:
+    try:
+        done = subprocess.run(argv, capture_output=True, text=True, timeout=LONGEST, check=False)
+    except subprocess.TimeoutExpired:
+        raise Missing(f"`micromamba create` did not end within {LONGEST // 60} minutes") from None
+    if done.returncode != 0:
+        raise Missing(f"`micromamba create` failed: {' / '.join(done.stderr.strip().splitlines()[-3:])}")
