@@ -14,7 +14,7 @@ from tests.real.cluster import up
 from tests.real.lab import NAME, check_machine, down
 from tests.real.releases import DEFAULT
 
-SCENARIOS = Path(__file__).with_name("scenarios.py")
+SCENARIOS = [str(Path(__file__).with_name(name)) for name in ("recoveries.py", "scenarios.py")]
 
 
 def main(argv: list[str]) -> int:
@@ -74,7 +74,7 @@ def run(scenarios: list[str], kubernetes: str, etcd: str) -> int:
         if mine:
             up(kubernetes=kubernetes, etcd=etcd)
         argv = [sys.executable, "-m", "pytest", "-q", "-n", "0", "--timeout", "3600", "-p", "no:cacheprovider"]
-        return subprocess.run([*argv, "-m", "real", str(SCENARIOS), *selection(scenarios)], check=False).returncode
+        return subprocess.run([*argv, "-m", "real", *SCENARIOS, *selection(scenarios)], check=False).returncode
     finally:
         if mine:
             down()

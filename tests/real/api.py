@@ -98,6 +98,11 @@ def secret(name: str, value: str) -> Json:
     return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": {"value": value}}
 
 
+def namespace(name: str) -> Json:
+    """An empty namespace."""
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+
+
 def unique(stem: str) -> str:
     """A name that no earlier try had."""
     return f"{stem}-{secrets.token_hex(3)}"

@@ -27,6 +27,8 @@ SOCKET = "unix:///run/containerd/containerd.sock"
 ENDPOINT = f"{OPERATOR_IP}:6443"
 # What a host in namespaces lacks or shows of the machine below it; kubeadm would stop at each.
 IGNORED = ["Mem", "NumCPU", "Swap", "SystemVerification"]
+# Older kubeadm also asks for these programs, which only kube-proxy needs.
+IGNORED += ["FileExisting-conntrack", "FileExisting-iptables"]
 LONGEST = 900.0
 """Seconds for one kubeadm command; it takes 10 to 40 where nothing else runs."""
 

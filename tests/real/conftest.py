@@ -9,11 +9,13 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
+from tests.lab.kit import BUMP
 from tests.real.building import passed_file
 from tests.real.cluster import not_ready, up
 from tests.real.desk import RealDesk
 from tests.real.judge import NOTES
 from tests.real.lab import NAME, down
+from tests.real.members import status
 
 Row = tuple[str, float, dict[str, float], list[str]]
 ROWS: list[Row] = []
@@ -24,7 +26,7 @@ def desk(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealDesk]:
     """A responder at the cluster that is up, which has what any cluster has; a new one after a scenario that failed."""
     lab, marker = Lab(NAME), request.node.get_closest_marker("nodes")
     nodes = marker.args[0] if marker else 3
-    if wrong := unusable(lab, nodes):
+    if wrong := unusable(lab, nodes) or (request.node.get_closest_marker("never_restored") and restored(lab)):
         print(f"real: a new cluster is made, because {wrong}")
         kubernetes, series = lab.spec["kubernetes"].removeprefix("v"), lab.spec["etcd"].rpartition(".")[0]
         down()
@@ -45,6 +47,11 @@ def unusable(lab: Lab, nodes: int) -> str:
         return f"{', '.join(off)} is off"
     left = [h.name for h in lab.nodes if lab.exec(h.name, ["test", "-e", "/var/lib/etcd-runbook.lock"]).returncode == 0]
     return f"a run holds {', '.join(left)}" if left else not_ready(lab)
+
+
+def restored(lab: Lab) -> str:
+    """A restore gives the cluster and its members IDs other than those that a wiped first node starts with."""
+    return "this one was restored before" if status(lab, lab.nodes[0]).revision > BUMP else ""
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:

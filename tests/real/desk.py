@@ -5,6 +5,13 @@ from __future__ import annotations
 import contextlib
 import datetime
 import json
+import os
+import re
+import select
+import subprocess
+import sys
+import termios
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -16,12 +23,12 @@ import yaml
 from runbook.lab import toolchain
 from runbook.lab.errors import LabError
 from tests.lab.test_snapshot_save import Keeper
+from tests.real import members
 from tests.real.api import Api, deployment, secret
 from tests.real.client import Client
 from tests.real.judge import eventually, judge, no_compacted_loop, watch_from, wrong_replicas
 
 RUN = "/var/lib/etcd-runbook"
-DESTROY = "rm -rf /var/lib/etcd/member && pkill -9 -x etcd"
 
 
 @dataclass
@@ -38,6 +45,14 @@ class RealDesk(Keeper):
     @property
     def api(self) -> Api:
         return Api(self.lab)
+
+    def runbook(self, *args: str | Path, **options: Any) -> subprocess.CompletedProcess[str]:
+        """Also prints the command and its output, which pytest shows if the scenario fails."""
+        begun = time.monotonic()
+        done = super().runbook(*args, **options)
+        print("$ runbook", *args, f"# exit {done.returncode} after {time.monotonic() - begun:.0f} s")
+        print(done.stderr, done.stdout, sep="")
+        return done
 
     def furnish(self) -> None:
         """A Secret, and a Deployment with a pod for each node or so."""
@@ -58,7 +73,7 @@ class RealDesk(Keeper):
     def destroy(self) -> None:
         """Remove all etcd data on all hosts, and end etcd."""
         for host in self.lab.nodes:
-            self.lab.exec(host.name, ["sh", "-c", DESTROY], check=True)
+            members.kill(self.lab, host, members.WIPE)
 
     def revision_shown(self) -> int:
         """The newest revision that a client sees now."""
@@ -73,15 +88,50 @@ class RealDesk(Keeper):
 
     def init(self, snapshot: str = "", identity: Path | None = None) -> str:
         """Have the plan written from the hosts, add the tools that no kubeadm host has; what init minded."""
-        hosts = [word for host in self.lab.nodes for word in ("--host", f"root@{host.ip}")]
-        login: list[str | Path] = ["--identity-file", self.lab.identity, "--known-hosts-file", self.lab.known_hosts]
-        done = self.runbook("init", *hosts, *login, "--snapshot", snapshot or self.snapshot, "-o", self.plan)
+        done = self.runbook("init", *self.hosts(), "--snapshot", snapshot or self.snapshot, "-o", self.plan)
         plan: dict[str, Any] = yaml.safe_load(self.plan.read_text())
         plan["spec"].setdefault("tools", {})["upload"] = str(self.tools())
         if identity is not None:
             plan["spec"]["snapshot"]["identityFile"] = str(identity)
         self.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
         return done.stderr
+
+    def hosts(self) -> list[str | Path]:
+        """The options that name all control-plane hosts, and the login."""
+        hosts = [word for host in self.lab.nodes for word in ("--host", f"root@{host.ip}")]
+        return [*hosts, "--identity-file", self.lab.identity, "--known-hosts-file", self.lab.known_hosts]
+
+    def triage(self, way: str, *options: str | Path) -> Path:
+        """The plan that triage writes for its recommendation, which must be this way."""
+        options = ("--tools", self.tools(), "-o", self.home / "plans", "--output", "json", *options)
+        report = json.loads(self.runbook("triage", *self.hosts(), *options).stdout)
+        assert report["recommended"] == way
+        return Path(next(each["plan"] for each in report["ways"] if each["id"] == way))
+
+    def summary(self, plan: Path) -> str:
+        """All that `run` shows on a terminal before it asks for the plan's name. The answer is no."""
+        name = yaml.safe_load(plan.read_text())["metadata"]["name"]
+        question = re.compile(rf"\n\r*\n[^\n]* {name} [^\n]*: \Z".encode())
+        ours, theirs = os.openpty()
+        termios.tcsetwinsize(theirs, (60, 120))
+        env = {**os.environ, "RUNBOOK_STATE_DIR": str(self.home / "state"), "TERM": "xterm", "NO_COLOR": "1"}
+        argv, shown = [sys.executable, "-m", "runbook", "run", str(plan)], b""
+        with subprocess.Popen(argv, env=env, stdin=theirs, stdout=theirs, stderr=theirs) as process:
+            try:
+                limit = time.monotonic() + 600
+                while not question.search(shown):
+                    assert process.poll() is None, "it ended without a question"
+                    assert time.monotonic() < limit, "it does not ask"
+                    if select.select([ours], [], [], 1)[0]:
+                        shown += os.read(ours, 1 << 16)
+                os.write(ours, b"no\n")
+                assert process.wait(60) == 2
+            finally:
+                print("$ runbook run", plan, "\n", shown.decode(errors="replace"))
+                process.kill()
+                os.close(ours)
+                os.close(theirs)
+        return shown.decode()
 
     def warnings(self) -> dict[str, str]:
         """What `preview --check` minds, by check; there must be nothing that blocks."""

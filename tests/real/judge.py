@@ -141,6 +141,8 @@ def differing_pods(lab: Lab, api: Api) -> str:
     """Pods that run on a host and are not in the API as that pod of that host, and the other way round."""
     wanted: dict[str, dict[str, str]] = {host.name: {} for host in lab.hosts}
     for each in api.items("/api/v1/pods"):
+        if each["status"].get("phase") in ("Succeeded", "Failed"):  # of a Job; it must not run any more
+            continue
         meta = each["metadata"]
         uid = meta.get("annotations", {}).get(STATIC, meta["uid"])  # a static pod has its uid from its manifest
         wanted.setdefault(each["spec"].get("nodeName", "no node"), {})[uid] = f"{meta['namespace']}/{meta['name']}"

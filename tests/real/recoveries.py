@@ -1,0 +1,254 @@
+"""Scenarios about which data comes back. A writer's log of acknowledged writes is the truth."""
+
+from __future__ import annotations
+
+import base64
+import datetime
+import secrets
+import shlex
+
+import pytest
+import yaml
+
+from runbook.lab import Lab
+from tests.lab.kit import BUMP
+from tests.lab.test_follow import following, metric
+from tests.real import members, workloads
+from tests.real.api import secret, unique
+from tests.real.desk import RealDesk
+from tests.real.judge import NOTES, eventually
+from tests.real.writer import Writer
+
+pytestmark = pytest.mark.real
+NOT_COUNTED = ("/registry/leases/", "/registry/masterleases/", "/registry/events/")
+
+
+def lose_two_members(desk: RealDesk, writer: Writer, second_damage: str) -> None:
+    """The second member fails, the writes go on, and the first is wiped. It starts alone, and looks the freshest."""
+    lab, (first, second, third) = desk.lab, desk.lab.nodes
+    before = members.status(lab, first)
+    members.kill(lab, second, second_damage)
+    writer.wait_for(40)
+    term = members.status(lab, third).term
+    # A first node that has just started may vote for the third, and then gets its data back. So the third is away.
+    lab.unplug(third.name)
+    try:
+        last = members.status(lab, first)
+        members.kill(lab, first, members.WIPE)
+        members.outgrow(lab, first, term, max(last.index, last.revision))
+    finally:
+        lab.plug(third.name)
+    eventually("the third member is back", lambda: "it leads" if members.status(lab, third).leads else "")
+    empty, intact = members.status(lab, first), members.status(lab, third)
+    desk.seen = intact.revision
+    assert (empty.term > term, empty.index > intact.index, empty.revision > intact.revision) == (True, True, True)
+    assert (empty.cluster, empty.member) == (intact.cluster, before.member)
+    assert "/registry/secrets/default/known" not in members.created(lab)
+    NOTES.extend([f"wiped: {empty}", f"intact, with entries up to term {term}: {intact}"])
+
+
+def assert_nothing_lost(writer: Writer) -> None:
+    assert writer.lost() == set()
+    NOTES.append(f"all {len(writer.acknowledged)} acknowledged writes are there")
+
+
+def wait_until_shipped(desk: RealDesk) -> None:
+    revision = desk.revision_shown()
+    eventually("the follower ships", lambda: "" if metric(desk, "revision") >= revision else f"not {revision}", 120)
+
+
+def write_followed_backup(desk: RealDesk) -> None:
+    desk.store.mkdir(mode=0o700)
+    desk.write_backup(tools={"upload": str(desk.tools())}, follow={"every": "2s"}, metrics=str(desk.home))
+
+
+def kubelet_of_worker(lab: Lab) -> str:
+    return lab.exec(lab.hosts[-1].name, ["systemctl", "show", "-p", "InvocationID", "kubelet"], check=True).stdout
+
+
+def free_address() -> str:
+    """For a Service: in the part of kubeadm's range that Kubernetes keeps for pinned addresses."""
+    return f"10.96.0.{20 + secrets.randbelow(230)}"
+
+
+@pytest.mark.never_restored
+@pytest.mark.parametrize("second", ["wiped", "ruined"])
+def test_wiped_rollback(desk: RealDesk, second: str) -> None:
+    """A snapshot is restored over a wiped first node and one intact member. The rollback returns that member's data.
+
+    The second member is down: wiped too, or with a ruined database and a log that lacks the last writes.
+    """
+    with Writer(desk.lab, desk.lab.nodes[2]) as writer:
+        writer.wait_for(10)
+        before_snapshot = writer.between(0)
+        revision = desk.take_snapshot()
+        writer.wait_for(40)
+        lose_two_members(desk, writer, members.WIPE if second == "wiped" else members.RUIN_DATABASE)
+    desk.init()
+    with desk.outage("run"):
+        desk.runbook("run", desk.plan, "--yes")
+    desk.judge("run")
+    assert writer.between(revision + 1) <= writer.lost() <= writer.between(0) - before_snapshot
+    with desk.outage("rollback"):
+        tried = desk.runbook("rollback", "--discard-writes", code=None)
+        if tried.returncode:  # fewer than a majority of the members is intact
+            assert (tried.returncode, "--keep-uncertain" in tried.stderr) == (3, True)
+            assert "runbook finish" not in tried.stderr + tried.stdout, "that would remove the only good copy"
+            desk.runbook("rollback", "--discard-writes", "--keep-uncertain")
+    assert_nothing_lost(writer)
+    desk.judge("rollback")
+    assert desk.era() == "lost", "the old data, with what came after the snapshot"
+    desk.runbook("finish", "--yes")
+
+
+@pytest.mark.never_restored
+def test_survivor(desk: RealDesk) -> None:
+    """Two members are wiped, and the first serves an empty cluster. Triage's plan restores the third's data."""
+    with Writer(desk.lab, desk.lab.nodes[2]) as writer:
+        writer.wait_for(40)
+        lose_two_members(desk, writer, members.WIPE)
+    plan, kubelet = desk.triage("survivor"), kubelet_of_worker(desk.lab)
+    spec = yaml.safe_load(plan.read_text())["spec"]
+    assert spec["snapshot"]["from"] == "member://freshest"
+    with desk.outage("run"):
+        desk.runbook("run", plan, "--yes")
+    assert_nothing_lost(writer)
+    desk.judge("run")
+    desk.runbook("finish", "--yes")
+    assert [worker["host"] for worker in spec["workers"]] == [desk.lab.hosts[-1].ip]
+    assert kubelet_of_worker(desk.lab) != kubelet, "the worker's kubelet was restarted"
+
+
+def test_point_in_time(desk: RealDesk) -> None:
+    """A namespace is deleted. Later a Job completes and an account is revoked, and a client writes up to the outage."""
+    lab, api, shop, office = desk.lab, desk.api, unique("shop"), unique("office")
+    revoked = {"serviceaccount": "contractor", "rolebinding": "audit-access", "secret": "leaked-key"}
+    api.apply(*workloads.within(office, *workloads.account("contractor", "audit-access"), secret("leaked-key", "x")))
+    lab.snapshot(desk.snapshot)
+    with Writer(lab) as writer:
+        workloads.open_shop(api, shop, free_address())
+        for job in ("stocktaking", "payroll"):
+            workloads.start_job(lab, office, job)
+        workloads.complete_job(lab, office, "stocktaking")
+        objects = workloads.uids(api, shop)
+        deletion = workloads.delete_namespace(api, shop)
+        workloads.complete_job(lab, office, "payroll")
+        api.kubectl("delete", "-n", office, *(f"{kind}/{name}" for kind, name in revoked.items()))
+        plan = desk.triage("point-in-time", "--snapshot", desk.snapshot)
+        summary = desk.summary(plan)
+        others = [
+            key
+            for key, revision in members.created(lab).items()
+            if revision >= deletion and not key.startswith(NOT_COUNTED) and writer.name not in key
+        ]
+        with desk.outage("run"):
+            desk.runbook("run", plan, "--yes")
+        writer.wait_for(10)
+    lost, stored = writer.lost(), writer.stored()
+    assert lost == writer.between(deletion, deletion + BUMP // 2)
+    assert workloads.uids(api, shop) == objects
+    api.kubectl("get", "-n", office, *(f"{kind}/{name}" for kind, name in revoked.items()))
+    workloads.wait_for_shop(api, shop)
+    desk.judge("run")
+    counted, truth = desk.status()["lost"]["created"], len(lost) + len(others)
+    unknown = len(writer.unanswered - stored.keys())
+    NOTES.append(f"{truth} new objects are lost, and {unknown} writes had no answer; runbook counted {counted}")
+    desk.runbook("finish", "--yes")
+    api.kubectl("delete", "namespace", shop, office, "--wait=false")
+    assert truth <= counted <= truth + unknown
+    assert [name for name in ("payroll", *revoked.values()) if name not in summary] == []
+    assert "stocktaking" not in summary, "that Job is complete in the restored data too"
+
+
+def test_followed(desk: RealDesk) -> None:
+    """The follower outlives a restore. Then all disks are lost, and its log has the writes to the restored cluster."""
+    write_followed_backup(desk)
+    with following(desk) as follower:
+        desk.take_snapshot()
+        wait_until_shipped(desk)
+        desk.init()
+        with desk.outage("run"):
+            desk.runbook("run", desk.plan, "--yes")
+        desk.judge("run")
+        desk.runbook("finish", "--yes")
+        assert follower.poll() is None, "the restore has ended the follower"
+        wait_until_shipped(desk)  # the new base is there, so only the log can have the next writes
+        with Writer(desk.lab) as writer:
+            writer.wait_for(60)
+        wait_until_shipped(desk)
+        desk.seen = desk.revision_shown()
+        desk.destroy()
+        desk.init(f"file://{desk.store}?latest", identity=desk.identity)
+        with desk.outage("run from the log"):
+            desk.runbook("run", desk.plan, "--yes")
+    assert_nothing_lost(writer)
+    desk.judge("run from the log")
+    desk.runbook("finish", "--yes")
+
+
+def test_new_directory(desk: RealDesk) -> None:
+    """The real kubelet starts etcd on a new directory, the follower finds it, and a rollback returns to the old one."""
+    before = desk.left()
+    write_followed_backup(desk)
+    with following(desk) as follower:
+        with Writer(desk.lab) as writer:
+            writer.wait_for(10)
+            before_snapshot = writer.between(0)
+            revision = desk.take_snapshot()
+            writer.wait_for(10)
+            wait_until_shipped(desk)
+            desk.init()
+            plan = yaml.safe_load(desk.plan.read_text())
+            plan["spec"].setdefault("restore", {})["strategy"] = "new-directory"
+            desk.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
+            with desk.outage("run"):
+                desk.runbook("run", desk.plan, "--yes")
+            writer.wait_for(10)
+        old, new = writer.between(0, revision + BUMP // 2), writer.between(revision + BUMP // 2)
+        assert old & writer.between(revision + 1) <= writer.lost() <= old - before_snapshot
+        for host in desk.lab.nodes:
+            mounts = "crictl inspect $(crictl ps -q --name '^etcd$')"
+            used = desk.lab.exec(host.name, ["sh", "-c", mounts], check=True).stdout
+            assert f'"hostPath": "/var/lib/etcd-{desk.lines()[0]["run"]}"' in used
+        desk.judge("run")
+        assert follower.poll() is None, "the restore has ended the follower"
+        wait_until_shipped(desk)
+        with desk.outage("rollback"):
+            desk.runbook("rollback", "--discard-writes")
+        assert writer.lost() == new
+        NOTES.append(f"all {len(old)} writes to the old cluster are back, and the {len(new)} later ones are discarded")
+        desk.judge("rollback")
+        wait_until_shipped(desk)
+    desk.runbook("finish", "--yes")
+    assert desk.left() == before
+
+
+def test_extract(desk: RealDesk) -> None:
+    """A deleted namespace returns from the members' own data with kubectl: no snapshot, no outage, no other loss."""
+    api, shop, address, back = desk.api, unique("shop"), free_address(), desk.home / "back.yaml"
+    desk.init("member://freshest")
+    workloads.open_shop(api, shop, address)
+    with Writer(desk.lab) as elsewhere:
+        with Writer(desk.lab, into=shop) as writer:
+            writer.wait_for(20)
+        workloads.delete_namespace(api, shop)
+        volume = f"/api/v1/persistentvolumes/{shop}"
+        eventually("it is Released", lambda: "" if api.get(volume)["status"]["phase"] == "Released" else "not yet")
+        source = f"member://freshest?until=before-delete:namespace/{shop}"
+        done = desk.runbook("snapshot", "extract", source, "--plan", desk.plan, "--namespace", shop, "-o", back)
+        extracted = {(each["kind"], each["metadata"]["name"]) for each in yaml.safe_load_all(back.read_text()) if each}
+        assert not extracted & {("ConfigMap", "kube-root-ca.crt"), ("Endpoints", "web")}, "controllers make these"
+        api.kubectl("apply", "-f", str(back))
+        (frees,) = (line[line.index("kubectl patch") :] for line in done.stderr.splitlines() if "kubectl patch" in line)
+        api.kubectl(*shlex.split(frees)[1:])
+        workloads.wait_for_shop(api, shop)
+    assert_nothing_lost(elsewhere)
+    values = [{name: write.value for name, write in each.items()} for each in (writer.acknowledged, writer.stored())]
+    assert values[0].items() <= values[1].items()
+    inside = f"/api/v1/namespaces/{shop}"
+    assert api.get(f"{inside}/services/web")["spec"]["clusterIP"] == address
+    assert base64.b64decode(api.get(f"{inside}/secrets/password")["data"]["value"]) == b"sesame"
+    assert api.get(f"{inside}/persistentvolumeclaims/data-database-0")["spec"]["volumeName"] == shop
+    desk.seen, desk.over = desk.revision_shown(), datetime.datetime.now(datetime.UTC)
+    desk.judge("apply")
+    workloads.delete_namespace(api, shop)
