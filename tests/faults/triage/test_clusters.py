@@ -7,14 +7,15 @@ from pathlib import Path
 import pytest
 import yaml
 
-from runbook.lab.programs import cache_dir
 from tests.faults.triage.damage import do
 from tests.faults.triage.kit import Responder, Up
 from tests.lab.conftest import eventually
+from tests.real.building import program
+from tests.real.releases import DEFAULT
 
 TABLE = yaml.safe_load(Path(__file__).with_name("clusters.yaml").read_text())
 SAMPLE = "manifest-moved-away"
-KUBEADM = cache_dir() / "real/programs/kubeadm"
+KUBEADM = program(DEFAULT, "kubeadm")
 
 
 def install_kubeadm(desk: Responder) -> None:
