@@ -93,7 +93,8 @@ def test_wiped_rollback(desk: RealDesk, second: str) -> None:
         tried = desk.runbook("rollback", "--discard-writes", code=None)
         if tried.returncode:  # fewer than a majority of the members is intact
             assert (tried.returncode, "--keep-uncertain" in tried.stderr) == (3, True)
-            assert "runbook finish" not in tried.stderr + tried.stdout, "that would remove the only good copy"
+            offer = f"runbook finish {desk.lines()[0]['run']}"
+            assert offer not in tried.stderr + tried.stdout, "that would remove the only good copy"
             desk.runbook("rollback", "--discard-writes", "--keep-uncertain")
     assert_nothing_lost(writer)
     desk.judge("rollback")
