@@ -116,7 +116,7 @@ def test_survivor(desk: RealDesk) -> None:
     assert_nothing_lost(writer)
     desk.judge("run")
     desk.runbook("finish", "--yes")
-    assert [worker["host"] for worker in spec["workers"]] == [desk.lab.hosts[-1].ip]
+    assert spec["workers"] == [desk.lab.hosts[-1].ip]
     assert kubelet_of_worker(desk.lab) != kubelet, "the worker's kubelet was restarted"
 
 
@@ -125,12 +125,12 @@ def test_point_in_time(desk: RealDesk) -> None:
     lab, api, shop, office = desk.lab, desk.api, unique("shop"), unique("office")
     revoked = {"serviceaccount": "contractor", "rolebinding": "audit-access", "secret": "leaked-key"}
     api.apply(*workloads.within(office, *workloads.account("contractor", "audit-access"), secret("leaked-key", "x")))
+    workloads.start_job(lab, office, "stocktaking")
+    workloads.complete_job(lab, office, "stocktaking")
     lab.snapshot(desk.snapshot)
     with Writer(lab) as writer:
         workloads.open_shop(api, shop, free_address())
-        for job in ("stocktaking", "payroll"):
-            workloads.start_job(lab, office, job)
-        workloads.complete_job(lab, office, "stocktaking")
+        workloads.start_job(lab, office, "payroll")
         objects = workloads.uids(api, shop)
         deletion = workloads.delete_namespace(api, shop)
         workloads.complete_job(lab, office, "payroll")
