@@ -7,15 +7,13 @@ import os
 import secrets
 import shlex
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
 from runbook.backup.arguments import Source, Tell
-from runbook.backup.verify import Proof, naming, prove, reference_of
+from runbook.backup.verify import Proof, naming, prove, reference_of, select
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.text import size
-from runbook.snapshots import selection
 from runbook.snapshots.download import Coming, bring
 
 
@@ -27,7 +25,7 @@ def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:
     reference = reference_of(source)
     with naming(source.word, source.listing()):
         store = source.store(reference.place_url)
-        found = selection.find(store, reference, datetime.now(UTC), source.cluster)
+        found = select(store, reference, source.cluster, tell)
         file = into or Path(found.name.removesuffix(".age").removesuffix(".zst"))
         require_free(file)
         tell(f"fetching {found.name} from {store.url} ({size(found.size)}) to {file}")

@@ -11,6 +11,7 @@ from runbook.base.errors import NextStep
 from runbook.base.text import columns, duration, size, stamp, utc
 from runbook.model.cron import longest_gap
 from runbook.snapshots import catalogue
+from runbook.snapshots.choice_warnings import passed_over
 from runbook.snapshots.selection import aged
 
 
@@ -65,6 +66,8 @@ def _warnings(found: catalogue.Catalogue, at: Where, now: datetime) -> list[str]
         of = f" of {at.cluster}" if at.cluster else ""
         how = at.store.typed("verify", "NAME", at.word if at.backup else "")
         warnings.append(f"the store has no verified snapshot{of}; to verify one: {how}")
+    if newest and newest.sidecar and (later := found.suspects(newest.sidecar.cluster, newest.sidecar.taken)):
+        warnings.append(str(passed_over(later)))
     if at.backup and newest and newest.sidecar:
         most = 2 * longest_gap(at.backup.schedule.when)
         if (now - newest.sidecar.taken).total_seconds() > most:

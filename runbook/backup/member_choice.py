@@ -45,6 +45,8 @@ class Chosen:
     kubernetes: str
     fingerprints: Mapping[str, str]
     warnings: tuple[str, ...] = ()
+    prefix: str = static_pods.ETCD_PREFIX
+    """The API server's ``--etcd-prefix``."""
 
     @property
     def node(self) -> Node:
@@ -59,6 +61,7 @@ class _Heard:
     target: Target
     status: EndpointStatus | None = None
     kubernetes: str = ""
+    prefix: str = ""
     fingerprints: dict[str, str] = field(default_factory=dict)
     now: datetime | None = None
     why: str = ""
@@ -94,7 +97,8 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
     if best.now and abs(skew := (best.now - now).total_seconds()) > SKEW:
         how = f"{abs(skew):.0f} s {'ahead of' if skew > 0 else 'behind'}"
         warns.append(f"the clock of {best.target.name} is {how} this machine's clock")
-    return Chosen(best.target, best.status, best.kubernetes, best.fingerprints, tuple(warns))
+    prefix = next((h.prefix for h in (best, *heard) if h.prefix), static_pods.ETCD_PREFIX)
+    return Chosen(best.target, best.status, best.kubernetes, best.fingerprints, tuple(warns), prefix)
 
 
 def described(
@@ -105,7 +109,12 @@ def described(
     _free(backup, n, lock)
     found = _Heard(n)
     _certificates(found, certs)
-    return _kubernetes(facts.out.rpartition("api ")[2].strip()), found.fingerprints
+    return _kubernetes(_api_server(facts.out.rpartition("api ")[2].strip())), found.fingerprints
+
+
+def require_unlocked(backup: Backup, n: Target, ask: Callable[[Sequence[Command]], Sequence[Result]]) -> None:
+    """Raise HostLocked during a restore."""
+    _free(backup, n, ask(_questions(n)[:1])[0])
 
 
 def _last(heard: _Heard) -> tuple[bool, bool]:
@@ -168,7 +177,8 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
     _, facts, certs, status, health, tls, _, place = results
     lines = facts.out.splitlines()
     missing = [line.removeprefix("missing ") for line in lines if line.startswith("missing ")]
-    found.kubernetes = _kubernetes(next((line.removeprefix("api ") for line in lines if line.startswith("api ")), ""))
+    api = _api_server(next((line.removeprefix("api ") for line in lines if line.startswith("api ")), ""))
+    found.kubernetes, found.prefix = _kubernetes(api), api.etcd_prefix if api else ""
     path = target.node.paths.workspace
     loose = workspace.open_places(place, path)
     if loose is None:
@@ -188,13 +198,17 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
     return found
 
 
-def _kubernetes(text: str) -> str:
-    """Return the Kubernetes version from the image in the API server's manifest (base64), "" if unknown."""
+def _api_server(text: str) -> static_pods.StaticPod | None:
+    """Parse the API server's manifest, given in base64."""
     try:
-        image = static_pods.manifest(base64.b64decode(text, validate=True).decode()).image
+        return static_pods.manifest(base64.b64decode(text, validate=True).decode())
     except ValueError:  # invalid base64, UTF-8 or manifest
-        return ""
-    return version[1] if (version := re.search(r":(v\d+\.\d+\.\d+[\w.-]*)(@.*)?$", image)) else ""
+        return None
+
+
+def _kubernetes(api: static_pods.StaticPod | None) -> str:
+    """Return the Kubernetes version from the API server's image, "" if unknown."""
+    return version[1] if api and (version := re.search(r":(v\d+\.\d+\.\d+[\w.-]*)(@.*)?$", api.image)) else ""
 
 
 def _certificates(found: _Heard, result: Result) -> tuple[str, str]:

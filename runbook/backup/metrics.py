@@ -5,9 +5,11 @@ The file is read back before it is written, because the time of the last success
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from pathlib import Path
 
+from runbook.model.backup_plan import Backup
 from runbook.view.textfile import Textfile
 
 PREFIX = "runbook_snapshot_"
@@ -15,7 +17,8 @@ _SUCCESS, _AGE = "last_success_timestamp_seconds", "age_seconds"
 KNOWN = {
     "last_run_timestamp_seconds": "Time of the last attempt to take a snapshot.",
     "last_run_success": "1 if the last attempt stored and verified a snapshot, else 0.",
-    _SUCCESS: "Time when the newest stored snapshot was taken.",
+    _SUCCESS: "Time when the newest stored snapshot was taken. A suspect snapshot does not count.",
+    "suspect": "1 if the last stored snapshot is of an empty or foreign cluster, else 0.",
     _AGE: "Age of the newest verified snapshot when this file was written. It does not grow between two runs, so an "
     f"alert uses time() - {PREFIX}{_SUCCESS}.",
     "verified_timestamp_seconds": "Time when a snapshot was last read completely and verified.",
@@ -40,3 +43,15 @@ def write(directory: Path, cluster: str, values: Mapping[str, float], now: float
     if _SUCCESS in known:
         known[_AGE] = round(now - known[_SUCCESS], 3)
     _METRICS.write(path, cluster, known)
+
+
+def record(backup: Backup, values: Mapping[str, float]) -> list[str]:
+    """Write the values if the plan asks for metrics. Return a warning if that fails."""
+    try:
+        if backup.metrics:
+            write(backup.metrics, backup.name, values, time.time())
+    except OSError as error:
+        return [
+            f"cannot write metrics to {backup.metrics} (spec.metrics), so alerts do not see this run: {error.strerror}"
+        ]
+    return []

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator, Sequence
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
@@ -17,7 +16,7 @@ from runbook.model.plan import Plan
 from runbook.model.snapshot_url import SEALED
 from runbook.model.step import Binding, Target
 from runbook.planfile import load as planfile
-from runbook.snapshots import scratch, selection
+from runbook.snapshots import scratch
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.integrity import inspect_file
 from runbook.snapshots.format.trailer import NotASnapshot
@@ -63,7 +62,7 @@ def _snapshot(source: Source, held: contextlib.ExitStack) -> tuple[str, Path]:
     if "://" in name or name.endswith(SEALED):
         reference = verify.reference_of(source)
         store = source.store(reference.place_url)
-        found = selection.find(store, reference, datetime.now(UTC), source.cluster)
+        found = verify.select(store, reference, source.cluster, source.tell)
         name, path = found.name, held.enter_context(verify.opened(store, found, source.identities, source.tell))
     if not inspect_file(path, allow_missing_trailer=True, shown=name).has_trailer:
         source.tell(f"warning: {name} has no checksum at its end, so damage may go unnoticed")

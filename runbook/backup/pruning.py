@@ -42,19 +42,17 @@ class Pruning:
 def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
     """Decide which snapshots of this cluster to keep. Other clusters in the same store have their own plans.
 
-    A snapshot with any problem is kept: a person must decide.
+    A snapshot with any problem is kept: a person must decide. Only suspect ones expire, or they would fill the store.
     """
     own = [i for i in found.items if i.sidecar and i.sidecar.cluster == cluster]
-    taken = [Taken(i.name, i.sidecar.taken, i.good) for i in own if i.sidecar and not i.why]
+    taken = [Taken(i.name, i.sidecar.taken, i.good, i.suspect) for i in own if i.sidecar and (i.suspect or not i.why)]
     why = reasons(taken, keep, now)
     if (base := found.followed(cluster)) and base.name in why:
         end = found.logs[base.name][-1].at
         # After the loss of a cluster, its log stays the newest data for however long the outage lasts.
         if now - end < ACTIVE or not any(t.verified and t.at and t.at > end for t in taken):
             why[base.name].append("base of the followed log")
-    verdicts = [
-        Verdict(i.name, i.entry.size, i.sidecar.at, (i.why,) if i.why else tuple(why[i.name])) for i in own if i.sidecar
-    ]
+    verdicts = [Verdict(i.name, i.entry.size, i.sidecar.at, tuple(why.get(i.name, [i.why]))) for i in own if i.sidecar]
     orphans = tuple(s.name for s in found.orphans if s.cluster == cluster)
     goes = tuple(v for v in verdicts if not v.why)
     stay = {i.name for i in found.items} - {v.name for v in goes}

@@ -8,25 +8,41 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import quote
 
+from runbook.backup import metrics
 from runbook.backup.arguments import Tell, Where, told
 from runbook.backup.origin import Origin
+from runbook.backup.suspicion import Baseline
 from runbook.backup.verify import PIECE, Proof, _sidecar_of, naming, prove
 from runbook.base.text import size
 from runbook.checks.preflight.data_loss import taken
 from runbook.model.plan import Place
 from runbook.model.snapshot_url import about
-from runbook.snapshots import upload
+from runbook.snapshots import catalogue, upload
 from runbook.snapshots.format.trailer import NotASnapshot
 from runbook.snapshots.sidecar import Sidecar
 from runbook.snapshots.signing_key import load_key
 
 
-def push(file: Path, at: Where, cluster: str, recipients: Sequence[str], known: Origin, tell: Tell) -> Sidecar:
-    """Verify a plain local snapshot and store it. Raises RunbookError, and then leaves nothing in the store."""
+def push(
+    file: Path,
+    at: Where,
+    cluster: str,
+    recipients: Sequence[str],
+    known: Origin,
+    tell: Tell,
+    *,
+    new_cluster: bool = False,
+) -> tuple[Sidecar, list[str]]:
+    """Verify a plain local snapshot and store it; with ``new_cluster`` never as suspect. Return it, and warnings.
+
+    Raises RunbookError, and then leaves nothing in the store.
+    """
     backup = at.backup
     name = backup.name if backup else cluster
     with told([at.typed("list")]):
         at.store.trial()
+        listed = catalogue.read(at.store, datetime.now(UTC))
+    baseline = Baseline() if new_cluster else Baseline.of(listed, name)
     with naming(str(file), about("list", Place(f"file://{quote(str(file.absolute().parent))}"))):
         proof = prove(file, str(file), _sidecar_of(file))
     tell(f"{file}: intact, {size(proof.facts.size)}, revision {proof.facts.revision}; storing it in {at.store.url}")
@@ -38,13 +54,20 @@ def push(file: Path, at: Where, cluster: str, recipients: Sequence[str], known: 
         etcd=known.etcd,
         member=known.member,
         fingerprints=dict(known.fingerprints),
+        identity=proof.content.identity,
     )
+    facts = baseline.judged(facts)
     key = load_key(backup.sign) if backup and backup.sign else None
     keys = backup.recipients if backup else tuple(recipients)
     with told([at.typed("list")]):
-        return upload.ship(
+        made = upload.ship(
             at.store, _pieces(file, proof), facts, keys, compress=backup.compress if backup else True, sign=key
         )
+    warnings = [baseline.warning(made)] if made.suspect else []
+    # An old snapshot that is good says nothing about the cluster as it is now, so it does not end the alert.
+    if backup and (made.suspect or new_cluster or not listed.suspects(name, made.taken)):
+        warnings += metrics.record(backup, {"suspect": float(bool(made.suspect))})
+    return made, warnings
 
 
 def _pieces(file: Path, proof: Proof) -> Iterator[bytes]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
@@ -12,20 +12,23 @@ from runbook.backup import metrics, pruning
 from runbook.backup.capture import Order, Taking
 from runbook.backup.etcd_tools import Tool, brought
 from runbook.backup.member_choice import Chosen, choose, targets
+from runbook.backup.suspicion import Baseline
 from runbook.base import untrusted
 from runbook.base.errors import Refused
 from runbook.base.text import size
 from runbook.checks.words import script
 from runbook.cluster import etcd, key_listing
+from runbook.cluster.identity import Identity
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.connection import Link
 from runbook.hosts.fleet import connect
 from runbook.model.backup_plan import Backup
-from runbook.model.step import Result
+from runbook.model.step import Command, Result
 from runbook.model.transport import Claim
 from runbook.snapshots import catalogue, upload
+from runbook.snapshots.format import identity_keys
 from runbook.snapshots.format.content import named
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.sidecar import Sidecar, cluster_of
@@ -49,8 +52,8 @@ class Saved:
     warnings: tuple[str, ...]
 
 
-def save(backup: Backup, tell: Tell) -> Saved:
-    """Take, verify, encrypt, store and prune.
+def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
+    """Take, verify, encrypt, store and prune. With ``new_cluster``, the snapshot is never suspect.
 
     Raises RunbookError, StoreTrouble, NotASnapshot, NoKey, and then leaves nothing behind.
     """
@@ -63,6 +66,7 @@ def save(backup: Backup, tell: Tell) -> Saved:
         store = open_store(backup.store, backup.hosts, tell)
         wrong = clock(store, backup.name, at)
         store.trial()
+        baseline = Baseline() if new_cluster else Baseline.read(store, backup.name)
         warnings += [wrong] if wrong else []
         enter_lab(backup.hosts)
         hosts = connect(targets(backup), Claim(0))
@@ -76,16 +80,17 @@ def save(backup: Backup, tell: Tell) -> Saved:
         tell(f"saving on {chosen.target.name} ({chosen.node.host}): {about}")
         if bring:
             tell(f"uploading {' and '.join(t.name for t in bring)} from {backup.hosts.tools.upload}")
-        sidecar, uncounted = _taken(backup, store, chosen, bring, at, tell)
-        warnings += [uncounted] if uncounted else []
+        sidecar, unread = _taken(backup, store, baseline, chosen, bring, at, tell)
+        warnings += unread
+        warnings += [baseline.warning(sidecar)] if sidecar.suspect else []
         values |= _success(sidecar, time.monotonic() - began)
         pruned = [] if wrong else _pruned(backup, store, tell, warnings)
     except BaseException:
-        _measured(backup, values, warnings)
+        warnings += metrics.record(backup, values)
         for text in warnings:  # the error does not include the warnings
             tell(f"warning: {text}")
         raise
-    _measured(backup, values, warnings)
+    warnings += metrics.record(backup, values)
     return Saved(sidecar, time.monotonic() - began, tuple(pruned), tuple(warnings))
 
 
@@ -104,16 +109,16 @@ def clock(store: Store, cluster: str, now: datetime) -> str:
 
 
 def _taken(
-    backup: Backup, store: Store, chosen: Chosen, bring: tuple[Tool, ...], at: datetime, tell: Tell
-) -> tuple[Sidecar, str]:
-    """Return the stored snapshot's sidecar, and why its objects could not be counted ("" if they were)."""
+    backup: Backup, store: Store, baseline: Baseline, chosen: Chosen, bring: tuple[Tool, ...], at: datetime, tell: Tell
+) -> tuple[Sidecar, list[str]]:
+    """Return the stored snapshot's sidecar, and warnings about what could not be read."""
     key = load_key(backup.sign) if backup.sign else None
     order = Order(chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, bring)
     with Taking(Link(Address.of(chosen.target)), order) as taking:
         taking.save()
         status = _status(taking.status, chosen)
         tell(f"storing {size(taking.size)} at revision {status.revision} in {store.url}")
-        kinds = beside(lambda: _kinds(chosen, taking.tool("etcdctl"), status.revision))
+        reading = beside(lambda: _content(chosen, taking.tool("etcdctl"), status.revision))
         facts = upload.Facts(
             cluster=backup.name,
             at=at,
@@ -124,11 +129,17 @@ def _taken(
             cluster_id=f"{chosen.status.cluster_id:x}",
             fingerprints=dict(chosen.fingerprints),
         )
-        counted = lambda: replace(facts, kinds=kinds.result()[0])  # noqa: E731 # known after the upload
+
+        def completed() -> upload.Facts:
+            identity, kinds, uncounted = reading.result()
+            return baseline.judged(replace(facts, kinds=kinds, identity=identity), counted=not uncounted)
+
         sidecar = upload.ship(
-            store, taking.pieces(), facts, backup.recipients, compress=backup.compress, late=counted, sign=key
+            store, taking.pieces(), facts, backup.recipients, compress=backup.compress, late=completed, sign=key
         )
-        return sidecar, kinds.result()[1]
+    identity, _, uncounted = reading.result()
+    unknown = f"etcd on {chosen.target.name} did not say which Kubernetes cluster it holds"
+    return sidecar, [text for text in (uncounted, "" if identity else unknown) if text]
 
 
 def _status(text: str, chosen: Chosen) -> etcd.SnapshotStatus:
@@ -150,8 +161,8 @@ def _status(text: str, chosen: Chosen) -> etcd.SnapshotStatus:
     )
 
 
-def _kinds(chosen: Chosen, program: str, revision: int) -> tuple[dict[str, int], str]:
-    """Return the number of objects by kind at that revision, or why they could not be counted."""
+def _content(chosen: Chosen, program: str, revision: int) -> tuple[Identity | None, dict[str, int], str]:
+    """Ask the member for the cluster's identity and for :func:`_kinds`, both at the snapshot's revision."""
     n = chosen.target
     paths, url = n.node.paths, n.node.client_urls[0]
     etcdctl = (
@@ -160,12 +171,21 @@ def _kinds(chosen: Chosen, program: str, revision: int) -> tuple[dict[str, int],
         f"--cert={paths.etcd_cert}",
         f"--key={paths.etcd_key}",
     )
+    gets = [
+        Command((*etcdctl, f"--endpoints={url}", *words), changes=False)
+        for words in identity_keys.questions(chosen.prefix, revision)
+    ]
     ask = script(key_listing.LIST, url, "", str(LISTING), str(revision), "all", *etcdctl, timeout=LISTING + 30)
     link = Link(Address.of(n))
     try:
-        result: Result = remote_command.ask(link, [replace(ask, large=True)])[0]
+        *got, listing = remote_command.ask(link, [*gets, replace(ask, large=True)])
     finally:
         link.drop()
+    return (identity_keys.answered(got), *_kinds(listing))
+
+
+def _kinds(result: Result) -> tuple[dict[str, int], str]:
+    """Return the number of objects by kind, or why they could not be counted."""
     listed, why = key_listing.lines(result)
     ended = listed[-1].split() if listed else []
     if ended[:1] != ["page"] or ended[3:4] != ["end"]:
@@ -191,8 +211,12 @@ def _pruned(backup: Backup, store: Store, tell: Tell, warnings: list[str]) -> li
 
 
 def _success(sidecar: Sidecar, seconds: float) -> dict[str, float]:
+    """A suspect snapshot leaves the figures of the newest good one, so that the alert on its age fires too."""
+    if sidecar.suspect:
+        return {"last_run_success": 1, "suspect": 1}
     return {
         "last_run_success": 1,
+        "suspect": 0,
         "last_success_timestamp_seconds": sidecar.taken.timestamp(),
         "verified_timestamp_seconds": datetime.fromisoformat(sidecar.verified).timestamp(),
         "size_bytes": sidecar.size,
@@ -200,15 +224,3 @@ def _success(sidecar: Sidecar, seconds: float) -> dict[str, float]:
         "revision": sidecar.revision,
         "duration_seconds": seconds,
     }
-
-
-def _measured(backup: Backup, values: Mapping[str, float], warnings: list[str]) -> None:
-    """Write the run's metrics, also after a failure."""
-    if backup.metrics is None:
-        return
-    try:
-        metrics.write(backup.metrics, backup.name, values, time.time())
-    except OSError as error:
-        warnings.append(
-            f"cannot write metrics to {backup.metrics} (spec.metrics), so alerts do not see this run: {error.strerror}"
-        )

@@ -21,7 +21,7 @@ from runbook.base.text import size
 from runbook.model.snapshot_url import SEALED, Reference, about, parse_reference
 from runbook.planfile.locations import store_url
 from runbook.runs.directory import state_dir
-from runbook.snapshots import selection, upload
+from runbook.snapshots import choice_warnings, selection, upload
 from runbook.snapshots.download import Coming, bring
 from runbook.snapshots.format import reader
 from runbook.snapshots.format.bolt import NotBolt
@@ -118,7 +118,7 @@ def verify(source: Source, tell: Tell) -> Proof:
     reference = reference_of(source)
     with naming(word, source.listing()):
         store = source.store(reference.place_url)
-        found = selection.find(store, reference, datetime.now(UTC), source.cluster)
+        found = select(store, reference, source.cluster, tell)
         try:
             with opened(store, found, source.identities, tell) as path:
                 proof = prove(path, found.name, found.sidecar)
@@ -128,6 +128,14 @@ def verify(source: Source, tell: Tell) -> Proof:
             raise
     _noted(store, found, upload.rfc3339(datetime.now(UTC)), "", tell)
     return proof
+
+
+def select(store: Store, reference: Reference, cluster: str, tell: Tell) -> selection.Found:
+    """Find the requested snapshot, and warn if it may not be what the user expects. Raises StoreTrouble."""
+    found = selection.find(store, reference, datetime.now(UTC), cluster)
+    for warning in choice_warnings.about(store, reference, found):
+        tell(f"warning: {warning}")
+    return found
 
 
 _DAMAGE = ("empty", "truncated", "altered", "no-trailer", "trailer", "not-bolt", "bolt", "sha256")

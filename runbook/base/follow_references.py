@@ -9,8 +9,12 @@ FOLLOW: Mapping[str, tuple[str, str]] = {
         "The log has every Secret that is written, so it is only shipped encrypted.",
         "Create a key with `age-keygen`, and add its public key to `spec.encrypt.recipients`.",
     ),
+    "snapshot-suspect": (
+        "The snapshot was stored, but it is of an empty cluster, of another cluster, or of an etcd without Kubernetes.",
+        "If the cluster has lost its data, run `runbook triage`. If it was replaced, push once with `--new-cluster`.",
+    ),
     "follow-other-history": (
-        "The cluster has started again empty, or at a lower revision. A new base would hide the data in the store.",
+        "The cluster is empty, is another one, or has lost revisions. A new base would hide the data in the store.",
         "Restore from `STORE?latest`. If the cluster is as it should be, run `snapshot follow --once --new-base`.",
     ),
     "follow-store-on-host": (

@@ -1,16 +1,154 @@
-"""Tell a Kubernetes cluster's data from that of an etcd which has started on an empty disk. Pure.
+"""Tell a Kubernetes cluster's data from an empty cluster's, another cluster's, and an etcd's without Kubernetes. Pure.
 
 A member that has lost its data starts a new cluster if its manifest lists no other member. That is so on kubeadm's
 first node, and on every node after `kubeadm upgrade`. The new cluster is healthy and has the old IDs, and an API server
 fills it with its own objects within seconds. Only kubeadm writes its ConfigMap, so that is what the new cluster lacks.
+
+etcd's figures cannot identify a cluster: a restore changes its ID and may lower its revision, while an empty cluster
+keeps the ID and in time passes any revision. The UID of the namespace kube-system can. The first API server creates
+that namespace, none lets it be deleted, and a restore keeps it.
 """
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import IntEnum
+
 KUBEADM_CONFIG = "/configmaps/kube-system/kubeadm-config"
 """The end of the ConfigMap's key. The API server's ``--etcd-prefix`` comes before it."""
+KUBE_SYSTEM = "/namespaces/kube-system"
+"""The end of the namespace's key."""
+
+EMPTY, OTHER, NOT_KUBERNETES, UNIDENTIFIED = "empty-cluster", "other-cluster", "not-kubernetes", "unidentified"
+"""The results of :func:`mismatch`. Sidecars store them."""
+_DESCRIPTIONS = {
+    EMPTY: "a cluster that has started again empty",
+    OTHER: "another Kubernetes cluster",
+    NOT_KUBERNETES: "an etcd without Kubernetes objects",
+    UNIDENTIFIED: "an etcd that is at a lower revision, and did not say which cluster it holds",
+}
+_INSTALLED = ("deployments", "daemonsets", "statefulsets", "secrets", "persistentvolumes")
+"""Kinds that no API server, controller or kubelet creates in an empty cluster."""
+_SHORT_LIVED = ("events", "leases", "masterleases", "other")
+_SKEW = 60
+"""Seconds by which an API server's clock may be ahead of the clock that dates a snapshot."""
+
+
+@dataclass(frozen=True)
+class Identity:
+    """Whether the data has the namespace kube-system and kubeadm's ConfigMap.
+
+    ``uid`` and ``created`` (seconds since 1970) are the namespace's. They are "" and 0 if it is missing or encrypted.
+    """
+
+    kube_system: bool = False
+    kubeadm_config: bool = False
+    uid: str = ""
+    created: int = 0
+
+
+class Stage(IntEnum):
+    """How much of a cluster the data has."""
+
+    NO_KUBERNETES = 0
+    EMPTY = 1
+    SET_UP = 2
+
+
+@dataclass(frozen=True)
+class Profile:
+    """What is known about a snapshot or a running etcd; None is unknown.
+
+    ``kinds`` counts the objects, ``fingerprints`` are the CAs' by file, and ``taken`` is in seconds since 1970.
+    """
+
+    identity: Identity | None = None
+    kinds: Mapping[str, int] | None = None
+    fingerprints: Mapping[str, str] = field(default_factory=dict)
+    taken: float | None = None
+    revision: int = 0
+
+    @property
+    def stage(self) -> Stage | None:
+        """A cluster whose kubeadm-config was deleted, or that kubeadm did not make, is set up if it has workloads."""
+        own = self.identity or Identity()
+        if own.kubeadm_config or any((self.kinds or {}).get(kind) for kind in _INSTALLED):
+            return Stage.SET_UP
+        if self.kinds is None:
+            return None
+        return Stage.EMPTY if own.kube_system or set(self.kinds) - {"other"} else Stage.NO_KUBERNETES
 
 
 def is_kubeadm_config(key: bytes) -> bool:
     """Return True for the key that shows that kubeadm has set this cluster up."""
     return key.endswith(KUBEADM_CONFIG.encode())
+
+
+def is_same(one: Identity | None, other: Identity | None) -> bool:
+    """Return True if both are proven to be the same Kubernetes cluster."""
+    return bool(one and other and one.uid and one.uid == other.uid)
+
+
+def mismatch(new: Profile, known: Profile) -> str:
+    """Return why ``new`` is not the ``known`` cluster's data, or "" if nothing shows that.
+
+    Data is never a mismatch if it has more of a cluster than the known data, because it hides nothing.
+    """
+    if is_same(new.identity, known.identity):
+        return ""
+    if new.stage is not None and known.stage is not None and new.stage != known.stage:
+        if new.stage > known.stage:
+            return ""
+        return EMPTY if new.stage is Stage.EMPTY else NOT_KUBERNETES
+    if _is_another(new, known):
+        return EMPTY if new.stage is Stage.EMPTY else OTHER
+    if new.identity is None and new.kinds is None:
+        return UNIDENTIFIED if new.revision < known.revision else ""
+    return EMPTY if _has_lost_its_objects(new, known) else ""
+
+
+def running_mismatch(running: Identity, known: Profile | None) -> str:
+    """Like :func:`mismatch`, for a running etcd whose objects were not counted. ``known`` may be None.
+
+    Without kubeadm's ConfigMap it counts as empty, unless the known data is of a cluster that was set up, and is either
+    the same cluster or has no such ConfigMap either.
+    """
+    if known is None or known.identity is None or known.stage is not Stage.SET_UP:
+        return "" if running.kubeadm_config else EMPTY
+    if not running.kubeadm_config and known.identity.kubeadm_config and not is_same(running, known.identity):
+        return EMPTY
+    return mismatch(Profile(running), known)
+
+
+def _is_another(new: Profile, known: Profile) -> bool:
+    """Without two UIDs to compare, a cluster is another if it is younger than the known data, or shares no CA."""
+    own = new.identity or Identity()
+    if own.uid and known.identity and known.identity.uid:
+        return own.uid != known.identity.uid
+    if known.taken is not None and own.created > known.taken + (_SKEW if own.kubeadm_config else 0):
+        return True
+    files = new.fingerprints.keys() & known.fingerprints.keys()
+    return bool(files) and all(new.fingerprints[file] != known.fingerprints[file] for file in files)
+
+
+def _has_lost_its_objects(new: Profile, known: Profile) -> bool:
+    """Recognise an empty cluster that has no readable UID, and to which clients have already written."""
+    own = new.identity or Identity()
+    if own.kubeadm_config or own.uid or known.stage is not Stage.SET_UP:
+        return False
+    if new.identity and not own.kube_system:
+        if known.identity:
+            return known.identity.kube_system or known.identity.kubeadm_config
+        if new.kinds is not None and known.kinds and known.kinds.get("namespaces") and not new.kinds.get("namespaces"):
+            return True
+    return new.kinds is not None and 2 * _lasting(new.kinds) < _lasting(known.kinds or {})
+
+
+def _lasting(kinds: Mapping[str, int]) -> int:
+    return sum(count for kind, count in kinds.items() if kind not in _SHORT_LIVED)
+
+
+def described(reason: str) -> str:
+    """Return a result of :func:`mismatch` as a noun phrase. A later release may have stored a reason of its own."""
+    return _DESCRIPTIONS.get(reason, f"a doubtful source ({reason[:40]!r})")

@@ -18,6 +18,8 @@ __all__ = ["COMPONENTS", "Container", "Mount", "StaticPod", "manifest"]
 
 COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 """The programs of kubeadm's static pods."""
+ETCD_PREFIX = "/registry"
+"""The default of the API server's ``--etcd-prefix``."""
 YES = ("true", "yes", "on", "y")
 """How YAML writes true, in lower case."""
 SHELLS = ("sh", "bash", "ash", "dash", "ksh", "zsh", "busybox", "hush")
@@ -219,6 +221,11 @@ class StaticPod:
         """The host directory of ``--wal-dir``; "" if the flag is missing, None if its mount is."""
         path = self.flag("wal-dir")
         return self.on_host(path) if path else ""
+
+    @property
+    def etcd_prefix(self) -> str:
+        """The prefix of an API server's keys in etcd, without a slash at its end."""
+        return self.flag("etcd-prefix", ETCD_PREFIX).rstrip("/")
 
     @property
     def user(self) -> int | None:

@@ -12,6 +12,7 @@ from typing import IO, Any
 from runbook.base.age_keys import IDENTITY, NoKey, identities_of
 from runbook.base.errors import Refused, UsageError
 from runbook.base.text import duration, size, utc
+from runbook.cluster.identity import described
 from runbook.drill.record import Record
 from runbook.model.drill_plan import Drill
 from runbook.model.snapshot_url import Reference
@@ -168,6 +169,8 @@ def _accepted(drill: Drill, store: Store, name: str, record: Record) -> Found:
         stored = next((entry.size for entry in store.entries() if entry.name == found.name), 0)
         if stored < found.size:
             raise Refused(f"{found.name} has {stored} of {found.size} bytes", reference="snapshot-truncated")
+        if sidecar.suspect:
+            record.note("suspect", "warned", f"{found.name} is a snapshot of {described(sidecar.suspect)}")
         if sidecar.damaged:
             raise Refused(f"{found.name} is marked as damaged: {sidecar.damaged}", reference="snapshot-invalid")
     return found
@@ -180,14 +183,16 @@ def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
     """
     listed = catalogue.read(store, record.began)
     every = [*(item.sidecar for item in listed.items if item.sidecar), *listed.orphans]
-    own = [one for one in every if (one.verified or one.damaged) and drill.name in ("", one.cluster)]
+    own = [
+        one for one in every if (one.verified or one.damaged) and not one.suspect and drill.name in ("", one.cluster)
+    ]
     if len({one.cluster for one in own}) != 1:
         return []
     own.sort(key=lambda one: (one.taken, one.name), reverse=True)
     newer = [item for item in listed.items if cluster_of(item.name) == own[0].cluster and item.name > own[0].name]
     if newer:
         item = max(newer, key=lambda item: item.name)
-        broken = item.why and record.began - item.entry.at > UPLOAD
+        broken = item.why and not item.suspect and record.began - item.entry.at > UPLOAD
         record.note("newer", "failed" if broken else "warned", f"{item.name} is newer: {item.why or 'not verified'}")
     return own
 

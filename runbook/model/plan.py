@@ -134,6 +134,18 @@ class Recovery:
 
 
 @dataclass(frozen=True)
+class ChoiceWarning:
+    """Why the snapshot that a store's URL selects may not be the one that the responder wants, and what to do."""
+
+    id: str
+    saw: str
+    do: str
+
+    def __str__(self) -> str:
+        return f"{self.saw}; {self.do}"
+
+
+@dataclass(frozen=True)
 class Snapshot:
     """The snapshot to restore. ``path`` is on ``node`` for ``host://NODE/path``, else on the responder's machine.
 
@@ -162,6 +174,8 @@ class Snapshot:
     """The snapshot to which the log is applied. The plan's checksum, store and keys belong to it."""
     account: str = ""
     """Once the snapshot is built: ``runbook.snapshots.recovery.account.Account`` as JSON."""
+    warnings: tuple[ChoiceWarning, ...] = ()
+    """Once the snapshot is selected from a store."""
 
     @property
     def supplied(self) -> bool:
@@ -187,7 +201,9 @@ class Snapshot:
 
     def as_written(self) -> Snapshot:
         """Return the snapshot as the plan describes it, before anything was fetched."""
-        return replace(self, path=NOWHERE, name="", trouble="", fingerprints=(), account="") if self.supplied else self
+        if not self.supplied:
+            return self
+        return replace(self, path=NOWHERE, name="", trouble="", fingerprints=(), account="", warnings=())
 
 
 NOWHERE = Path("/dev/null/not-fetched")
@@ -297,7 +313,7 @@ class Plan:
             del plain["strategy"]
         if (recovery := plain["snapshot"]["recovery"]) and not recovery["member_dir"]:
             del recovery["member_dir"]
-        for key in ("signed_by", "recovery", "base", "account"):
+        for key in ("signed_by", "recovery", "base", "account", "warnings"):
             if not plain["snapshot"][key]:
                 del plain["snapshot"][key]
         return hashlib.sha256(json.dumps(plain, sort_keys=True).encode()).hexdigest()

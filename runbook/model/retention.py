@@ -3,6 +3,8 @@
 The newest ``last`` snapshots are kept, and the newest one of each of the newest ``hourly`` hours that have any;
 likewise by day, ISO week and month, all in UTC. The newest verified snapshot is always kept, because a restore starts
 from one. Snapshots with an unknown or future time are kept too: a clock was wrong, so their age is unknown.
+
+Suspect snapshots take no place from the others. They stay for as long as they would if they were not suspect.
 """
 
 from __future__ import annotations
@@ -39,6 +41,7 @@ class Taken:
     name: str
     at: datetime | None
     verified: bool = False
+    suspect: bool = False
 
 
 _TIERS: Mapping[str, Callable[[datetime], object]] = {
@@ -51,6 +54,12 @@ _TIERS: Mapping[str, Callable[[datetime], object]] = {
 
 def reasons(taken: Sequence[Taken], keep: Keep, now: datetime) -> dict[str, list[str]]:
     """Return the reasons to keep each snapshot, by name, in the given order. Without a reason it may be deleted."""
+    among_all = _reasons(taken, keep, now)
+    among_good = _reasons([t for t in taken if not t.suspect], keep, now)
+    return {t.name: among_good.get(t.name, ["suspect", *among_all[t.name]] if among_all[t.name] else []) for t in taken}
+
+
+def _reasons(taken: Sequence[Taken], keep: Keep, now: datetime) -> dict[str, list[str]]:
     why: dict[str, list[str]] = {t.name: [] for t in taken}
     dated = [(t.at.astimezone(UTC), t) for t in taken if t.at is not None and t.at <= now]
     dated.sort(key=lambda pair: (pair[0], pair[1].name), reverse=True)

@@ -24,14 +24,14 @@ from runbook.base.text import size, utc
 from runbook.guidance import next_steps
 from runbook.hosts.connecting import missing_files
 from runbook.hosts.upload import SourceTrouble
-from runbook.model.plan import Place, Plan, Recovery, Snapshot
+from runbook.model.plan import ChoiceWarning, Place, Plan, Recovery, Snapshot
 from runbook.model.snapshot_url import Reference, about, is_reference, parse_reference
 from runbook.model.states import FINISHED
 from runbook.model.step import Binding
 from runbook.restore import recovered_snapshot
 from runbook.runs import directory as runs
 from runbook.runs.run_state import FOUND, RECOVERED
-from runbook.snapshots import catalogue, scratch
+from runbook.snapshots import catalogue, choice_warnings, scratch
 from runbook.snapshots.download import Coming, bring
 from runbook.snapshots.followed import restoring
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_source
@@ -66,11 +66,21 @@ def located(plan: Plan, again: str, stream: TextIO) -> Plan:
     if source.store is None or source.name:
         return plan
     with _refusing(again):
-        found = _found(_open(plan), plan)
+        store = _open(plan)
+        found = _found(store, plan)
+        warnings = _warnings(store, source, found)
     with contextlib.suppress(OSError):
         stream.write(f"{source.source} selects {found.name}: {_described(found)}\n")
+        stream.writelines(f"warning: {warning}\n" for warning in warnings)
         stream.flush()
-    return replace(plan, snapshot=replace(source, name=found.name, fingerprints=_fingerprints(found)))
+    chosen = replace(source, name=found.name, fingerprints=_fingerprints(found), warnings=warnings)
+    return replace(plan, snapshot=chosen)
+
+
+def _warnings(store: Store, source: Snapshot, found: Found) -> tuple[ChoiceWarning, ...]:
+    """Return the warnings of the selection, which may have been made earlier. Raises _Amiss."""
+    with _told(_place(source)):
+        return source.warnings or tuple(choice_warnings.about(store, parse_reference(source.source), found))
 
 
 def _fingerprints(found: Found) -> tuple[tuple[str, str], ...]:
@@ -328,6 +338,7 @@ def _fetched(plan: Plan, held: contextlib.ExitStack, stream: TextIO | None, boun
     with _told(source.store, found.name, opened):
         file, path = held.enter_context(scratch.held(found.plain_size, runs.state_dir))
         mine = replace(source, path=path, name=found.name, fingerprints=_fingerprints(found))
+        mine = replace(mine, warnings=_warnings(store, source, found))
         with waiting.told(stream, lambda: str(coming)) if stream else contextlib.nullcontext():
             bring(store, found, identities, file, str(path.parent), coming)
             facts = inspect_source(mine)

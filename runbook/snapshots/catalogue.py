@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 
+from runbook.cluster.identity import described
 from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, NoSidecar, Sidecar, base_of, is_name
 from runbook.snapshots.stores.base import Entry, NotThere, Store
 
@@ -21,12 +22,14 @@ class Item:
     """A file in a store that is, or may be, a snapshot.
 
     ``why`` describes the problem with it, "" if there is no problem. ``ahead``: the problem is a date in the future.
+    ``suspect``: the only problem is that the snapshot is of an empty or foreign cluster.
     """
 
     entry: Entry
     sidecar: Sidecar | None = None
     why: str = ""
     ahead: bool = False
+    suspect: bool = False
 
     @property
     def name(self) -> str:
@@ -58,6 +61,11 @@ class Catalogue:
         own = [(i.sidecar, i) for i in self.items if i.sidecar and i.name in self.logs and not i.ahead]
         own.sort(key=lambda pair: (pair[0].taken, pair[0].revision, pair[0].name), reverse=True)
         return next((item for sidecar, item in own if sidecar.cluster == cluster), None)
+
+    def suspects(self, cluster: str, since: datetime | None) -> list[Sidecar]:
+        """Return the suspect snapshots of ``cluster`` ("": of any) that were taken since a time, newest first."""
+        own = (i.sidecar for i in self.items if i.suspect and i.sidecar and cluster in ("", i.sidecar.cluster))
+        return [sidecar for sidecar in own if since is None or sidecar.taken >= since]
 
     def newest(self, cluster: str = "") -> Item | None:
         """Return the newest good snapshot of ``cluster`` ("": of any cluster), or None."""
@@ -105,6 +113,8 @@ def _item(store: Store, entry: Entry, octets: int | None, now: datetime) -> Item
         return Item(entry, None, f"invalid sidecar file: {error}")
     if wrong := _wrong(entry, sidecar):
         return Item(entry, sidecar, wrong)
+    if sidecar.suspect:
+        return Item(entry, sidecar, f"suspect: a snapshot of {described(sidecar.suspect)}", suspect=True)
     ahead = sidecar.taken > now + AHEAD
     return Item(entry, sidecar, f"dated in the future ({sidecar.at}): a clock is wrong" if ahead else "", ahead)
 

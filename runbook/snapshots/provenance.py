@@ -15,8 +15,12 @@ SIGNED = ("at", "cluster", "cluster_id", "fingerprints", "name", "revision", "sh
 
 
 def payload(sidecar: Sidecar) -> bytes:
-    """Return the bytes that are signed: compact JSON with sorted keys."""
-    return json.dumps({key: getattr(sidecar, key) for key in SIGNED}, sort_keys=True, separators=(",", ":")).encode()
+    """Return the bytes that are signed: compact JSON with sorted keys.
+
+    The mark of a suspect snapshot is signed too, so that removing it breaks the signature.
+    """
+    keys = (*SIGNED, "suspect") if sidecar.suspect else SIGNED
+    return json.dumps({key: getattr(sidecar, key) for key in keys}, sort_keys=True, separators=(",", ":")).encode()
 
 
 def signed(sidecar: Sidecar, key: sshsig.Key) -> Sidecar:

@@ -1,13 +1,13 @@
 """Select a snapshot from a store: by name, the newest verified one, or the newest verified one before a time.
 
 The sidecar is written last, so a snapshot without a readable sidecar is never selected as the newest. The same applies
-to a snapshot that was never verified, or that was taken in the future because a clock was wrong.
+to a snapshot that is suspect, that was never verified, or that was taken in the future because a clock was wrong.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 
 from runbook.base.text import duration, utc
@@ -35,6 +35,8 @@ class Found:
     sidecar: Sidecar | None = None
     size: int = 0
     taken: datetime | None = None
+    among: catalogue.Catalogue | None = field(default=None, compare=False, repr=False)
+    """The store's content, if the snapshot was not requested by name."""
 
     @property
     def sha256(self) -> str:
@@ -71,8 +73,9 @@ def find(store: Store, reference: Reference, now: datetime, cluster: str = "") -
     """
     if reference.name:
         return _named(store, reference.name)
-    newest = usable(store, catalogue.read(store, now), reference.moment, now, cluster)[0]
-    return Found(newest.name, newest, newest.stored.size, newest.taken)
+    listed = catalogue.read(store, now)
+    newest = usable(store, listed, reference.moment, now, cluster)[0]
+    return Found(newest.name, newest, newest.stored.size, newest.taken, listed)
 
 
 def usable(

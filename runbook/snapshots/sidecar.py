@@ -2,7 +2,7 @@
 
 The sidecar is written last. So a snapshot without one is incomplete or not runbook's: ``?latest=`` never selects it,
 and it is never pruned. The sidecar contains no values and no names of objects; an attacker learns from it only how
-large the cluster is.
+large and how old the cluster is, and its UID.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from runbook.base.untrusted import load
+from runbook.cluster.identity import Identity
 
 VERSION = "runbook/v1"
 KIND = "EtcdSnapshot"
@@ -105,6 +106,10 @@ class Sidecar:
     runbook: str = ""
     signature: str = ""
     """See :mod:`runbook.snapshots.provenance`; "" if the backup plan has no key."""
+    identity: Identity | None = None
+    """Which Kubernetes cluster the snapshot is of; None if that was not recorded."""
+    suspect: str = ""
+    """Why it is not of the cluster of the store's good snapshots: see :func:`runbook.cluster.identity.mismatch`."""
 
     def json(self) -> str:
         """Return the text of the sidecar."""
@@ -129,6 +134,8 @@ class Sidecar:
         if not isinstance(stored, dict):
             raise NoSidecar("the key stored is missing")
         own = _known(value, _FIELDS) | {"stored": Stored(**_known(stored, _STORED, "stored."))}
+        if isinstance(own.get("identity"), dict):
+            own["identity"] = Identity(**_known(own["identity"], _IDENTITY, "identity."))
         return Sidecar(**own)
 
 
@@ -187,6 +194,8 @@ _FIELDS: Mapping[str, tuple[Test, bool]] = {
     "damaged": (_text, False),
     "runbook": (_text, False),
     "signature": (_text, False),
+    "identity": (lambda value: value is None or isinstance(value, dict), False),
+    "suspect": (_text, False),
 }
 """The test for each key, and whether the key is required."""
 _STORED: Mapping[str, tuple[Test, bool]] = {
@@ -194,6 +203,12 @@ _STORED: Mapping[str, tuple[Test, bool]] = {
     "sha256": (_sum, True),
     "compressed": (lambda value: value in ("", "zstd"), False),
     "recipients": (lambda value: isinstance(value, list) and all(_text(v) for v in value), False),
+}
+_IDENTITY: Mapping[str, tuple[Test, bool]] = {
+    "kube_system": (lambda value: isinstance(value, bool), True),
+    "kubeadm_config": (lambda value: isinstance(value, bool), True),
+    "uid": (_text, False),
+    "created": (_number, False),
 }
 
 

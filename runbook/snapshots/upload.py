@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 
 from runbook import __version__
 from runbook.base.sshsig import Key
+from runbook.cluster.identity import Identity
 from runbook.snapshots.format.trailer import Proven
 from runbook.snapshots.provenance import signed
 from runbook.snapshots.sealing import Sealed
@@ -29,6 +30,8 @@ class Facts:
     member: str = ""
     cluster_id: str = ""
     fingerprints: dict[str, str] = field(default_factory=dict)
+    identity: Identity | None = None
+    suspect: str = ""
 
 
 def rfc3339(at: datetime) -> str:

@@ -85,6 +85,22 @@ def test_all_disks_are_lost(fresh_lab: Callable[..., Lab], tmp_path: Path) -> No
     assert ([bool(one["fingerprints"]) for one in listed["snapshots"]], listed["foreign"]) == ([True, True], [])
 
 
+@pytest.mark.parametrize("strategy", ["swap", "new-directory"])
+def test_the_follower_survives_a_restore(fresh_lab: Callable[..., Lab], tmp_path: Path, strategy: str) -> None:
+    desk = Keeper(fresh_lab(nodes=1), tmp_path)
+    desk.store.mkdir()
+    desk.write_backup(follow={"every": "1s"}, metrics=str(tmp_path))
+    snapshot = {"from": f"file://{desk.store}?latest", "identityFile": str(desk.identity)}
+    with following(desk) as process:
+        desk.put("era", "kept")
+        shipped(desk, "m1")
+        desk.runbook("run", desk.write_plan(snapshot=snapshot, restore={"strategy": strategy}), "--yes")
+        desk.put("era", "after the restore")
+        shipped(desk, "m1")
+        assert (process.poll(), metric(desk, "revision") > BUMP) == (None, True)
+    assert [(one["suspect"], one["segments"] > 0) for one in desk.listed()["snapshots"]] == [("", True)] * 2
+
+
 def _put(desk: Keeper, host: str) -> str:
     with contextlib.suppress(LabError):
         return desk.etcdctl(host, "put", "era", "kept")

@@ -68,10 +68,13 @@ class Site:
         usual: Json = {"store": {"url": self.shelf.url}, "encrypt": {"recipients": [PUBLIC]}, "sign": "key"}
         return backup(self.home, name="prod", **usual | spec)
 
+    def follower(self, **spec: Any) -> Follower:
+        plan = self.backup(**spec)
+        return Follower(plan, self.shelf.store, [LocalMember(plan, m.data, m) for m in self.members], print)
+
     def follow(self, **spec: Any) -> Follower:
         """Start a new follower, and return it after its first round."""
-        plan = self.backup(**spec)
-        follower = Follower(plan, self.shelf.store, [LocalMember(plan, m.data, m) for m in self.members], print)
+        follower = self.follower(**spec)
         follower.look()
         follower.round()
         return follower

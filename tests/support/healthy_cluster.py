@@ -42,6 +42,7 @@ from runbook.checks.preflight import (
     listeners,
     manifests,
     new_directory,
+    newest_data,
     ownership,
     peer_network,
     rollback_requirements,
@@ -53,7 +54,7 @@ from runbook.checks.preflight import (
 )
 from runbook.checks.runner import inspect
 from runbook.checks.verify import etcd, manifest_links, workloads
-from runbook.cluster import add_ons, member_database
+from runbook.cluster import add_ons, identity, member_database
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
 from runbook.cluster.key_listing import LIST
@@ -287,6 +288,7 @@ def _script(n: Target, text: str) -> str:
             running_jobs.LOOK,
             encryption.NAMES,
             manifest_links.REPLACED,
+            newest_data.WRITTEN,
         ),
     )
     if text in silent:
@@ -407,6 +409,8 @@ def _etcd(n: Target, words: tuple[str, ...]) -> str | None:
             return member_json(n.plan, me=n.name)
         case ["get", "/registry/masterleases/"]:
             return "".join(f"/registry/masterleases/{urlsplit(o.peer_urls[0]).hostname}\n\n" for o in n.plan.nodes)
+        case ["get", key, "-w", "json"] if key.endswith((identity.KUBE_SYSTEM, identity.KUBEADM_CONFIG)):
+            return json.dumps({"header": {}, "kvs": [{"key": base64.b64encode(key.encode()).decode()}]})
         case ["alarm", "list", *_]:
             return sample("etcd-3.5.16-alarm-empty.json")
     return None

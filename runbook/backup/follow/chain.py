@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
@@ -20,6 +20,9 @@ from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.sealing import PIECE, Unsealable
 from runbook.snapshots.sidecar import Sidecar, segment_name
 from runbook.snapshots.stores.base import Store
+
+Admit = Callable[[upload.Facts], None]
+"""Raises if a snapshot with these facts must not become a base."""
 
 
 @dataclass
@@ -65,10 +68,10 @@ def _fault(backup: Backup, chain: Chain, last: str) -> str:
     return "" if chain.base.stored.recipients == backup.recipients else "the recipients have changed"
 
 
-def begin(backup: Backup, store: Store, key: Key | None, member: Member, status: Status) -> Chain:
+def begin(backup: Backup, store: Store, key: Key | None, member: Member, status: Status, admit: Admit) -> Chain:
     """Store a new base. Unlike `snapshot save`, this needs no file on the host.
 
-    Raises the errors of the member and of the store, and Refused for an empty database.
+    Raises the errors of the member, of the store and of ``admit``, and Refused for an empty database.
     """
     kubernetes, fingerprints = member.describe(backup)
     store.trial()
@@ -83,7 +86,8 @@ def begin(backup: Backup, store: Store, key: Key | None, member: Member, status:
             raise Refused(f"the database of {member.name} has no keys", reference="snapshot-empty")
         head = Header(database.applied(), "", int(at.timestamp()), database.revision())
         origin = (status.version, kubernetes, member.name, status.cluster_id, fingerprints)
-        facts = upload.Facts(backup.name, at, head.revision, dict(found.kinds), *origin)
+        facts = upload.Facts(backup.name, at, head.revision, dict(found.kinds), *origin, found.identity)
+        admit(facts)
         file.seek(0)
         pieces = iter(lambda: file.read(PIECE), b"")
         base = upload.ship(store, pieces, facts, backup.recipients, compress=backup.compress, sign=key)

@@ -6,12 +6,16 @@ import contextlib
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 
 from runbook.backup.follow import chain as chains
 from runbook.backup.follow.chain import Chain
 from runbook.backup.follow.member import Member, Status
 from runbook.backup.follow.tail import BATCH, Broken, OtherHistory, Tail, mark
+from runbook.backup.suspicion import Baseline
 from runbook.base.errors import Refused, RunbookError, Unavailable
+from runbook.cluster import identity
+from runbook.cluster.identity import Identity
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.backup_plan import Backup
 from runbook.snapshots.format.bolt import NotBolt
@@ -19,6 +23,7 @@ from runbook.snapshots.format.reader import beside
 from runbook.snapshots.format.trailer import NotASnapshot
 from runbook.snapshots.signing_key import load_key
 from runbook.snapshots.stores.base import AlreadyThere, Store, StoreTrouble
+from runbook.snapshots.upload import Facts
 from runbook.snapshots.wal.remote_reader import Unreadable
 
 IDLE = 60
@@ -27,6 +32,10 @@ REST = 300.0
 """Seconds until a failed base is tried again, while the previous log continues."""
 MARGIN = 100
 """Entries by which the index in a database may be behind the member's status."""
+
+
+class Suspect(Exception):
+    """A member's data must not become a base, because it would hide the data in the store."""
 
 
 @contextlib.contextmanager
@@ -50,6 +59,16 @@ class Follower:
         self.chain: Chain | None = None
         self.tail: Tail | None = None
         self.revision, self.current, self._retry = 0, 0.0, 0.0
+        self._intended = False
+
+    def start_anew(self) -> None:
+        """Take a new base in the next round, whatever the cluster holds."""
+        self.chain, self._intended = None, True
+
+    def require_unlocked(self) -> None:
+        """Raise HostLocked if a restore is under way on a host that answers."""
+        for asked in [beside(partial(member.require_unlocked, self._backup)) for member in self._members]:
+            asked.result()
 
     def look(self) -> None:
         """Learn from the store where to continue. Raises StoreTrouble."""
@@ -93,6 +112,7 @@ class Follower:
         broken = []
         for member, status in fit:
             try:
+                member.locate()
                 if not self.chain:
                     raise Broken("there is no log to continue")
                 self._continue(self.chain, Tail(member, self.chain.head.last), status)
@@ -101,17 +121,24 @@ class Follower:
                 self.tail = None
                 failed.append(f"{member.name}: {error}")
                 broken += [(member, status, error)] if isinstance(error, Broken) else []
-        safe = [(member, status, why) for member, status, why in broken if self._has_the_data(status, why)]
-        for member, status, why in safe:
+        doubted = 0
+        for member, status, why in broken:
+            needs_proof = not self._has_the_data(status, why)
+            if needs_proof and not self._is_new(status):
+                doubted += 1
+                continue
             try:
                 tail = Tail(member, status.applied - MARGIN)
                 while tail.read(status):  # first, because a base is wasted if the log is unreadable
                     pass
-                self._ship(self._new_base(tail, status, str(why)), tail, member.status())
+                self._ship(self._new_base(tail, status, str(why), needs_proof=needs_proof), tail, member.status())
                 return
             except (Unreadable, SourceTrouble, NotBolt) as error:
                 failed.append(f"{member.name}: {error}")
-        if broken and not safe:
+            except Suspect as error:
+                doubted += 1
+                failed.append(str(error))
+        if broken and doubted == len(broken):
             raise Refused(f"the cluster may have lost its data; {'; '.join(failed)}", reference="follow-other-history")
         raise Unreadable("; ".join(failed))
 
@@ -134,6 +161,21 @@ class Follower:
             return False
         return not self.chain or status.revision >= self.chain.head.revision
 
+    def _is_new(self, status: Status) -> bool:
+        """A restore without a bump lowers the revision. It also changes the cluster ID, unlike a member that lags."""
+        return bool(self.chain and status.cluster_id != self.chain.base.cluster_id)
+
+    def _admit(self, needs_proof: bool, facts: Facts) -> None:
+        """Raise Suspect unless a snapshot is of the cluster that the store has."""
+        if self._intended:
+            return
+        if self.tail and self.chain and self.chain.base.identity == Identity():
+            return  # the log continues, and its base had no cluster that could be lost
+        if suspect := Baseline.read(self._store, self._backup.name).judged(facts).suspect:
+            raise Suspect(f"{facts.member} holds {identity.described(suspect)}")
+        if needs_proof and not (self.chain and identity.is_same(facts.identity, self.chain.base.identity)):
+            raise Suspect(f"nothing shows that {facts.member} holds the cluster that was followed")
+
     def _continue(self, chain: Chain, tail: Tail, status: Status) -> None:
         behind = status.applied < chain.head.last or status.revision < chain.head.revision
         if behind or status.cluster_id != chain.base.cluster_id:
@@ -145,17 +187,19 @@ class Follower:
         try:
             with unavailable():
                 new = self._new_base(tail, status, "spec.follow.base has passed")
-        except RunbookError as error:
+        except (RunbookError, Suspect) as error:
             self._retry = time.time() + REST
-            self._tell(f"warning: no new base, so the previous log continues: {error.message}")
+            self._tell(f"warning: no new base, so the previous log continues: {error}")
             return
         status = tail.member.status()
         self._ship(chain, tail, status)  # the logs overlap, so that every revision can be restored
         self._ship(new, tail, status)
 
-    def _new_base(self, tail: Tail, status: Status, why: str) -> Chain:
+    def _new_base(self, tail: Tail, status: Status, why: str, *, needs_proof: bool = False) -> Chain:
         self._tell(f"taking a base snapshot from {tail.member.name}: {why}")
-        self.chain = chains.begin(self._backup, self._store, self._key, tail.member, status)
+        admit = partial(self._admit, needs_proof)
+        self.chain = chains.begin(self._backup, self._store, self._key, tail.member, status, admit)
+        self._intended = False
         self._tell(f"stored {self.chain.base.name} at revision {self.chain.base.revision}")
         return self.chain
 

@@ -5,12 +5,14 @@ from __future__ import annotations
 import contextlib
 import json
 import time
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from typing import IO
 from urllib.parse import urlsplit
 
-from runbook.backup.member_choice import described
+from runbook.backup.member_choice import described, require_unlocked
 from runbook.base.shell import load
+from runbook.cluster import static_pods
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
@@ -22,6 +24,7 @@ from runbook.snapshots.wal.remote_reader import Unreadable
 
 STATUS = load(__file__, "member_status", "member.STATUS")
 READ = load(__file__, "read_log", "member.READ")
+MANIFEST = load(__file__, "read_manifest", "member.MANIFEST")
 TIME = 15.0
 """Seconds for the status, which shows a dead member. Reads get more, because they yield to a busy host."""
 
@@ -43,7 +46,7 @@ class Member:
 
     def __init__(self, n: Target) -> None:
         self.name, self._target, self._link = n.name, n, Link(Address.of(n))
-        self._logs = n.node.paths.wal_dir or f"{n.node.paths.data_dir}/member/wal"
+        self._logs = _logs(n)
 
     def status(self) -> Status:
         """Return the status of a member that is fit to be followed."""
@@ -60,6 +63,21 @@ class Member:
         except (ValueError, KeyError, TypeError):
             raise Unreadable(f"etcd does not answer: {result.tail(2)}") from None
 
+    def locate(self) -> None:
+        """Learn from etcd's manifest where the data is: a restore into a new directory moves it, and no plan knows.
+
+        Without a readable manifest, the last known directories stay.
+        """
+        node = self._target.node
+        try:
+            pod = static_pods.manifest(self._run(MANIFEST, f"{node.paths.manifests}/etcd.yaml").out)
+        except ValueError:
+            return
+        if pod.data_dir and pod.wal_dir is not None:
+            paths = replace(node.paths, data_dir=pod.data_dir, wal_dir=pod.wal_dir)
+            self._target = replace(self._target, place=replace(node, paths=paths))
+            self._logs = _logs(self._target)
+
     def files(self) -> list[str]:
         """Return the names of the log's files, oldest first."""
         return sorted(remote_reader.sizes(self._run(remote_reader.LIST, self._logs), self._logs))
@@ -71,7 +89,11 @@ class Member:
 
     def describe(self, backup: Backup) -> tuple[str, dict[str, str]]:
         """Return the Kubernetes version and the CAs' fingerprints. Raises HostLocked during a restore."""
-        return described(backup, self._target, lambda commands: remote_command.ask(self._link, commands))
+        return described(backup, self._target, self._ask)
+
+    def require_unlocked(self, backup: Backup) -> None:
+        """Raise HostLocked during a restore."""
+        require_unlocked(backup, self._target, self._ask)
 
     def copy_database(self, out: IO[bytes]) -> None:
         """Also raises SourceTrouble, NotBolt and OSError."""
@@ -85,4 +107,11 @@ class Member:
     def _run(self, script: str, *words: str) -> Result:
         limit = TIME if script == STATUS else remote_reader.TIME
         command = Command(("nice", "sh", "-c", script, "runbook", *words), limit, changes=False)
-        return remote_command.ask(self._link, [command])[0]
+        return self._ask([command])[0]
+
+    def _ask(self, commands: Sequence[Command]) -> Sequence[Result]:
+        return remote_command.ask(self._link, commands)
+
+
+def _logs(n: Target) -> str:
+    return n.node.paths.wal_dir or f"{n.node.paths.data_dir}/member/wal"

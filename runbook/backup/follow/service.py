@@ -16,7 +16,7 @@ from runbook.backup.follow.follower import Follower, unavailable
 from runbook.backup.follow.member import Member
 from runbook.backup.member_choice import targets
 from runbook.backup.save import clock
-from runbook.base.errors import RunbookError, UsageError
+from runbook.base.errors import HostLocked, RunbookError, UsageError
 from runbook.hosts.connecting import enter_lab
 from runbook.model.backup_plan import Backup
 from runbook.snapshots import catalogue
@@ -62,7 +62,7 @@ def follow(backup: Backup, tell: Tell, *, once: bool, new_base: bool) -> Chain:
         try:
             follower.look()
             if new_base:
-                follower.chain = None
+                follower.start_anew()
             enter_lab(backup.hosts)
             return _loop(backup, follower, tell, once)
         except BaseException:
@@ -73,6 +73,7 @@ def follow(backup: Backup, tell: Tell, *, once: bool, new_base: bool) -> Chain:
 def _loop(backup: Backup, follower: Follower, tell: Tell, once: bool) -> Chain:
     rounds, deadline, failures, pruned_for = itertools.count(1), 0.0, 0, ""
     pruned: Future[None] | None = None
+    waiting = False
     while True:
         began = time.monotonic()
         try:
@@ -80,12 +81,18 @@ def _loop(backup: Backup, follower: Follower, tell: Tell, once: bool) -> Chain:
                 with unavailable():
                     follower.look()
             follower.round()
-            deadline, failures = time.monotonic() + backup.follow.every + PATIENCE, 0
+            deadline, failures, waiting = time.monotonic() + backup.follow.every + PATIENCE, 0, False
         except RunbookError as error:
-            if time.monotonic() > deadline:
+            if not once and (lock := _lock(follower, error)):
+                # A restore takes as long as it takes, and backups are needed most right after it.
+                if not waiting:
+                    tell(f"waiting for a restore to end: {lock.message}")
+                deadline, failures, waiting = time.monotonic() + backup.follow.every + PATIENCE, 1, True
+            elif time.monotonic() > deadline:
                 raise
-            failures += 1
-            tell(f"warning: {error.message}; trying again")
+            else:
+                failures += 1
+                tell(f"warning: {error.message}; trying again")
         _measure(backup, follower, tell, up=not failures)
         if (
             (chain := follower.chain)
@@ -99,6 +106,17 @@ def _loop(backup: Backup, follower: Follower, tell: Tell, once: bool) -> Chain:
             pruned.result()
             return chain
         time.sleep(max(failures, began + backup.follow.every - time.monotonic()))
+
+
+def _lock(follower: Follower, error: RunbookError) -> HostLocked | None:
+    """Return the lock of a restore, which explains a failed round: it stops etcd, and then replaces the data."""
+    if isinstance(error, HostLocked):
+        return error
+    try:
+        follower.require_unlocked()
+    except HostLocked as lock:
+        return lock
+    return None
 
 
 def prune(backup: Backup, tell: Tell) -> None:

@@ -77,7 +77,7 @@ class ApiServerManifest(OnManifests):
     def _elsewhere(self, node: Node, pod: StaticPod) -> Iterator[Finding]:
         """Warn about objects outside ``/registry`` or in another etcd, which checks and steps do not see."""
         look = on(node, "less", f"{node.paths.manifests}/kube-apiserver.yaml")
-        prefix = pod.flag("etcd-prefix", "/registry").rstrip("/")
+        prefix = pod.etcd_prefix
         if prefix != "/registry":
             saw = f"--etcd-prefix is {prefix}, but runbook checks only objects below /registry"
             do = f"check manually that the snapshot contains your objects; to see the setting: {look}"

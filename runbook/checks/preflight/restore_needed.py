@@ -5,48 +5,99 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.checks.base import Answers, Check, heard
-from runbook.checks.preflight.members import members_listing, nodes_listing, own_status, statuses
+from runbook.checks.preflight import manifests, snapshot_content
+from runbook.checks.preflight.members import QUICK, members_listing, nodes_listing, own_status, statuses
 from runbook.checks.words import is_node
+from runbook.cluster import clients, identity, static_pods
+from runbook.cluster.identity import Identity, Profile
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Binding, Command, Result, Target
+from runbook.snapshots.format import identity_keys
+from runbook.snapshots.format.content import Content
 
 
 class RestoreNeeded(Check):
-    """The cluster needs a restore."""
+    """State of the cluster before the restore."""
 
     advice = (
-        "Restore only to undo a mistake, such as deleted objects. To get one object back, use "
+        "Restore a healthy cluster only to undo a mistake, such as deleted objects. To get one object back, use "
         "`runbook snapshot extract`. To replace one member, join it to the cluster again."
     )
     at_first = True
+    slow, fetches = True, True
     severity, order = Severity.WARNS, 29
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The commands of two other checks, which run only once."""
-        return [own_status(n), members_listing(n), nodes_listing(n)] if is_node(n) else ()
+        """The commands of other checks, which run only once."""
+        return [own_status(n), members_listing(n), nodes_listing(n), manifests.read_all(n)] if is_node(n) else ()
+
+    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+        """Ask an etcd that answers which Kubernetes cluster it holds."""
+        if not is_node(n) or not statuses(results[0]):
+            return ()
+        api = (manifests.readable(results[3]) or {}).get("kube-apiserver.yaml")
+        return _questions(n, api.pod.etcd_prefix if api and api.pod else static_pods.ETCD_PREFIX)
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """Only the API server's manifest has the prefix."""
+        return _questions(n, "$PREFIX") if is_node(n) else ()
+
+    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+        """The snapshot's content, read once for all checks."""
+        return snapshot_content.look(plan)
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
-        """Warn if every member has a leader and no alarm, and every API server reads from etcd. Never block."""
+        """Warn if the cluster is healthy, and if it is not the snapshot's cluster. Never block.
+
+        ``state`` in the data is ``healthy``, ``failing``, ``unknown``, or a result of ``identity.mismatch``.
+        """
         answered = list(heard(answers, plan.nodes))
-        failing = [node.name for node in plan.nodes if node.name not in {each.name for each, _ in answered}]
-        for node, (own, members, nodes) in answered:
+        held = {node.name: identity_keys.answered(results[4:]) for node, results in answered}
+        seen = answers[""][0]
+        if foreign := list(self._foreign(held, Content.from_json(seen.out) if seen.ok else None)):
+            yield from foreign
+            return
+        failing = [node.name for node in plan.nodes if node.name not in held]
+        for node, (own, members, nodes, *_) in answered:
             if not (any(status.leader for status in statuses(own)) and members.ok and nodes.ok):
                 failing.append(node.name)
-        if failing:
-            yield self.ok("", f"etcd or the API server does not answer on {', '.join(failing)}")
-            return
         errors = (error for _, (own, *_) in answered for status in statuses(own) for error in status.errors)
-        if reported := list(dict.fromkeys(errors)):
-            yield self.ok("", f"etcd reports: {'; '.join(reported)}")
-            return
-        saw = (
-            "the cluster is healthy: etcd and the API server answer on every control-plane host. A restore discards "
-            f"all changes since the {'restored revision' if plan.snapshot.recovery else 'snapshot'}"
-        )
+        if failing:
+            yield self.ok("", f"etcd or the API server does not answer on {', '.join(failing)}", {"state": "failing"})
+        elif reported := list(dict.fromkeys(errors)):
+            yield self.ok("", f"etcd reports: {'; '.join(reported)}", {"state": "failing"})
+        else:
+            yield self._serving(plan, known=any(held.values()))
+
+    def _foreign(self, held: dict[str, Identity | None], content: Content | None) -> Iterator[Finding]:
+        """Report the hosts whose etcd does not hold the snapshot's cluster, once for each reason."""
+        snapshot = Profile(content.identity, content.kinds) if content else None
+        reasons = {host: identity.running_mismatch(own, snapshot) for host, own in held.items() if own}
+        for reason in dict.fromkeys(filter(None, reasons.values())):
+            hosts = [host for host in reasons if reasons[host] == reason]
+            if reason == identity.EMPTY:
+                saw = f"etcd answers on {', '.join(hosts)}, but seems to have started again empty: "
+                saw += "the ConfigMap kube-system/kubeadm-config is missing"
+                do = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
+            else:
+                saw = f"etcd on {', '.join(hosts)} holds another Kubernetes cluster than the snapshot: the namespace "
+                saw += "kube-system is not the same. A restore replaces that whole cluster"
+                do = "make sure that the plan has the right hosts and the right snapshot"
+            yield self.warns("", saw, do, {"state": reason, "hosts": hosts})
+
+    def _serving(self, plan: Plan, *, known: bool) -> Finding:
+        saw = "etcd and the API server answer on every control-plane host"
+        saw = f"the cluster is healthy: {saw}" if known else f"{saw}, but etcd did not say which cluster it holds"
+        saw += ". A restore discards all changes since the "
+        saw += "restored revision" if plan.snapshot.recovery else "snapshot"
         do = (
             "restore only to undo a mistake, such as deleted objects. To get one object back without an outage: "
             "`runbook snapshot extract`. To replace one member instead: "
             "`etcdctl member remove`, then `kubeadm join --control-plane`"
         )
-        yield self.warns("", saw, do)
+        return self.warns("", saw, do, {"state": "healthy" if known else "unknown"})
+
+
+def _questions(n: Target, prefix: str) -> list[Command]:
+    return [clients.etcdctl(n, *words, timeout=QUICK, early=True) for words in identity_keys.questions(prefix)]

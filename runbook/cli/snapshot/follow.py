@@ -27,7 +27,8 @@ def follow(plan: str, once: bool, new_base: bool, output: str) -> None:
     """Take a snapshot, then ship the write-ahead log to the store every few seconds, encrypted.
 
     Continues where the store ends, and writes nothing on any host. A restore plan reads the result as STORE?latest or
-    STORE?until=MOMENT. Exit code 8: the store or the cluster did not answer.
+    STORE?until=MOMENT. During a restore it waits, and then takes a new snapshot.
+    Exit code 8: the store or the cluster did not answer.
     """
     backup, again = plan_of(plan, "follow", tell), typed("follow", plan)
     try:

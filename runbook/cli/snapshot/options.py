@@ -23,6 +23,11 @@ FROM_PLAN = click.option(
     type=click.Path(path_type=Path),
     help="Backup plan with the store's settings. Required for host://.",
 )
+NEW_CLUSTER = click.option(
+    "--new-cluster",
+    is_flag=True,
+    help="The snapshot is meant to be of an empty or another cluster than the store's. Do not mark it as suspect.",
+)
 YES = click.option("--yes", is_flag=True, help="Answer every question with yes.")
 PLAN = click.argument("plan")
 STORE = click.argument("where", metavar="PLAN|URL")

@@ -10,6 +10,7 @@ import click
 from runbook.backup import arguments
 from runbook.backup.arguments import Source, Where
 from runbook.base.text import as_json, visible
+from runbook.cluster.identity import described
 from runbook.snapshots.sidecar import Sidecar
 
 
@@ -37,3 +38,8 @@ def sealed(made: Sidecar) -> str:
     """Return the number of keys that the snapshot is encrypted to, as text."""
     keys = len(made.stored.recipients)
     return f", encrypted to {keys} recipient{'s' * (keys > 1)}" if keys else ", not encrypted"
+
+
+def suspicion(made: Sidecar) -> str:
+    """Return a last line for the result if the snapshot is suspect."""
+    return f"\nSUSPECT: this is a snapshot of {described(made.suspect)}; ?latest ignores it" if made.suspect else ""

@@ -12,11 +12,11 @@ import click
 from runbook.backup.arguments import Where
 from runbook.backup.origin import origin
 from runbook.backup.push import push as work
-from runbook.base.errors import UsageError
+from runbook.base.errors import Refused, UsageError
 from runbook.base.text import size
 from runbook.cli.log_options import logged
-from runbook.cli.snapshot.options import ENDPOINT, OUTPUT, REGION, STORE
-from runbook.cli.snapshot.output import sealed, show, store_of, tell
+from runbook.cli.snapshot.options import ENDPOINT, NEW_CLUSTER, OUTPUT, REGION, STORE
+from runbook.cli.snapshot.output import sealed, show, store_of, suspicion, tell
 from runbook.planfile.formats import plan_name
 
 
@@ -33,6 +33,13 @@ from runbook.planfile.formats import plan_name
     metavar="DIR",
     help="PKI directory of the cluster, to record the fingerprints of its CAs.",
 )
+@NEW_CLUSTER
+@click.option(
+    "--fail-if-suspect",
+    is_flag=True,
+    envvar="RUNBOOK_FAIL_IF_SUSPECT",
+    help="Exit with 3 after storing a suspect snapshot. Also set by RUNBOOK_FAIL_IF_SUSPECT=1.",
+)
 @ENDPOINT
 @REGION
 @OUTPUT
@@ -45,22 +52,38 @@ def push(
     member: str,
     etcd: str,
     pki: Path | None,
+    new_cluster: bool,
+    fail_if_suspect: bool,
     endpoint: str,
     region: str,
     output: str,
 ) -> None:
-    """Verify a snapshot file on this machine, and store it as the plan or the options say."""
+    """Verify a snapshot file on this machine, and store it as the plan or the options say.
+
+    A snapshot of an empty or foreign cluster is stored as suspect, and never becomes ?latest.
+    """
     known = origin(member, etcd, pki, tell)
     at = store_of(where, endpoint, region)
     _named(at, cluster, recipients)
-    made = work(file, at, cluster, recipients, known, tell)
+    made, warnings = work(file, at, cluster, recipients, known, tell, new_cluster=new_cluster)
     if not made.stored.recipients:
         tell(
             "warning: the snapshot is not encrypted: anyone who can read the store can read every Secret of the "
             "cluster. To encrypt snapshots, use --recipient KEY, or spec.encrypt.recipients in the backup plan"
         )
+    for warning in warnings:
+        tell(f"warning: {warning}")
+    if made.suspect and fail_if_suspect:
+        raise Refused(
+            f"{at.store.url}/{made.name} is suspect",
+            reference="snapshot-suspect",
+            true="the snapshot is stored, and ?latest ignores it",
+            means="the cluster may have lost its data",
+            next=(at.typed("list"),),
+        )
     text = f"{at.store.url}/{made.name}\nrevision {made.revision}, {size(made.size)}, stored {size(made.stored.size)}"
-    show(json.loads(made.json()) | {"store": at.store.url}, text + sealed(made), output)
+    document = json.loads(made.json()) | {"store": at.store.url, "warnings": warnings}
+    show(document, text + sealed(made) + suspicion(made), output)
 
 
 def _named(at: Where, cluster: str, recipients: tuple[str, ...]) -> None:

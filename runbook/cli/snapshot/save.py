@@ -10,22 +10,24 @@ from runbook.backup.arguments import plan_of, told, typed
 from runbook.backup.save import save as work
 from runbook.base.text import size
 from runbook.cli.log_options import logged
-from runbook.cli.snapshot.options import OUTPUT, PLAN
-from runbook.cli.snapshot.output import sealed, show, tell
+from runbook.cli.snapshot.options import NEW_CLUSTER, OUTPUT, PLAN
+from runbook.cli.snapshot.output import sealed, show, suspicion, tell
 
 
 @click.command(epilog="Example: runbook snapshot save backup.yaml")
 @PLAN
+@NEW_CLUSTER
 @OUTPUT
 @logged
-def save(plan: str, output: str) -> None:
+def save(plan: str, new_cluster: bool, output: str) -> None:
     """Take a snapshot from a healthy member, verify, compress, encrypt and store it, then prune old ones.
 
     Nothing is changed on any host, and no copy stays there. A second `save` at the same time ends with exit code 6.
+    A snapshot of an empty or foreign cluster is stored as suspect, and never becomes ?latest.
     """
     backup = plan_of(plan, "save", tell)
     with told([typed("list", plan), typed("save", plan)], "the previous snapshot is still the newest"):
-        saved = work(backup, tell)
+        saved = work(backup, tell, new_cluster=new_cluster)
     for text in saved.warnings:
         tell(f"warning: {text}")
     made = saved.sidecar
@@ -39,4 +41,4 @@ def save(plan: str, output: str) -> None:
         f"{backup.store.url}/{made.name}\nrevision {made.revision}, {size(made.size)}, stored {size(made.stored.size)}"
         f"{sealed(made)}; taken from {made.member}, verified; {saved.seconds:.1f} s\nsha256 {made.sha256}"
     )
-    show(document, text, output)
+    show(document, text + suspicion(made), output)

@@ -41,16 +41,20 @@ class Base:
     sidecar: Sidecar
     segments: Sequence[str]
 
-    def covers(self, later: Sidecar) -> bool:
-        """Return True if the log reaches a later snapshot. Raises StoreTrouble."""
+    def end_after(self, later: Sidecar) -> segment.Header | None:
+        """Return the end of the log if it reaches a later snapshot, and no restore is between. Raises StoreTrouble."""
+        if later.cluster_id not in ("", self.sidecar.cluster_id):
+            return None
         end = segment.newest_header(self.store, self.segments)
-        return bool(end and end.revision >= later.revision and end.at >= (later.taken - catalogue.AHEAD).timestamp())
+        reaches = end and end.revision >= later.revision and end.at >= (later.taken - catalogue.AHEAD).timestamp()
+        return end if reaches else None
 
 
 def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: bool = False) -> list[Base]:
     """Return the bases to try for a moment, newest first; only the one with that ``name``, if given.
 
-    Only a deletion needs more than one try. ``followed`` leaves out snapshots without a log.
+    A deletion may be in any log. A base is dated before its copy begins, and by another clock than its Leases, so a
+    time just after it may still be in the previous log. ``followed`` leaves out snapshots without a log.
     Raises StoreTrouble, and Refused if no snapshot is old enough.
     """
     now = datetime.now(UTC)
@@ -64,9 +68,15 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
     if not early:
         oldest = every[-1].sidecar
         said = f"until={until} is before the oldest base in {store.url}, from {oldest.at}"
-        raise Refused(f"{said}; the nearest point is until={oldest.revision}", reference="moment-outside-window")
+        raise Refused(f"{said}; the store has nothing from before that moment", reference="moment-outside-window")
     found = _not_covered(early)
-    return list(found) if until.startswith(BEFORE_DELETE) else [next(found)]
+    if until.startswith(BEFORE_DELETE):
+        return list(found)
+    tries = [next(found)]
+    if until and not until.isdecimal():
+        while moment(until) - tries[-1].sidecar.taken < catalogue.AHEAD and (older := next(found, None)):
+            tries.append(older)
+    return tries
 
 
 def _is_before(sidecar: Sidecar, until: str) -> bool:
@@ -79,7 +89,7 @@ def _not_covered(newest_first: Sequence[Base]) -> Iterator[Base]:
     """A scheduled `snapshot save` must not hide the log of an older base that goes further."""
     for number, base in enumerate(newest_first):
         followed = next((older for older in newest_first[number:] if older.segments), base)
-        if followed is base or not followed.covers(base.sidecar):
+        if followed is base or not followed.end_after(base.sidecar):
             yield base
 
 

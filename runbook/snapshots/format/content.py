@@ -19,7 +19,9 @@ from pathlib import Path
 from typing import Any
 
 from runbook.base.untrusted import load
+from runbook.cluster.identity import Identity
 from runbook.snapshots.format.bolt import Database
+from runbook.snapshots.format.identity_keys import identity_of
 from runbook.snapshots.format.tally import Tally, count_live, place_of, plain
 
 WRITTEN = 4
@@ -83,6 +85,7 @@ class Content:
     storage_version: str = ""
     asks_for_a_login: bool = False
     has_alarms: bool = False
+    identity: Identity = field(default_factory=Identity)
     touched: tuple[int, ...] = ()
     """Device, inode, size and times (in nanoseconds) of the file; for a fetched snapshot, of the file on its host."""
     unfinished_jobs: tuple[str, ...] = ()
@@ -97,6 +100,7 @@ class Content:
         value["encrypted"] = tuple(Encrypted(**e) for e in value["encrypted"])
         value["members"] = tuple(Member(**m | {"peer_urls": tuple(m["peer_urls"])}) for m in value["members"])
         value["near"] = {key: tuple(names) for key, names in value["near"].items()}
+        value["identity"] = Identity(**value["identity"])
         lists = ("volumes", "namespaces", "present", "voters", "touched", "unfinished_jobs", "inventory")
         return Content(**value | {name: tuple(value[name]) for name in lists})
 
@@ -175,6 +179,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         storage_version=plain(database.value(b"meta", b"storageVersion")),
         asks_for_a_login=database.asks_for_a_login(),
         has_alarms=database.has_alarms(),
+        identity=identity_of(found.identifying),
         touched=before,
         unfinished_jobs=tuple(sorted(found.unfinished_jobs)),
         inventory=tuple(found.inventory),

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 from datetime import datetime
 
+_UID = re.compile(r"[!-~]{1,128}")
 _RENEWED = re.compile(rb'"renewTime"\s*:\s*"([0-9T:.Z+-]{1,40})"')
 
 
@@ -85,6 +86,25 @@ def job_ended(value: bytes) -> bool:
         return any(one["type"] in ("Complete", "Failed") and one["status"] == "True" for one in conditions)
     except (ValueError, KeyError, TypeError, RecursionError):
         return False
+
+
+def origin(value: bytes) -> tuple[str, int]:
+    """Return an object's UID, and when it was created in seconds since 1970; "" and 0 for an encrypted object.
+
+    They are the fields 5 and 8 of ``ObjectMeta``.
+    """
+    if value.startswith(b"k8s\0"):
+        meta = _inside(value[4:], 2, 1)
+        uid: object = _inside(meta, 5).decode("ascii", "replace")
+        created = next((seconds for number, seconds, _ in _fields(_inside(meta, 8)) if number == 1), 0)
+    else:
+        try:
+            fields = json.loads(value)["metadata"]
+            uid, stamp = fields.get("uid"), fields.get("creationTimestamp")
+            created = int(datetime.fromisoformat(stamp).timestamp()) if stamp else 0
+        except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+            return "", 0
+    return (uid if isinstance(uid, str) and _UID.fullmatch(uid) else ""), (created if 0 < created < 2**40 else 0)
 
 
 def renewed(head: bytes) -> float:

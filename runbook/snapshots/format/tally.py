@@ -12,6 +12,7 @@ import re
 from collections import Counter
 from dataclasses import dataclass, field
 
+from runbook.cluster.identity import KUBE_SYSTEM, KUBEADM_CONFIG
 from runbook.snapshots.format import inventory
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.protobuf import job_ended, renewed, value_at, varint
@@ -23,6 +24,8 @@ _KINDS = 2000
 _NAMES = 100_000
 _ALIKE = 20_000
 """At most this many names of the wanted kinds are compared with the wanted keys."""
+_IDENTIFYING = (KUBE_SYSTEM.encode(), KUBEADM_CONFIG.encode())
+_NAMESPACE_BYTES = 1 << 15
 _SPECIAL = frozenset([b"leases", b"jobs", b"persistentvolumes", b"namespaces"])
 ENCRYPTED = re.compile(rb"k8s:enc:([a-z0-9-]{1,32}):(v[0-9]{1,2}):([^:\x00-\x1f\x7f]{1,253}):")
 """The beginning of a value that an API server encrypted: provider, version, and the name of the key or KMS plugin."""
@@ -57,6 +60,8 @@ class Tally:
     renewed: float = 0.0
     inventory: list[str] = field(default_factory=list)
     unfinished_jobs: list[str] = field(default_factory=list)
+    identifying: dict[bytes, bytes] = field(default_factory=dict)
+    """The values of the keys that may identify the cluster, below any prefix."""
 
     def add(self, other: Tally) -> None:
         """Add the counts of another pass."""
@@ -69,6 +74,13 @@ class Tally:
         self.unfinished_jobs += other.unfinished_jobs[: _NAMES - len(self.unfinished_jobs)]
         self.alike += other.alike[: _ALIKE - len(self.alike)]
         self.renewed = max(self.renewed, other.renewed)
+        self.identifying |= other.identifying
+
+
+def _value(entry: bytes, end: int) -> bytes:
+    """Return the value of a ``KeyValue`` whose key ends at ``end``. Only a lease could follow it."""
+    start = value_at(entry, end)
+    return entry[start:] if start else b""
 
 
 class _TooMany(Exception):
@@ -140,6 +152,9 @@ class _Pass:
                 self._encrypted(place, head, end)
             if place in _SPECIAL:
                 self._special(place, key, head[end:], (offset + end, size - end))
+            if key.endswith(_IDENTIFYING) and len(self.tally.identifying) < _KINDS:
+                entry = self.database.read(offset, min(size, _NAMESPACE_BYTES))
+                self.tally.identifying[key] = _value(entry, end)
             if place in kinds:
                 if key in wanted:
                     self.tally.present.append(plain(key))

@@ -77,11 +77,20 @@ def find(keyspace: Keyspace, window: Window, until: str, account: Account) -> tu
     else:
         revision, how = window.last, "the end of the log"
     if not window.first <= revision <= window.last:
-        nearest = window.first if revision < window.first else window.last
         said = f"until={until} is outside the window of this source, which has {window}"
-        said += "" if until.startswith(BEFORE_DELETE) else f"; the nearest point is until={nearest}"
+        said += "" if until.startswith(BEFORE_DELETE) else f"; {_instead(window, until, revision)}"
         raise Refused(said, reference="moment-outside-window")
     return revision, how
+
+
+def _instead(window: Window, until: str, revision: int) -> str:
+    """Name the nearest point that is not after the moment, because a later one may include the accident."""
+    if revision < window.first:
+        return "it has nothing from before that moment, so use an older snapshot"
+    if until.isdecimal():
+        return f"the nearest point is until={window.last}"
+    nearest = max(window.clock[-1][0], window.first)
+    return f"the nearest point is until={nearest}, the last Lease renewal; without until=, the whole log is restored"
 
 
 def _at_time(window: Window, until: str) -> int:

@@ -19,6 +19,7 @@ WRITTEN = {
     "runbook_snapshot_last_success_timestamp_seconds",
     "runbook_snapshot_last_run_success",
     "runbook_snapshot_size_bytes",
+    "runbook_snapshot_suspect",
     "runbook_snapshot_verified_timestamp_seconds",
 }
 OF_KUBE_STATE_METRICS = {

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import shutil
 import time
@@ -14,14 +15,16 @@ import pytest
 
 from runbook.backup.follow import service
 from runbook.base.errors import RunbookError
+from runbook.cluster.identity import Identity
 from runbook.restore.recovered_snapshot import pinned
-from runbook.restore.snapshot_supply import at_hand
+from runbook.restore.snapshot_supply import at_hand, located
 from runbook.snapshots.followed import segment
 from runbook.snapshots.upload import rfc3339
 from tests.support import wal
+from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID, namespace_json
 from tests.support.drills import Drills
 from tests.support.following import Site
-from tests.support.members import cluster
+from tests.support.members import Member, cluster
 from tests.support.store import PUBLIC
 from tests.support.workload import Workload
 
@@ -193,3 +196,59 @@ def test_the_log_crosses_files_and_a_purged_log_needs_a_new_base(site: Site) -> 
         old.unlink()
     follower.round()
     assert (len(site.files(".age")), site.build()["revision"]) == (2, etcd.state()[0])
+
+
+def set_up(etcd: Member, uid: str = UID) -> None:
+    etcd.put(NAMESPACE.decode(), namespace_json(uid))
+    etcd.put(CONFIG.decode())
+
+
+def test_an_empty_cluster_is_no_base_in_a_store_of_saved_snapshots(site: Site) -> None:
+    site.shelf.put(identity=Identity(True, True, UID))
+    before = site.files("")
+    assert failure(site.follow) == (3, "follow-other-history")
+    set_up(site.members[0], OTHER_UID)
+    assert failure(site.follow) == (3, "follow-other-history")
+    assert site.files("") == before
+    follower = site.follower()
+    follower.start_anew()
+    follower.round()
+    site.follow()
+    assert (len(site.files(".age")), site.build()["revision"]) == (1, site.members[0].state()[0])
+
+
+def test_a_cluster_that_was_restored_without_a_bump_gets_a_base(site: Site) -> None:
+    set_up(etcd := site.members[0])
+    site.follow()
+    site.build()
+    etcd.put("lost")
+    site.follow()
+    with etcd.restored() as new:
+        site.members = [new]
+        site.follow()
+        assert site.build()["revision"] == new.state()[0] < etcd.state()[0]
+
+
+def test_latest_verified_warns_of_a_newer_log(site: Site) -> None:
+    def warnings() -> list[str]:
+        return [one.id for one in located(site.plan("latest=verified"), "again", io.StringIO()).snapshot.warnings]
+
+    follower = site.follow()
+    assert warnings() == []
+    site.members[0].put("newer")
+    follower.round()
+    assert warnings() == ["newer-log"]
+
+
+def test_a_time_just_after_a_base_is_found_in_the_previous_log(site: Site) -> None:
+    def renew(seconds: int) -> int:
+        at = rfc3339(datetime.now(UTC) + timedelta(seconds=seconds))
+        return site.members[0].put("/registry/leases/a/b", json.dumps({"spec": {"renewTime": at}}))
+
+    site.follow()
+    wanted = renew(0)
+    renew(60)  # from a node whose clock is ahead
+    time.sleep(1)
+    site.follow(follow=AT_ONCE)
+    account = site.build(f"until={rfc3339(datetime.now(UTC) + timedelta(seconds=1))}")
+    assert (account["revision"], account["base"]) == (wanted, site.files(".age")[0].name)

@@ -47,6 +47,18 @@ spec:
               Type next:
                 journalctl -u ${unit}.service
                 runbook snapshot save ${plan_file}
+        - alert: EtcdSnapshotSuspect
+          expr: |
+            runbook_snapshot_suspect{cluster="${cluster}"} == 1
+          labels: {severity: critical, cluster: ${cluster}}
+          annotations:
+            summary: |-
+              The last etcd snapshot of ${cluster} is of an empty or foreign cluster
+            description: |
+              The cluster may have lost its data. The good snapshots are kept, and ?latest still selects the newest of them. Save with --new-cluster only if the cluster was replaced on purpose.
+              Type next:
+                runbook snapshot list ${plan_file}
+                runbook triage --host HOST
         # Compared with the maximum of three intervals, which certainly includes the previous snapshot.
         - alert: EtcdSnapshotShrunk
           expr: |
@@ -92,7 +104,7 @@ spec:
             summary: |-
               A job that saves etcd of ${cluster} has failed
             description: |
-              The name of the failed container is the failed step: save, hand-over, status, verify or push.
+              The name of the failed container is the failed step: save, hand-over, status, verify or push. push also fails after storing a snapshot of an empty or foreign cluster.
               Type next:
                 kubectl -n ${namespace} get pods -l app.kubernetes.io/name=etcd-backup,app.kubernetes.io/instance=${cluster}
                 kubectl -n ${namespace} describe pod POD

@@ -175,6 +175,8 @@ spec:
                 - {name: TMPDIR, value: /work}
                 - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
                 - {name: ETCD, value: ${etcd_version}}
+                # The pod writes no metrics, so only a failed job can report a snapshot of an empty or foreign cluster.
+                - {name: RUNBOOK_FAIL_IF_SUSPECT, value: "1"}
               envFrom: [{secretRef: {name: ${secret}}}]
               resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {cpu: "1", memory: 512Mi}}
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

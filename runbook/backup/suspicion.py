@@ -1,0 +1,63 @@
+"""Decide whether a new snapshot is suspect: not of the cluster whose good snapshots the store has."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+
+from runbook.cluster import identity
+from runbook.cluster.identity import Profile, Stage
+from runbook.snapshots import catalogue
+from runbook.snapshots.sidecar import Sidecar
+from runbook.snapshots.stores.base import Store
+from runbook.snapshots.upload import Facts
+
+
+@dataclass(frozen=True)
+class Baseline:
+    """A cluster's good snapshots, newest first. Suspect ones are not among them, so none can vouch for the next."""
+
+    snapshots: tuple[Sidecar, ...] = ()
+
+    @staticmethod
+    def read(store: Store, cluster: str) -> Baseline:
+        """Raises StoreTrouble."""
+        return Baseline.of(catalogue.read(store, datetime.now(UTC)), cluster)
+
+    @staticmethod
+    def of(listed: catalogue.Catalogue, cluster: str) -> Baseline:
+        """Snapshots from the future count too: a wrong clock must not leave the store without protection."""
+        own = [i.sidecar for i in listed.items if i.sidecar and (i.good or i.ahead) and not i.sidecar.suspect]
+        own.sort(key=lambda one: (one.taken, one.revision, one.name), reverse=True)
+        return Baseline(tuple(one for one in own if one.cluster == cluster))
+
+    @property
+    def reference(self) -> Sidecar | None:
+        """The snapshot to compare with. One without an identity was never compared, and may itself be empty."""
+        trusted = (one for one in self.snapshots if one.identity or _profile(one).stage is Stage.SET_UP)
+        return next(trusted, self.snapshots[0] if self.snapshots else None)
+
+    def judged(self, facts: Facts, *, counted: bool = True) -> Facts:
+        """Return the facts, marked if the snapshot is suspect. ``counted``: their ``kinds`` are known."""
+        if (reference := self.reference) is None:
+            return facts
+        # An old snapshot may be of the cluster that the store had before --new-cluster. It cannot become the newest.
+        if facts.at < reference.taken and any(identity.is_same(facts.identity, one.identity) for one in self.snapshots):
+            return facts
+        new = Profile(facts.identity, facts.kinds if counted else None, facts.fingerprints, revision=facts.revision)
+        return replace(facts, suspect=identity.mismatch(new, _profile(reference)))
+
+    def warning(self, made: Sidecar) -> str:
+        """Return what a person must know about a suspect snapshot that was stored."""
+        newest = self.snapshots[0]
+        return (
+            f"{made.name} is suspect: it is a snapshot of {identity.described(made.suspect)}. It is stored, but "
+            f"?latest remains {newest.name}, from {newest.at}. If the cluster has lost its data, run `runbook triage`. "
+            "If this is the cluster that you mean to back up from now on, repeat the command once with --new-cluster"
+        )
+
+
+def _profile(sidecar: Sidecar) -> Profile:
+    return Profile(
+        sidecar.identity, sidecar.kinds or None, sidecar.fingerprints, sidecar.taken.timestamp(), sidecar.revision
+    )

@@ -1,0 +1,80 @@
+"""Check that what a store's URL selects is the newest data there is."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+
+from runbook.base.text import duration, utc
+from runbook.base.untrusted import whole
+from runbook.checks.base import Answers, Check, heard
+from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.scripts import shell
+from runbook.checks.words import is_node, script
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Plan
+from runbook.model.step import Binding, Command, Target
+
+WRITTEN = shell("log_written", "newest_data.WRITTEN")
+BEHIND = 60
+"""Seconds by which a followed log may end before a member's: a follower ships every few seconds, and clocks differ."""
+
+
+class SnapshotChoice(Check):
+    """Choice of the snapshot from the store."""
+
+    advice = "Look at `runbook snapshot list`. To use the followed log, restore from `STORE?latest`."
+    at_first = True
+    severity, order = Severity.WARNS, 29
+
+    def applies(self, plan: Plan) -> bool:
+        """Only for a snapshot from a store."""
+        return plan.snapshot.store is not None
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """Report what was found when the snapshot was selected, so that it stands before the question."""
+        for warning in plan.snapshot.warnings:
+            yield self.warns("", warning.saw, warning.do, {"id": warning.id})
+        if plan.snapshot.fetched and not plan.snapshot.warnings:
+            yield self.ok("", plan.snapshot.shown)
+
+
+class FollowedLogEnd(Check):
+    """End of the followed log, compared with the members' logs."""
+
+    advice = "Find out why the log ends early. If the members' disks are intact, restore from `member://freshest`."
+    at_first = True
+    severity, order = Severity.WARNS, 29
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if the end of the log is restored."""
+        how = plan.snapshot.recovery
+        return bool(how and how.from_store and not how.until)
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """When the member last wrote to its log, and its revision if it runs."""
+        if not is_node(n):
+            return ()
+        return [script(WRITTEN, n.node.paths.wal_dir or f"{n.node.paths.data_dir}/member/wal"), own_status(n)]
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """A chain of hashes cannot show that its last segments were removed. Only the members can."""
+        account = json.loads(plan.snapshot.account or "{}")
+        ends = [note["data"]["end"] for note in account.get("notes", ()) if note["id"] == "followed"]
+        if not ends:
+            return
+        end, later = datetime.fromisoformat(ends[0]), {}
+        for node, (written, own) in heard(answers, plan.nodes):
+            behind = (whole(written.out.strip()) or 0) - end.timestamp()
+            if behind > BEHIND and all(status.revision > account["revision"] for status in statuses(own)):
+                later[node.name] = behind
+        if not later:
+            yield self.ok("", f"no member shows later writes than the followed log, which ends at {utc(end)}")
+            return
+        saw = (
+            f"the followed log ends at {utc(end)}, but etcd on {', '.join(later)} wrote for another "
+            f"{duration(max(later.values()))}: the follower had stopped, or the last segments were removed"
+        )
+        do = "run `runbook triage`: unless these members have started again empty, member://freshest has newer data"
+        yield self.warns("", saw, do, {"end": ends[0], "hosts": list(later)})

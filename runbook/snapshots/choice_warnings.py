@@ -1,0 +1,51 @@
+"""Warn if the snapshot that a URL selects is suspect, or is not the newest data in its store."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from runbook.base.text import plural
+from runbook.cluster.identity import described
+from runbook.model.plan import ChoiceWarning
+from runbook.model.snapshot_url import Reference
+from runbook.snapshots.catalogue import Catalogue
+from runbook.snapshots.followed import segment
+from runbook.snapshots.followed.restoring import Base
+from runbook.snapshots.recovery.moment import rfc3339
+from runbook.snapshots.selection import Found
+from runbook.snapshots.sidecar import Sidecar
+from runbook.snapshots.stores.base import Store
+
+
+def about(store: Store, reference: Reference, found: Found) -> Iterator[ChoiceWarning]:
+    """Yield the warnings about what ``reference`` has selected. Raises StoreTrouble."""
+    chosen, listed = found.sidecar, found.among
+    if chosen and chosen.suspect:
+        saw = f"{chosen.name} is suspect: it is a snapshot of {described(chosen.suspect)}"
+        yield ChoiceWarning("suspect", saw, f"the newest good snapshot is {store.url}?latest=verified")
+    if not chosen or not listed:
+        return
+    moment = reference.moment
+    if later := [one for one in listed.suspects(chosen.cluster, chosen.taken) if not moment or one.taken <= moment]:
+        yield passed_over(later)
+    if not moment and (end := _newer_log(store, listed, chosen)):
+        saw = f"the store has a followed log up to {rfc3339(end.at)} (revision {end.revision}), but ?latest=verified "
+        saw += f"selects only the snapshot from {chosen.at} (revision {chosen.revision})"
+        yield ChoiceWarning("newer-log", saw, f"to keep the later writes, restore from {store.url}?latest")
+
+
+def passed_over(suspects: Sequence[Sidecar]) -> ChoiceWarning:
+    """Return the warning about suspect snapshots, newest first, that are newer than the newest good one."""
+    newest = suspects[0]
+    saw = f"?latest ignores {plural(len(suspects), 'newer suspect snapshot')}: {newest.name} is of "
+    do = "if the cluster was replaced on purpose, take a snapshot with --new-cluster"
+    return ChoiceWarning("newer-suspect", saw + described(newest.suspect), do)
+
+
+def _newer_log(store: Store, listed: Catalogue, chosen: Sidecar) -> segment.Header | None:
+    """Return the end of the followed log, if it has writes after the snapshot."""
+    item = listed.followed(chosen.cluster)
+    if not (item and item.good and item.sidecar):
+        return None
+    end = Base(store, item.sidecar, listed.segments(item.name)).end_after(chosen)
+    return end if end and end.revision > chosen.revision else None

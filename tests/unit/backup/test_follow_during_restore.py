@@ -1,0 +1,77 @@
+"""The follower's loop waits for a restore, and reads the data where the restore has put it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from runbook.backup.follow import service
+from runbook.base.errors import HostLocked, RunbookError, Unavailable
+from tests.support.backup_plan import backup
+from tests.support.following import LocalMember
+from tests.support.healthy_cluster import NODES, FakeClock, manifest
+
+LOCKED, DOWN = HostLocked("locked", reference="host-locked"), Unavailable("down", reference="follow-unavailable")
+
+
+class Scripted:
+    """A follower whose rounds end as listed: with an error or None, and whether a host is locked then."""
+
+    chain = None
+
+    def __init__(self, rounds: list[tuple[RunbookError | None, bool]]) -> None:
+        self.rounds: Iterator[tuple[RunbookError | None, bool]] = iter(rounds)
+
+    def look(self) -> None:
+        pass
+
+    def round(self) -> None:
+        error, self.locked = next(self.rounds)
+        if error:
+            raise error
+
+    def require_unlocked(self) -> None:
+        if self.locked:
+            raise LOCKED
+
+
+@pytest.mark.parametrize(
+    ("rounds", "once", "end"),
+    [
+        (
+            [(None, False), *[(DOWN, True)] * 500, *[(LOCKED, True)] * 500, (DOWN, False), (None, False)],
+            False,
+            StopIteration,
+        ),
+        ([*[(DOWN, True)] * 500, (None, False)], False, StopIteration),
+        ([(None, False), (DOWN, True), *[(DOWN, False)] * 500], False, Unavailable),
+        ([(DOWN, False)], False, Unavailable),
+        ([(LOCKED, True)], True, HostLocked),
+    ],
+    ids=["a long restore", "started during a restore", "down after the restore", "down at the start", "once"],
+)
+def test_only_a_restore_is_waited_for(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, rounds: list[Any], once: bool, end: type[Exception]
+) -> None:
+    clock = FakeClock(1)
+    monkeypatch.setattr(service, "time", SimpleNamespace(monotonic=clock.monotonic, sleep=clock.sleep))
+    with pytest.raises(end):
+        service._loop(backup(tmp_path), Scripted(rounds), lambda _: None, once)
+
+
+def test_the_data_directory_is_the_manifests(tmp_path: Path) -> None:
+    for name, number in (("old", 0), ("new", 7)):
+        (logs := tmp_path / name / "member/wal").mkdir(parents=True)
+        (logs / f"{number:016x}-{0:016x}.wal").touch()
+    member = LocalMember(backup(tmp_path, paths={"manifests": str(tmp_path)}), tmp_path / "old")
+    member.locate()
+    old = member.files()
+    (tmp_path / "etcd.yaml").write_text(
+        manifest(NODES[0], "etcd").replace("path: /var/lib/etcd", f"path: {tmp_path}/new")
+    )
+    member.locate()
+    assert [int(name[:16], 16) for name in (*old, *member.files())] == [0, 7]

@@ -1,0 +1,225 @@
+"""A snapshot of an empty or foreign cluster is stored, but takes nothing from the good ones."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import shutil
+import subprocess
+import time
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+
+from runbook.backup import metrics, pruning
+from runbook.backup.suspicion import Baseline
+from runbook.cli.snapshot.list import list_
+from runbook.cli.snapshot.push import push
+from runbook.cli.snapshot.verify import verify
+from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, OTHER, UNIDENTIFIED, Identity
+from runbook.model.retention import Keep
+from runbook.model.snapshot_url import parse_reference
+from runbook.restore.snapshot_supply import located
+from runbook.snapshots import catalogue, provenance, selection
+from runbook.snapshots.followed import restoring
+from runbook.snapshots.format.content import read
+from runbook.snapshots.sidecar import Sidecar
+from runbook.snapshots.upload import Facts
+from tests.support.backup_plan import backup
+from tests.support.cluster_data import (
+    CONFIG,
+    ENCRYPTED,
+    NAMESPACE,
+    OTHER_UID,
+    UID,
+    YEAR_AGO,
+    Keys,
+    empty,
+    namespace,
+    namespace_json,
+    objects,
+    real,
+    snapshot_of,
+    without,
+)
+from tests.support.store import Shelf
+from tests.unit.drill.test_signed_snapshots import restore
+
+HIDDEN = {NAMESPACE: ENCRYPTED}
+
+
+class Backups:
+    """A store and its plan."""
+
+    def __init__(self, home: Path) -> None:
+        self.home, self.shelf = home, Shelf(home / "store")
+        self.write_plan()
+
+    def write_plan(self, **spec: Any) -> None:
+        usual = {"store": {"url": self.shelf.url}, "encrypt": {}, "metrics": str(self.home)}
+        self.plan = str(backup(self.home, name="prod", **usual | spec).file)
+
+    def file(self, keys: Keys, hours: float = 0, revision: int = 1000) -> Path:
+        path = self.home / "etcd.db"
+        path.write_bytes(snapshot_of(keys, revision))
+        os.utime(path, (at := time.time() - 3600 * hours, at))
+        return path
+
+    def push(self, keys: Keys, *options: str, hours: float = 0, revision: int = 1000) -> Sidecar:
+        words = [str(self.file(keys, hours, revision)), self.plan, "--output=json", *options]
+        said = CliRunner().invoke(push, words, catch_exceptions=False).stdout
+        made = Sidecar.from_json(said)
+        assert bool(json.loads(said)["warnings"]) == bool(made.suspect)
+        return made
+
+    def released(self, keys: Keys, hours: float) -> Sidecar:
+        """Store a snapshot with the sidecar of version 0.2.0."""
+        path = self.shelf.path / f"{self.push(keys, '--new-cluster', hours=hours).name}.json"
+        old = {key: value for key, value in json.loads(path.read_text()).items() if key not in ("identity", "suspect")}
+        path.write_text(json.dumps(old))
+        return Sidecar.from_json(path.read_text())
+
+    def selected(self, query: str = "latest=verified") -> str:
+        return selection.find(self.shelf.store, parse_reference(f"{self.shelf.url}?{query}"), datetime.now(UTC)).name
+
+    def kept(self, keep: Keep) -> set[str]:
+        now = datetime.now(UTC)
+        return {one.name for one in pruning.judge(catalogue.read(self.shelf.store, now), "prod", keep, now).kept}
+
+    def alert(self) -> float:
+        return metrics.read(metrics.file(self.home, "prod"))["suspect"]
+
+
+@pytest.fixture
+def backups(tmp_path: Path) -> Backups:
+    return Backups(tmp_path)
+
+
+NEXT = {
+    "the same": (real(), ""),
+    "the same in JSON": (real() | {NAMESPACE: namespace_json().encode()}, ""),
+    "kubeadm-config deleted": (without(real(), CONFIG), ""),
+    "namespaces encrypted": (real() | HIDDEN, ""),
+    "encrypted, kubeadm-config deleted": (without(real(), CONFIG) | HIDDEN, ""),
+    "empty": (empty(), EMPTY),
+    "empty and encrypted": (empty() | HIDDEN, EMPTY),
+    "empty, encrypted and written to": (empty() | HIDDEN | objects("secrets", 2), EMPTY),
+    "empty and written to": (empty() | objects("secrets", 200), OTHER),
+    "only Leases": (objects("leases", 3), EMPTY),
+    "no namespaces": (objects("secrets", 200), EMPTY),
+    "set up anew": (real(OTHER_UID, int(time.time())), OTHER),
+    "not Kubernetes": ({b"/service/patroni/leader": b"pg1"}, NOT_KUBERNETES),
+}
+
+
+@pytest.mark.parametrize("released", [False, True], ids=["own sidecar", "released sidecar"])
+@pytest.mark.parametrize("case", NEXT)
+def test_what_is_suspect(backups: Backups, case: str, released: bool) -> None:
+    """The revision decides nothing: a restore may lower it, and an empty cluster passes it."""
+    keys, reason = NEXT[case]
+    good = backups.released(real(), 1) if released else backups.push(real(), hours=1)
+    made = backups.push(keys, revision=5000 if reason else 500)
+    assert (made.suspect, backups.alert()) == (reason, bool(reason))
+    assert backups.selected() == (good if reason else made).name
+
+
+def test_an_older_cluster_is_told_by_its_uid_or_else_by_its_cas(backups: Backups) -> None:
+    old = backups.released(real(), 2)
+    backups.shelf.write(replace(old, fingerprints={"ca.crt": "a", "etcd/ca.crt": "b"}))
+    facts = Facts("prod", datetime.now(UTC), 1, identity=Identity(True, True, OTHER_UID, YEAR_AGO))
+    baseline = Baseline.read(backups.shelf.store, "prod")
+    for etcd_ca, reason in (("b", ""), ("y", OTHER)):
+        assert baseline.judged(replace(facts, fingerprints={"ca.crt": "x", "etcd/ca.crt": etcd_ca})).suspect == reason
+    backups.push(real(), hours=1)
+    assert backups.push(real(OTHER_UID)).suspect == OTHER
+
+
+def test_an_etcd_that_says_nothing_is_judged_by_its_revision(backups: Backups) -> None:
+    backups.push(real(), hours=1)
+    baseline = Baseline.read(backups.shelf.store, "prod")
+    judged = [baseline.judged(Facts("prod", datetime.now(UTC), revision), counted=False) for revision in (999, 1000)]
+    assert [facts.suspect for facts in judged] == [UNIDENTIFIED, ""]
+
+
+def test_suspects_neither_vouch_for_each_other_nor_displace_good_snapshots(backups: Backups) -> None:
+    good = [backups.push(real(), hours=hours).name for hours in (12, 11, 10)]
+    suspects = [backups.push(empty(), hours=hours) for hours in (9, 8, 7)]
+    assert [one.suspect for one in suspects] == [EMPTY] * 3
+    assert backups.selected() == backups.selected(f"at={suspects[-1].at}") == good[-1]
+    assert [base.sidecar.name for base in restoring.bases(backups.shelf.store, "prod", "")] == good[-1:]
+    for keep in (Keep(last=2), Keep(hourly=2)):
+        assert backups.kept(keep) == {*good[1:], suspects[1].name, suspects[2].name}
+    backups.push(real(), hours=20)
+    assert backups.alert() == 1
+    restored = [backups.push(real(), hours=hours).name for hours in (2, 1)]
+    assert (backups.kept(Keep(last=2)), backups.alert()) == (set(restored), 0)
+
+
+def test_new_cluster_is_needed_once(backups: Backups) -> None:
+    backups.push(real(), hours=9)
+    assert backups.push(real(OTHER_UID), "--new-cluster", hours=3).suspect == ""
+    newest = backups.push(real(OTHER_UID), hours=2)
+    assert [newest.suspect, backups.push(real(), hours=8).suspect, backups.push(real()).suspect] == ["", "", OTHER]
+    assert backups.selected() == newest.name
+
+
+def test_an_empty_snapshot_protects_nothing_from_a_real_one(backups: Backups) -> None:
+    assert [backups.push(empty(), hours=2).suspect, backups.push(real(), hours=1).suspect] == ["", ""]
+
+
+def test_an_empty_snapshot_of_a_released_version_vouches_for_nothing(backups: Backups) -> None:
+    wiped = empty(created=int(time.time()) - 3 * 3600)
+    backups.released(real(), 4)
+    backups.released(wiped, 2)
+    assert [backups.push(wiped, hours=1).suspect, backups.push(real()).suspect] == [EMPTY, ""]
+
+
+def test_other_clusters_in_the_store_do_not_count_and_a_wrong_clock_does_not_disarm(backups: Backups) -> None:
+    backups.shelf.put(cluster="staging", identity=Identity(True, True, OTHER_UID))
+    assert backups.push(real(), hours=-2).suspect == ""
+    assert backups.push(empty()).suspect == EMPTY
+
+
+def test_verify_keeps_the_mark_and_every_selection_warns(backups: Backups) -> None:
+    backups.push(real(), hours=1)
+    suspect = backups.push(empty())
+    backups.shelf.write(replace(suspect, verified=(datetime.now(UTC) - timedelta(hours=1)).isoformat()))
+    assert CliRunner().invoke(verify, [f"{backups.shelf.url}/{suspect.name}"]).exit_code == 0
+    listed = json.loads(CliRunner().invoke(list_, [backups.shelf.url, "--output=json"]).stdout)
+    assert [(one["good"], one["suspect"]) for one in listed["snapshots"]] == [(True, ""), (False, EMPTY)]
+    assert suspect.name in listed["warnings"][0]
+    for end, warning in (("?latest=verified", "newer-suspect"), (f"/{suspect.name}", "suspect")):
+        plan = restore(**{"from": backups.shelf.url + end})
+        chosen = located(plan, "again", io.StringIO())
+        assert ([one.id for one in chosen.snapshot.warnings], chosen.digest()) == ([warning], plan.digest())
+
+
+def test_the_cronjob_fails_after_storing_a_suspect(backups: Backups) -> None:
+    def pushed(keys: Keys) -> Any:
+        words = [str(backups.file(keys)), backups.plan]
+        return CliRunner().invoke(push, words, env={"RUNBOOK_FAIL_IF_SUSPECT": "1"}).exception
+
+    assert pushed(real()) is None
+    assert (pushed(empty()).reference, len(list(backups.shelf.path.glob("*.json")))) == ("snapshot-suspect", 2)
+
+
+@pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="needs ssh-keygen")
+def test_the_mark_is_signed_and_a_good_signature_is_that_of_the_released_version(backups: Backups) -> None:
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", backups.home / "key"], check=True)
+    keys = [(backups.home / "key.pub").read_text().strip()]
+    backups.write_plan(sign="key")
+    good, suspect = backups.released(real(), 1), backups.push(empty())
+    signed = [provenance.is_signed(one, keys) for one in (good, suspect, replace(suspect, suspect=""))]
+    assert signed == [True, True, False]
+    assert tuple(json.loads(provenance.payload(good))) == provenance.SIGNED
+
+
+def test_the_identity_is_read_below_any_prefix_and_not_from_lookalikes(backups: Backups) -> None:
+    keys = {key.replace(b"/registry", b"/k8s/prod"): value for key, value in real().items()}
+    keys[b"/k8s/prod/configmaps/namespaces/kube-system"] = namespace(OTHER_UID)
+    assert read(backups.file(keys)).identity == Identity(True, True, UID, YEAR_AGO)

@@ -1,0 +1,100 @@
+"""The checks of what the hosts hold now, compared with what is about to be restored."""
+
+from __future__ import annotations
+
+import base64
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.checks.preflight import manifests, newest_data
+from runbook.cluster.identity import EMPTY, OTHER
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import ChoiceWarning, Place, Plan, Recovery, Snapshot
+from runbook.model.step import Command, Result, Target
+from runbook.snapshots.recovery.moment import rfc3339
+from tests.support.cluster_data import CONFIG, OTHER_UID, Keys, empty, real, snapshot_of, without
+from tests.support.healthy_cluster import LIVING, PLAN, Change, findings, four, framed
+
+END = 1_800_000_000
+
+
+def holding(keys: Keys, hosts: tuple[str, ...] = ("m1", "m2", "m3")) -> Change:
+    def change(n: Target, command: Command, result: Result) -> Result:
+        words = command.words()
+        if n.name not in hosts or "get" not in words or "--rev=0" not in words:
+            return result
+        key = words[words.index("get") + 1].encode()
+        pair = {"key": base64.b64encode(key).decode(), "value": base64.b64encode(keys.get(key, b"")).decode()}
+        return Result(0, json.dumps({"header": {}} | ({"kvs": [pair]} if key in keys else {})))
+
+    return change
+
+
+def restoring(keys: Keys, directory: Path) -> Plan:
+    (path := directory / "etcd.db").write_bytes(snapshot_of(keys))
+    return replace(PLAN, snapshot=Snapshot(f"file://{path}", path))
+
+
+def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
+    return [finding for finding in findings(*changes, plan=plan) if finding.check == check]
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "running", "state"),
+    [
+        (real(), real(), "healthy"),
+        (real(), without(real(), CONFIG), "healthy"),
+        (without(real(), CONFIG), without(real(), CONFIG), "healthy"),
+        (real(), empty(), EMPTY),
+        (real(), {}, EMPTY),
+        (empty(), empty(), EMPTY),
+        (real(), real(OTHER_UID), OTHER),
+        (without(real(), CONFIG), empty(), OTHER),
+    ],
+)
+def test_only_the_snapshots_cluster_is_healthy(tmp_path: Path, snapshot: Keys, running: Keys, state: str) -> None:
+    (found,) = of("RestoreNeeded", restoring(snapshot, tmp_path), holding(running))
+    assert (found.severity, found.data["state"]) == (Severity.WARNS, state)
+
+
+def test_one_empty_member_is_named(tmp_path: Path) -> None:
+    (found,) = of("RestoreNeeded", restoring(real(), tmp_path), holding(real()), holding(empty(), ("m1",)))
+    assert found.data == {"state": EMPTY, "hosts": ["m1"]}
+
+
+def test_the_prefix_is_the_api_servers(tmp_path: Path) -> None:
+    def prefixed(n: Target, command: Command, result: Result) -> Result:
+        if manifests.READ not in command.words():
+            return result
+        files = four(n.node)
+        api = str(files["kube-apiserver.yaml"]).replace(
+            "    - --etcd-servers", "    - --etcd-prefix=/k8s/\n    - --etcd-servers"
+        )
+        return Result(0, framed(files | {"kube-apiserver.yaml": api}))
+
+    keys = {key.replace(b"/registry", b"/k8s"): value for key, value in real().items()}
+    (found,) = of("RestoreNeeded", restoring(keys, tmp_path), holding(keys), prefixed)
+    assert found.data["state"] == "healthy"
+
+
+def test_a_warning_of_the_selection_stands_before_the_question() -> None:
+    source = replace(PLAN.snapshot, store=Place("s3://bucket"), warnings=(ChoiceWarning("newer-log", "a", "b"),))
+    (found,) = of("SnapshotChoice", replace(PLAN, snapshot=source))
+    assert (found.severity, found.data) == (Severity.WARNS, {"id": "newer-log"})
+
+
+@pytest.mark.parametrize(
+    ("written", "revision", "hosts"),
+    [(f"{END + 3600}\n", 51, ["m2"]), (f"{END + 5}\n", 51, None), ("", 51, None), (f"{END + 3600}\n", LIVING, None)],
+)
+def test_a_log_that_ends_long_before_a_members(written: str, revision: int, hosts: list[str] | None) -> None:
+    def wrote(n: Target, command: Command, result: Result) -> Result:
+        return Result(0, written) if n.name == "m2" and newest_data.WRITTEN in command.words() else result
+
+    account = {"revision": revision, "notes": [{"id": "followed", "saw": "", "do": "", "data": {"end": rfc3339(END)}}]}
+    source = replace(PLAN.snapshot, recovery=Recovery(base="s3://bucket", from_store=True), account=json.dumps(account))
+    (found,) = of("FollowedLogEnd", replace(PLAN, snapshot=source), wrote)
+    assert (found.data.get("hosts"), found.severity) == (hosts, Severity.WARNS if hosts else Severity.OK)
