@@ -78,19 +78,23 @@ def find(keyspace: Keyspace, window: Window, until: str, account: Account) -> tu
         revision, how = window.last, "the end of the log"
     if not window.first <= revision <= window.last:
         said = f"until={until} is outside the window of this source, which has {window}"
-        said += "" if until.startswith(BEFORE_DELETE) else f"; {_instead(window, until, revision)}"
+        said += "" if until.startswith(BEFORE_DELETE) else f"; {_instead(window, until)}"
         raise Refused(said, reference="moment-outside-window")
     return revision, how
 
 
-def _instead(window: Window, until: str, revision: int) -> str:
-    """Name the nearest point that is not after the moment, because a later one may include the accident."""
-    if revision < window.first:
-        return "it has nothing from before that moment, so use an older snapshot"
+def nearest(window: Window, until: str) -> int | None:
+    """Return the last revision that is certainly not after a moment outside the window; None if there is none."""
     if until.isdecimal():
-        return f"the nearest point is until={window.last}"
-    nearest = max(window.clock[-1][0], window.first)
-    return f"the nearest point is until={nearest}, the last Lease renewal; without until=, the whole log is restored"
+        return window.last if int(until) > window.last else None
+    return max(window.clock[-1][0], window.first) if _at_time(window, until) > window.last else None
+
+
+def _instead(window: Window, until: str) -> str:
+    """A point after the moment is never suggested, because it may include the accident."""
+    if revision := nearest(window, until):
+        return f"the nearest point is until={revision}"
+    return "it has nothing from before that moment, so use an older snapshot"
 
 
 def _at_time(window: Window, until: str) -> int:
