@@ -23,7 +23,16 @@ CHECKS = {check.reference(): check for group in ("preflight", "verify") for chec
 VARIES = re.compile(r"\b[0-9a-f]{12}…|(?<=bumpRevision: )\d{16}|while parsing .*column \d+")
 """Fingerprints of keys that the tests generate, a bump that comes from the time, and PyYAML's words."""
 SCALE = [Severity.OK, Severity.WARNS, Severity.BLOCKS, Severity.HELD]
-ELSEWHERE = {"snapshot-content", "encryption", "still-reachable", "own-checks", "held-back", "webhooks"}
+ELSEWHERE = {
+    "snapshot-content",
+    "encryption",
+    "still-reachable",
+    "own-checks",
+    "held-back",
+    "webhooks",
+    "snapshot-choice",
+    "followed-log-end",
+}
 """Checks that need files or commands of this machine: other tests have their cases."""
 
 

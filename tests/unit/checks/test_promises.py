@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from runbook.checks.base import RETURN, Check
-from runbook.checks.preflight import disk_space
+from runbook.checks.preflight import disk_space, manifests
 from runbook.checks.preflight.revision_bump import enough
 from runbook.checks.registry import all_checks
 from runbook.model.finding import Severity
@@ -216,7 +216,7 @@ def test_the_suggested_bump_is_enough_and_round() -> None:
 def test_all_questions_are_read_only_and_each_is_asked_once() -> None:
     hosts = FakeHosts(PLAN)
     findings(hosts=hosts)
-    assert len(hosts.asked) == 3  # connections, clocks, everything else
+    assert len(hosts.asked) == 4  # connections, clocks, everything else, and then only an etcd that answers
     for asks in hosts.asked:
         for commands in asks.values():
             assert len(set(commands)) == len(commands)
@@ -232,12 +232,12 @@ def test_the_preview_knows_every_further_question() -> None:
         if type(check).follow is not Check.follow:
             n = Target(PLAN, BOUND, NODES[1])
             answers = [healthy(n, command) for command in check.asks(n)]
-            answers[0] = Result(0, framed(found))
+            answers[check.asks(n).index(manifests.read_all(n))] = Result(0, framed(found))
             texts = [c.words()[2] for c in check.follow(n, answers)]
             assert texts
             assert texts == [c.words()[2] for c in check.may_follow(n)]
             followed.add(check.id())
-    assert followed == {"Peers", "Encryption", "ApiServerManifest"}
+    assert followed == {"Peers", "Encryption", "ApiServerManifest", "RestoreNeeded"}
 
 
 def test_no_plan_text_stands_in_a_shell_text() -> None:
