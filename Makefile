@@ -16,8 +16,8 @@ unexport PYTHONDONTWRITEBYTECODE
 help: ## list the targets
 	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
 
-demo: setup tools ## boot a lab, restore it, kill the engine half-way, resume, prove the result (under 90 s)
-	$(BIN)/python tests/demo.py
+demo: setup ## an accident and its repair on a lab; without root, the commands that need no cluster
+	@$(BIN)/python -m tests.demo
 
 test: setup tools ## what CI runs: lint, and all tests but the longest
 	if command -v go > /dev/null; then $(BIN)/python -m runbook.lab.etcdbuild 3.6; fi & etcd=$$!; \

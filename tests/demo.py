@@ -1,131 +1,235 @@
-"""`make demo`: a disaster and its repair, on a lab of this machine, in under 90 seconds.
+"""`make demo`: an accident and its repair on a lab. Where no lab can run, it shows the commands that need no cluster.
 
-It types what a responder would type, and shows it: boots the lab, fills it, takes a snapshot, destroys data, previews
-and runs plans/lab-ha.yaml, kills the engine in the middle of the outage, resumes, proves the result, prints the
-timeline, and takes the lab away.
+The story acts on JSON and exit codes, never on wording. Either part prints at most 80 lines.
+``python -m tests.demo [REPORT]`` writes the HTML report to that file.
 """
 
-from __future__ import annotations
-
+import contextlib
 import json
 import os
+import shlex
+import shutil
 import signal
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
-from typing import Any
 
-ROOT = Path(__file__).resolve().parent.parent
-PLAN = "plans/lab-ha.yaml"
-SNAPSHOT = "/run/runbook-lab/default/snapshot.db"
+from runbook.lab.errors import LabUsageError
+from runbook.lab.handle import require_root_on_linux
+
+ROOT = Path(__file__).resolve().parents[1]
+REPORT = ROOT / ".cache/demo-report.html"
+RUNBOOK = (sys.executable, "-m", "runbook")
+KUBECTL = ("kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf")
 ETCDCTL = (
     *("etcdctl", "--endpoints=https://127.0.0.1:2379", "--cacert=/etc/kubernetes/pki/etcd/ca.crt"),
-    *("--cert=/etc/kubernetes/pki/etcd/server.crt", "--key=/etc/kubernetes/pki/etcd/server.key"),
+    *("--cert=/etc/kubernetes/pki/etcd/server.crt", "--key=/etc/kubernetes/pki/etcd/server.key", "-w", "json"),
 )
 
 
-class Demo:
-    """One showing."""
+class Failed(Exception):
+    """The demo did not go as it should."""
 
-    def __init__(self, state: str) -> None:
-        self.started = time.monotonic()
-        self.state = Path(state)
-        own = {key: value for key, value in os.environ.items() if key != "RUNBOOK_LAB"}  # the plan's is the default one
-        self.env = {**own, "RUNBOOK_STATE_DIR": state, "NO_COLOR": "1"}
 
-    def say(self, text: str) -> None:
-        print(f"\n\033[1m== {time.monotonic() - self.started:5.1f} s  {text}\033[0m", flush=True)
+def heading(text):
+    print(f"\n\033[1m{text}\033[0m" if sys.stdout.isatty() and "NO_COLOR" not in os.environ else f"\n{text}")
 
-    def argv(self, *args: str) -> list[str]:
-        print(f"$ runbook {' '.join(args)}", flush=True)
-        return [sys.executable, "-m", "runbook", *args]
 
-    def type(self, *args: str, lines: int = 0) -> str:
-        """Type a command and show what it says: all of it, or its first lines; it must succeed."""
-        done = subprocess.run(self.argv(*args), cwd=ROOT, env=self.env, text=True, capture_output=True, check=False)
-        shown = (done.stderr + done.stdout).rstrip().splitlines()
-        if 0 < lines < len(shown):
-            shown = [*shown[:lines], f"  … {len(shown) - lines} more lines"]
-        print("\n".join(shown), flush=True)
+class Desk:
+    """Runs runbook in a directory of its own, with a lab of its own."""
+
+    def __init__(self, home):
+        self.home = home
+        self.env = os.environ | {"RUNBOOK_STATE_DIR": str(home / "state"), "RUNBOOK_LAB": f"demo-{os.getpid()}"}
+
+    def run(self, *words):
+        """Return the output of a command that must succeed."""
+        done = subprocess.run(
+            [*RUNBOOK, *words], cwd=self.home, env=self.env, capture_output=True, text=True, check=False
+        )
         if done.returncode:
-            raise SystemExit(f"demo: runbook {' '.join(args)} ended with {done.returncode}")
+            raise Failed(f"runbook {shlex.join(words)} ended with {done.returncode}:\n{done.stdout}{done.stderr}")
         return done.stdout
 
-    def etcd(self, *args: str, host: str = "m1") -> str:
-        """Ask the lab's etcd directly, past the product."""
-        argv = [sys.executable, "-m", "runbook", "lab", "exec", host, "--", *ETCDCTL, *args]
-        done = subprocess.run(argv, cwd=ROOT, env=self.env, text=True, capture_output=True, check=True)
-        return done.stdout.strip()
+    def json(self, *words):
+        return json.loads(self.run(*words, "--output", "json"))
 
-    def kill_in_the_outage(self) -> None:
-        """Start the run, and SIGKILL it once the first host has the new data in place."""
-        argv = self.argv("run", PLAN, "--yes")
-        process = subprocess.Popen(argv, cwd=ROOT, env=self.env)
-        while process.poll() is None:
-            for journal in self.state.glob("runs/*/journal.jsonl"):
-                if '"event":"end","step":"SwapData"' in journal.read_text():
-                    process.send_signal(signal.SIGKILL)
-                    process.wait()
-                    return
-            time.sleep(0.005)
-        raise SystemExit("demo: the run ended before it could be killed")
+    def show(self, *words, most):
+        """Print a command, and at most so many lines of its output."""
+        print(f"$ runbook {shlex.join(words)}")
+        lines = self.run(*words).splitlines()
+        print(*(lines if len(lines) <= most else [*lines[: most - 1], "…"]), sep="\n")
 
-    def prove(self) -> None:
-        """Ask every member itself: one cluster, one hash at one revision, the lost keys back."""
-        hosts = ("m1", "m2", "m3")
-        revision = int(self.status("m1")["header"]["revision"])
-        seen = set()
-        for host in hosts:
-            cluster = self.status(host)["header"]["cluster_id"]
-            found = json.loads(self.etcd("endpoint", "hashkv", "--rev", str(revision), "-w", "json", host=host))
-            known = self.etcd("get", "/registry/secrets/default/known", "--keys-only", host=host)
-            hashed = found[0]["HashKV"]["hash"]
-            print(f"  {host}: cluster {cluster:x}, hash {hashed} at revision {revision}, holds {known or 'NOTHING'}")
-            seen.add((cluster, hashed, known))
-        if len(seen) != 1 or not known:
-            raise SystemExit("demo: the members do not hold the same, restored data")
+    @contextlib.contextmanager
+    def events(self, *words):
+        """Yield the process of a command, and its events as they happen."""
+        print(f"$ runbook {shlex.join(words)}")
+        argv = [*RUNBOOK, *words, "--output", "json"]
+        with (
+            (self.home / "errors").open("a") as errors,
+            subprocess.Popen(argv, cwd=self.home, env=self.env, stdout=subprocess.PIPE, stderr=errors) as process,
+        ):
+            yield process, map(json.loads, process.stdout)
 
-    def status(self, host: str) -> dict[str, Any]:
-        """What one member says of itself."""
-        found: dict[str, Any] = json.loads(self.etcd("endpoint", "status", "-w", "json", host=host))[0]["Status"]
-        return found
 
-    def play(self) -> None:
-        self.say("fill it, and take a snapshot")
-        self.type("lab", "fill")
-        self.type("lab", "snapshot", SNAPSHOT)
-        self.say("the disaster: everything below /registry is deleted")
-        print(f"  deleted: {self.etcd('del', '--prefix', '/registry/')} keys")
-        self.say("preview: every command of every step, before anything is touched")
-        self.type("preview", PLAN, lines=24)
-        self.say("run it — and kill the engine with SIGKILL in the middle of the outage")
-        self.kill_in_the_outage()
-        self.say("killed. What is true now?")
-        self.type("status")
-        self.say("resume")
-        self.type("resume")
-        self.say("proof, asked of each member directly")
+class Story:
+    """A namespace is deleted, and comes back."""
+
+    def __init__(self, desk, lab):
+        self.desk, self.lab = desk, lab
+        self.hosts = [host["name"] for host in lab["hosts"]]
+
+    def tell(self, report):
+        self.accident()
+        plan = self.triage()
+        self.run_until_killed(plan)
+        outage = self.resume()
         self.prove()
-        self.say("the timeline")
-        self.type("report")
-        self.say("clean the hosts")
-        self.type("finish", "--yes")
+        report.parent.mkdir(parents=True, exist_ok=True)
+        report.write_text(self.desk.run("report", "--output", "html"), encoding="utf-8")
+        heading("Summary")
+        print("  The namespace is back, with the order that no snapshot had.")
+        print(f"  The API was down for {outage:.0f} s, including the kill and the resume.")
+        print("  Do it yourself: docs/tutorial.md")
+        print(f"  The report:     {report}")
+
+    def on(self, host, *argv):
+        """Ask a host directly."""
+        return self.desk.run("lab", "exec", host, "--", *argv)
+
+    def accident(self):
+        heading("2. The accident")
+        self.on("m1", *KUBECTL, "create", "namespace", "shop")
+        self.on("m1", *KUBECTL, "-n", "shop", "create", "configmap", "prices")
+        self.desk.run("lab", "snapshot", "nightly.db")
+        print("  The snapshot nightly.db has the namespace shop, with the ConfigMap prices.")
+        self.on("m1", *KUBECTL, "-n", "shop", "create", "configmap", "orders")
+        print("  The ConfigMap orders is created after the snapshot. Then somebody types:")
+        print("$ kubectl delete namespace shop")
+        print(f"  {self.on('m1', *KUBECTL, 'delete', 'namespace', 'shop').strip()}")
+
+    def triage(self):
+        heading("3. Triage reads the hosts, and writes a plan")
+        print("$ runbook triage --host … --snapshot nightly.db -o plans")
+        hosts = [word for host in self.lab["hosts"] for word in ("--host", host["ip"])]
+        login = ("--identity-file", self.lab["identity"], "--known-hosts-file", self.lab["known_hosts"])
+        found = self.desk.json("triage", *hosts, *login, "--snapshot", "nightly.db", "-o", "plans")
+        way = next(way for way in found["ways"] if way["id"] == found["recommended"])
+        if way["id"] != "point-in-time":
+            raise Failed(f"triage recommends {way['id']}: {way['why']}")
+        for deletion in found["deletions"]:
+            print(f"  Found:       the namespace {deletion['namespace']} was deleted at {deletion['time']}")
+        print(f"  Recommended: {way['id']}, from the snapshot and etcd's own log")
+        return way["plan"]
+
+    def run_until_killed(self, plan):
+        heading("4. The restore, killed at the worst moment")
+        with self.desk.events("run", plan, "--yes") as (process, events):
+            for event in with_steps(events):
+                if (event.get("event"), event.get("step")) == ("end", "SwapData"):
+                    process.kill()
+                    break
+        if process.returncode != -signal.SIGKILL:
+            raise Failed(f"the run ended with {process.returncode} before it could be killed: {self.errors()}")
+        print("  ✗ kill -9, while the data is being swapped")
+        print("$ runbook status")
+        status = self.desk.json("status")
+        print(f"  State:     {status['state']}, in the step {status['step']}")
+        print(f"  Type next: {status['next'][0]}")
+
+    def resume(self):
+        heading("5. Resume asks the hosts what was done, and does the rest")
+        with self.desk.events("resume") as (process, events):
+            *_, result = with_steps(events)
+        if process.returncode or result["state"] != "complete":
+            raise Failed(f"resume ended with {process.returncode}: {result['message']}\n{self.errors()}")
+        return result["outage_seconds"]
+
+    def prove(self):
+        heading("6. The proof, from each host's own etcd and API server")
+        revision = json.loads(self.on("m1", *ETCDCTL, "get", "/registry/namespaces/shop"))["header"]["revision"]
+        answers = set()
+        for host in self.hosts:
+            self.on(host, *ETCDCTL, "get", "/registry/namespaces/shop")  # returns once this member has caught up
+            found = json.loads(self.on(host, *ETCDCTL, "endpoint", "hashkv", f"--rev={revision}"))[0]["HashKV"]
+            names = self.on(host, *KUBECTL, "-n", "shop", "get", "configmaps", "-o", "name").split()
+            print(f"  {host}: hash of all keys {found['hash']:08x}; shop has {', '.join(names) or 'nothing'}")
+            answers.add((found["header"]["cluster_id"], found["hash"], *names))
+        if [answer[2:] for answer in answers] != [("configmap/orders", "configmap/prices")]:
+            raise Failed("the hosts do not all have the restored data")
+
+    def errors(self):
+        return (self.desk.home / "errors").read_text()
 
 
-def main() -> None:
-    with tempfile.TemporaryDirectory(prefix="runbook-demo-") as state:
-        demo = Demo(state)
-        demo.say("boot a control plane of three hosts: real sshd, real etcd with TLS")
-        demo.type("lab", "up")
+def with_steps(events):
+    """Pass the events on, and print each step once it is done."""
+    steps = {}
+    for event in events:
+        if event.get("event") == "start":
+            steps = {step["id"]: step for step in event["steps"]}
+        elif event.get("event") == "step" and event["to"] == "DONE":
+            step = steps[event["step"]]
+            print(f"  ✓ {step['phase']:8}{step['title']}")
+        yield event
+
+
+def on_a_lab(desk, report):
+    """Return the exit code."""
+    print("Output is shortened here. docs/tutorial.md shows it as it looks.")
+    heading("1. A throwaway control plane")
+    print("$ runbook lab up")
+    try:
         try:
-            demo.play()
-        finally:
-            demo.say("take the lab away")
-            demo.type("lab", "down")
-        demo.say("done")
+            lab = desk.json("lab", "up")
+        except Failed as error:  # such as in a container without privileges
+            print(f"  The lab did not boot: {str(error).strip().splitlines()[-1].removeprefix('Error: ')}")
+            anywhere(desk)
+            return 1
+        print("  Three hosts, each with a real etcd and a real SSH server.")
+        Story(desk, lab).tell(report)
+        return 0
+    finally:
+        desk.run("lab", "down")
+
+
+def anywhere(desk):
+    """Show the commands that need no cluster, on two sample snapshots."""
+    for name in ("before", "after"):
+        shutil.copyfile(ROOT / f"tests/support/samples/shop-{name}.db", desk.home / f"{name}.db")
+        (desk.home / f"{name}.db").chmod(0o600)
+    shutil.copyfile(ROOT / "plans/lab-ha.yaml", desk.home / "plan.yaml")
+    heading("Is this snapshot intact?")
+    desk.show("snapshot", "verify", "before.db", most=3)
+    heading("What has changed between two snapshots?")
+    desk.show("snapshot", "diff", "before.db", "after.db", most=6)
+    heading("Get the deleted object back, for kubectl apply")
+    desk.show("snapshot", "extract", "before.db", "configmap/shop/prices", most=14)
+    heading("What would a restore do?")
+    desk.show("preview", "plan.yaml", most=34)
+    print("\nThe samples are tests/support/samples/shop-*.db. docs/tutorial.md shows a whole restore.")
+
+
+def main(report=REPORT):
+    """Return the exit code."""
+    with tempfile.TemporaryDirectory(prefix="runbook-demo-") as home:
+        desk = Desk(Path(home))
+        try:
+            require_root_on_linux()
+        except LabUsageError:
+            print("The lab needs root on Linux, so this demo shows only what works anywhere.")
+            anywhere(desk)
+            return 0
+        return on_a_lab(desk, Path(report))
 
 
 if __name__ == "__main__":
-    main()
+    sys.stdout.reconfigure(line_buffering=True, errors="replace")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    try:
+        sys.exit(main(*sys.argv[1:]))
+    except Failed as failure:
+        sys.exit(f"demo: {failure}")
+    except KeyboardInterrupt:
+        sys.exit(130)

@@ -16,7 +16,7 @@ for python in "$@"; do
   version=$("$python" -c 'import platform; print(platform.python_version())') || exit 1
   venv=$PWD/.cache/matrix/$version
   if PYTHON=$python sh tests/setup.sh "$venv" && "$venv/bin/pytest" -q -n auto &&
-    PATH=$venv/bin:$PATH "$venv/bin/python" tests/demo.py > "$venv/demo.txt" 2>&1; then
+    PATH=$venv/bin:$PATH "$venv/bin/python" -m tests.demo > "$venv/demo.txt" 2>&1; then
     echo "Python $version: passed"
   else
     echo "Python $version: FAILED"
