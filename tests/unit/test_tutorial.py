@@ -1,0 +1,62 @@
+"""How the tutorial is read, compared and recorded. tests/lab/test_tutorial.py types it."""
+
+from xml.dom import minidom
+
+from tests.tutorial import page, picture, wording
+
+PAGE = """\
+```console
+$ one \\
+    --more
+$ two
+old
+```
+
+<!-- answer: yes, interrupt: Step -->
+```console
+```
+"""
+SHOWN = "2 purple cats were seen in 3.1 s\nthe green dog sleeps on m1\nthe blue bird sings\nthe red fox runs\n"
+
+
+def test_commands_answers_and_their_output():
+    found = [(move.command, move.answer, move.interrupt, move.shown) for move in page.moves(PAGE)]
+    assert found == [("one \\\n    --more", "", "", ""), ("two", "", "", "old\n"), ("", "yes", "Step", "")]
+
+
+def test_recording_replaces_only_the_output():
+    new = page.recorded(PAGE, [["a"], [], ["b", "", "c"]])
+    assert [move.shown for move in page.moves(new)] == ["a\n", "", "b\n\nc\n"]
+    assert page.recorded(new, [[], ["old"], []]) == PAGE
+
+
+def test_long_output_is_cut_at_a_line_that_is_not_indented():
+    end = ["verdict", *["  cause"] * (page.MOST - 2)]
+    assert page.excerpt(["head", "  one", "  two", *end]).splitlines() == ["…", *end]
+
+
+def test_the_live_view_is_left_out():
+    assert page.excerpt(["+00:01 began", " 9  Swap    ✓   ✓", "10  Start   ·   ·", "Error"]) == "…\nError\n"
+
+
+def test_numbers_plurals_wrapping_and_further_lines_do_not_outdate_a_page():
+    printed = "1 purple cat was\n  seen in 2 min 7 s\nm3 is slow\nthe green dog sleeps on m2\n"
+    assert wording.outdated(SHOWN, f"{printed}the blue bird sings\nthe red fox runs") == []
+
+
+def test_another_word_outdates_a_page():
+    assert wording.outdated(SHOWN, SHOWN.replace("sings", "flies")) == ["the blue bird sings"]
+
+
+def test_a_sentence_of_the_program_may_be_missing_unless_most_are():
+    sometimes = "the lab needs root\n"
+    assert wording.outdated(SHOWN + sometimes, SHOWN) == []
+    assert wording.outdated(sometimes, SHOWN) == ["the lab needs root"]
+
+
+def test_the_picture_has_the_last_complete_frame_as_text():
+    frames = picture.REDRAW.join(["first", "\x1b[31m<b>&\x1b[0m second", "thi"])
+    drawn = picture.svg(picture.last_frame(frames))
+    assert minidom.parseString(drawn).getElementsByTagName("b") == []  # noqa: S318 - our own text
+    assert picture.text(drawn).split() == ["<b>&", "second"]
+    assert picture.COLOURS["red"] in drawn
