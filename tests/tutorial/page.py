@@ -5,12 +5,14 @@ above a block says what the reader does, and the block then shows how the previo
 
 - ``<!-- answer: WORD -->``: type the word at the question.
 - ``<!-- answer: WORD, interrupt: STEP -->``: the same, and press Ctrl-C in that step.
+
+Of long output, a block shows the end. With ``<!-- top -->`` it shows the first two paragraphs.
 """
 
 import re
 from dataclasses import dataclass
 
-BLOCK = re.compile(r"^(?:<!-- answer: (\w+)(?:, interrupt: (\w+))? -->\n)?```console\n(.*?)^```", re.M | re.S)
+BLOCK = re.compile(r"^(?:<!-- (?:top|answer: (\w+)(?:, interrupt: (\w+))?) -->\n)?```console\n(.*?)^```", re.M | re.S)
 ENTRY = re.compile(r"(?:^\$ ((?:.*\\\n)*.*)\n|\A(?!\$ ))((?:(?!\$ ).*\n)*)", re.M)
 STEP = re.compile(r"(?: ?\d+  |    steps )\S.*  [✓·▶✗]")
 """A row of the live view."""
@@ -28,6 +30,7 @@ class Move:
     interrupt: str
     shown: str
     span: tuple[int, int]
+    top: bool
 
 
 def moves(page):
@@ -38,7 +41,7 @@ def moves(page):
             answer, interrupt = ("", "") if entry[1] else (block[1], block[2] or "")
             assert entry[1] or answer, f"output without a command or an answer: {block[3]}"
             span = (block.start(3) + entry.start(2), block.start(3) + entry.end(2))
-            found.append(Move(entry[1] or "", answer, interrupt, entry[2], span))
+            found.append(Move(entry[1] or "", answer, interrupt, entry[2], span, block[0].startswith("<!-- top")))
     return found
 
 
@@ -51,8 +54,14 @@ def excerpt(lines):
     return "".join(f"{line}\n" for line in ([CUT, *lines[start:]] if start else lines))
 
 
+def beginning(lines):
+    """The first two paragraphs."""
+    paragraphs = "\n".join(lines).split("\n\n")
+    return "\n\n".join(paragraphs[:2]) + (f"\n{CUT}\n" if paragraphs[2:] else "\n")
+
+
 def recorded(page, outputs):
     """The page with this output below each of its moves."""
     for move, lines in reversed(list(zip(moves(page), outputs, strict=True))):
-        page = page[: move.span[0]] + excerpt(lines) + page[move.span[1] :]
+        page = page[: move.span[0]] + (beginning if move.top else excerpt)(lines) + page[move.span[1] :]
     return page

@@ -35,6 +35,11 @@ def test_long_output_is_cut_at_a_line_that_is_not_indented():
     assert page.excerpt(["head", "  one", "  two", *end]).splitlines() == ["…", *end]
 
 
+def test_a_block_may_ask_for_the_beginning():
+    block = "<!-- top -->\n```console\n$ one\n{}```"
+    assert page.recorded(block.format(""), [["a", "", "b", "", "c"]]) == block.format("a\n\nb\n…\n")
+
+
 def test_the_live_view_is_left_out():
     assert page.excerpt(["+00:01 began", " 9  Swap    ✓   ✓", "10  Start   ·   ·", "Error"]) == "…\nError\n"
 
