@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import sys
+import time
 from pathlib import Path
 
 import click
 
 from runbook.base.errors import Refused
+from runbook.base.layout import Screen
 from runbook.base.text import as_json
 from runbook.cli.explained import explain
 from runbook.cli.history import parse_since
@@ -78,11 +80,12 @@ def triage(
             out.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise click.UsageError(f"-o {out}: {error.strerror}; name a directory that you can write to") from error
+    stages, began = ["the hosts"], time.monotonic()
     try:
-        with waiting.busy(sys.stderr, "reading the hosts and their logs"):
-            report = run(asked, since, out)
+        with waiting.told(sys.stderr, lambda: f"waiting for {stages[-1]}, {time.monotonic() - began:.0f} s"):
+            report = run(asked, since, out, stages.append)
     except Refused as error:
         if not error.true:
             explain(error, "runbook init --help", "writes a plan for a source that you choose")
         raise
-    click.echo(as_json(report.document(), 2) if output == "json" else report.text())
+    click.echo(as_json(report.document(), 2) if output == "json" else report.text(Screen.current()))

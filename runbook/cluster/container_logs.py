@@ -60,19 +60,29 @@ def of(name: str, said: str) -> str:
 
 def _before(name: str, kept: str) -> str:
     """Return why the component failed before this run stopped it; "" if the kept log shows no failure."""
-    fatal = [line for line in redact(kept).splitlines() if _kind(line) == 0 or _FAILED.search(line)]
+    fatal = [line for line in redact(kept).splitlines() if is_fatal(line)]
     if not fatal:
         return ""
     return f"before this run stopped {name}, it logged: {' / '.join(telling(fatal))}"
 
 
+def is_fatal(line: str) -> bool:
+    """Return True for a line with which a component gives up."""
+    return _kind(line) == 0 or bool(_FAILED.search(line))
+
+
+def status_of(about: str) -> Untrusted:
+    """Return the container's status in the output of ``crictl inspect``. Raises ParseError."""
+    inspected = from_json(about, "crictl inspect")
+    # Since 1.30 crictl prints a list if several containers were requested.
+    found = inspected[0] if isinstance(inspected, list) and inspected else inspected
+    return Untrusted(found, "crictl inspect").maybe("status")
+
+
 def _end(about: str) -> str:
     """Describe the exit code, the runtime's reason, and the number of restarts by the kubelet until then."""
     try:
-        inspected = from_json(about, "crictl inspect")
-        # Since 1.30 crictl prints a list if several containers were requested.
-        found = inspected[0] if isinstance(inspected, list) and inspected else inspected
-        status = Untrusted(found, "crictl inspect").maybe("status")
+        status = status_of(about)
         code, attempt = status.number("exitCode"), status.maybe("metadata").number("attempt", 0)
         why = [status.text(key, "") for key in ("reason", "message")]
     except ParseError:

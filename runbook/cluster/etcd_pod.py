@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from runbook.cluster.container_flags import Setting, is_true
 from runbook.cluster.static_pods import Container, StaticPod
 
-__all__ = ["destroys", "unknown", "weakens"]
+__all__ = ["destroys", "forces_new_cluster", "unknown", "weakens"]
 
 PLANNED = (
     "name",
@@ -62,11 +62,16 @@ def _filled(name: str, it: Setting) -> str:
     return f"{it.by} is {it.value}, a reference that only the kubelet can resolve"
 
 
+def forces_new_cluster(pod: StaticPod) -> Setting | None:
+    """Return the flag or variable that turns ``--force-new-cluster`` on, if there is one."""
+    force = pod.settings.get("force-new-cluster")
+    return force if force and not force.filled and is_true(force.value) else None
+
+
 def destroys(pod: StaticPod) -> Iterator[str]:
     """Yield settings that discard or hide restored data at every start of etcd."""
     settings = pod.settings
-    force = settings.get("force-new-cluster")
-    if force and not force.filled and is_true(force.value):
+    if force := forces_new_cluster(pod):
         yield f"{force.by} is set: at every start etcd removes all other members and starts a new cluster"
     proxy = settings.get("proxy")
     if proxy and proxy.value not in ("", "off"):

@@ -1,1 +1,9 @@
-"""``runbook triage``: ``examine`` reads the ``facts``, ``decision`` chooses, ``repairs`` and ``restores`` say how."""
+"""``runbook triage``: survey the hosts, decide on that evidence alone, and report.
+
+======  ====================================================================================================
+survey  ``examine`` collects the ``facts``: ``host_state`` and ``exits`` for services, ``membership`` for the
+        member list, ``member_data`` and ``hashes`` for the disks, ``deletions``, and ``other_data``
+decide  ``diagnosis`` says what keeps each member down, and ``decision`` orders the ways. Both are pure
+report  ``repairs`` and ``restores`` have the steps of each way, and ``report`` prints them
+======  ====================================================================================================
+"""

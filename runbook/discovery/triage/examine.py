@@ -1,39 +1,37 @@
-"""Read the facts from the hosts: services, certificates, etcd's own view, and the disks. Nothing is written there."""
+"""The survey: services, certificates, etcd's own view, and the disks. Nothing is written on any host."""
 
 from __future__ import annotations
 
 import contextlib
-import posixpath
 import re
-from collections.abc import Iterator, Mapping, Sequence
+import time
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base.errors import HostLocked
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
-from runbook.checks.preflight import certificates
 from runbook.checks.preflight.members import statuses
-from runbook.checks.words import ask, script
-from runbook.cluster import clients, crictl, etcd
-from runbook.cluster.certificates import certificate
-from runbook.discovery import questions
-from runbook.discovery.draft import Draft, members_of
-from runbook.discovery.observations import Seen, host_of, target
-from runbook.discovery.triage import member_data
-from runbook.discovery.triage.facts import KUBELET, PODS, RUNTIME, Cluster, Data, Member
+from runbook.cluster import etcd
+from runbook.cluster.identity import KUBEADM_CONFIG
+from runbook.discovery.draft import Draft
+from runbook.discovery.observations import Seen, target
+from runbook.discovery.questions import QUICK
+from runbook.discovery.triage import hashes, host_state, member_data, membership, other_data
+from runbook.discovery.triage.facts import ETCD, Cluster, Data, Listed, Member
+from runbook.discovery.triage.host_state import Answers
 from runbook.guidance import foreign_lock
 from runbook.hosts.fleet import connect
 from runbook.model.host_lock import described
-from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Result, Target
-from runbook.model.transport import Claim
+from runbook.model.plan import Plan
+from runbook.model.step import SECOND_CHANCE, Binding, Command, Target
+from runbook.model.transport import Claim, Hosts
 from runbook.snapshots.recovery.disks import Disk, host_disks, in_parallel
 
-Answers = Mapping[str, Result]
-WAL_FILE_KIB = 62_500
-"""etcd stops if it cannot allocate its next WAL file."""
-IN_CONTAINER = ("sh", "-c", 'crictl exec $(crictl ps -q --name "^etcd$" | head -n 1) "$0" "$@"', "etcdctl")
+HASHING = 120.0
+"""Seconds for the hashes of all members. Each reads its whole database."""
 _ALARM = re.compile(r"(?:memberID:(\d{1,20}) +)?alarm:([A-Z]+)")
+_APART = (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
 
 
 def refuse_locked(seen: Sequence[Seen]) -> None:
@@ -51,135 +49,109 @@ def refuse_locked(seen: Sequence[Seen]) -> None:
         )
 
 
-def examine(plan: Plan, draft: Draft, seen: Sequence[Seen], since: float) -> Cluster:
-    """Return the facts, with the deletions after ``since`` (seconds since 1970). Raises Refused and OSError."""
-    heard = {s.name: s for s in seen if s.pod}
-    nodes = [Target(plan, Binding(run="triage"), node) for node in plan.nodes if node.name in heard]
-    with host_disks(nodes) as disks:
-        in_parallel(disks, Disk.read_log)
-        asked = {n.name: _questions(n, heard[n.name]) for n in nodes}
-        with contextlib.closing(connect(nodes, Claim(0))) as hosts:
-            got = hosts.ask({name: list(commands.values()) for name, commands in asked.items()})
-        answers = {name: dict(zip(asked[name], results, strict=True)) for name, results in got.items()}
-        members = [_member(n.node, heard[n.name], answers[n.name]) for n in nodes]
-        lying = sorted(((b.at, f"host://{s.name}{b.path}") for s in heard.values() for b in s.backups), reverse=True)
-        cluster = Cluster(tuple(members), 0, draft.source, found=tuple(url for _, url in lying[:3]))
-        configured = {name: bool(a["config"].out.strip()) for name, a in answers.items() if a["config"].ok}
-        cluster = member_data.judge(cluster, disks, configured, since)
-    ours = [m.name for m in cluster.members if m.data not in (Data.EMPTY, Data.FOREIGN, Data.REMOVED)]
-    if 0 < cluster.voters <= len(plan.nodes) and not cluster.quorum:
-        draft = replace(draft, missing=[])  # old manifests name members that were removed long ago
-    all_read = 0 < cluster.voters <= sum(m.data is Data.INTACT for m in cluster.members)
-    everyone = (*cluster.members, *(() if all_read else _absent(plan, draft, seen, ours)))
-    cluster = replace(cluster, members=everyone, voters=cluster.voters or len(everyone))
-    return _with_etcds_view(cluster, [answers[name] for name in ours])
+def examine(plan: Plan, draft: Draft, seen: Sequence[Seen], since: float, tell: Callable[[str], object]) -> Cluster:
+    """Return the facts, with the deletions after ``since`` (seconds since 1970). Raises Refused and OSError.
+
+    ``tell`` is called with what is awaited.
+    """
+    heard = membership.heard(plan, draft, seen)
+    nodes = [Target(plan, Binding(run="triage"), node) for node in heard]
+    hosts_of = {node.name: s for node, s in heard.items()}
+    with contextlib.closing(connect(nodes, Claim(0))) as hosts:
+        members, answers = _look(hosts, nodes, hosts_of, len(seen) - len(nodes), tell)
+        lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.pod for b in s.backups)
+        cluster = Cluster(members, 0, draft.source, found=tuple(url for _, url in sorted(lying, reverse=True)[:3]))
+        tell(f"the logs and databases of {listed(hosts_of)}")
+        with host_disks(nodes) as disks:
+            in_parallel(disks, Disk.read_log)
+            # This makes a disk copy its file: a member that runs without quorum would never send a snapshot.
+            waiting = {m.name for m in members if not m.serves and ETCD not in m.stopped}
+            in_parallel([disk for disk in disks if disk.name in waiting], lambda disk: disk.has_quorum())
+            said = {name: a["config"] for name, a in answers.items() if "config" in a and a["config"].ok}
+            cluster = member_data.judge(cluster, disks, {name: bool(r.out.strip()) for name, r in said.items()}, since)
+            ours = [m.name for m in cluster.members if m.data not in _APART]
+            views = [answers[name] for name in ours]
+            cluster = membership.completed(cluster, plan, draft, seen, _member_list(views))
+            tell("the members' hashes")
+            cluster = _with_etcds_view(_with_etcds_hashes(cluster, hosts, nodes, hosts_of), views)
+            tell("data that was set aside")
+            found = {name: a["set aside"] for name, a in answers.items()}
+            return other_data.search(cluster, nodes, disks, found)
 
 
-def _questions(n: Target, seen: Seen) -> dict[str, Command]:
-    inside, tool, paths = target(seen, len(n.plan.nodes)), seen.tool("etcdctl"), n.node.paths
-    config = ("get", f"{seen.prefix}/configmaps/kube-system/kubeadm-config", "--keys-only", "--consistency=s")
-    return {
-        "kubelet": ask("systemctl", "is-active", "kubelet"),
-        "containers": ask("crictl", "ps", "-a", "-o", "json"),
-        "certificates": script(certificates.READ, *_certificates(n.node)),
-        "free": ask("df", "-k", "--output=avail", paths.data_dir, paths.wal_dir or paths.data_dir),
-        "config": questions.etcdctl(inside, tool, *config, form="simple"),
-        "members": questions.etcdctl(inside, tool, "member", "list"),
-        "status": questions.status(inside, tool),
-        "api": clients.kubectl(n, "get", "--raw", "/readyz", timeout=questions.QUICK),
-    }
+def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, Answers]:
+    got = hosts.ask({name: list(commands.values()) for name, commands in asked.items()})
+    return {name: dict(zip(asked[name], results, strict=True)) for name, results in got.items()}
 
 
-def _certificates(node: Node) -> list[str]:
-    pki = certificates.pki(node)
-    return [
-        node.paths.etcd_ca,
-        *(f"{certificates.beside(node)}/{name}.crt" for name in ("server", "peer")),
-        *(f"{pki}/{name}.crt" for name in ("ca", "apiserver", "apiserver-etcd-client", "apiserver-kubelet-client")),
-        *(f"{posixpath.dirname(pki)}/{name}.conf" for name in ("admin", "controller-manager", "scheduler")),
-    ]
-
-
-def _member(node: Node, seen: Seen, answers: Answers) -> Member:
-    """Return a member without the state of its data."""
-    own, tool = statuses(answers["status"]), seen.tool("etcdctl")
-    paths = target(seen, 1).node.paths
-    tls = (f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}", f"--key={paths.etcd_key}")
-    return Member(
-        node,
-        revision=own[0].revision if own else 0,
-        has_database=bool(seen.disk.get(f"{paths.data_dir}/member/snap/db", True)),
-        answers=bool(own),
-        serves=any(status.leader for status in own),
-        api_ready=answers["api"].ok,
-        stopped=tuple(_stopped(answers)),
-        expired=tuple(_expired(answers["certificates"])),
-        full=any(int(free) < WAL_FILE_KIB for free in re.findall(r"\b\d{1,20}\b", answers["free"].out)),
-        no_manifest=tuple(pod for pod in PODS if f"{pod}.yaml" not in seen.looked.files),
-        stray=seen.looked.words.get("stray", ""),
-        etcdctl=(*((tool,) if tool else IN_CONTAINER), f"--endpoints={node.client_urls[0]}", *tls),
+def _look(
+    hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, Seen], unheard: int, tell: Callable[[str], object]
+) -> tuple[tuple[Member, ...], dict[str, Answers]]:
+    """Return the members without their data, and the last answers of each host."""
+    tell(f"etcd, the API server and the kubelet on {listed(seen)}")
+    before = time.time()
+    asked = {n.name: host_state.first_questions(n, seen[n.name]) | {"set aside": other_data.question(n)} for n in nodes}
+    first = _ask(hosts, asked)
+    between = (before, time.time())
+    running = sum(map(host_state.may_run_etcd, first.values()))
+    possible = 2 * (running + unheard) > len(nodes) + unheard or any(
+        e.leader for s in seen.values() for e in s.statuses
     )
+    again = {n.name: host_state.second_questions(n, seen[n.name], first[n.name], possible) for n in nodes}
+    tell(f"a second answer of {listed(name for name in again if again[name])}")
+    second = _ask(hosts, again)
+    members = tuple(host_state.member(n.node, seen[n.name], first[n.name], second[n.name], between) for n in nodes)
+    tell("etcd's member list")
+    views = _ask(hosts, {n.name: _of_etcd(n, seen[n.name], m) for n, m in zip(nodes, members, strict=True)})
+    return members, {name: {**first[name], **second[name], **views[name]} for name in first}
 
 
-def _stopped(answers: Answers) -> Iterator[str]:
-    if not answers["kubelet"].ok:
-        yield KUBELET
-    try:
-        containers = crictl.containers(answers["containers"].out)
-    except ParseError:
-        yield RUNTIME
-        return
-    running = {c.name for c in containers if c.running and c.namespace == "kube-system"}
-    yield from (pod for pod in PODS if pod not in running)
+def _of_etcd(n: Target, seen: Seen, m: Member) -> dict[str, Command]:
+    config = ("get", seen.prefix + KUBEADM_CONFIG, "--keys-only", "--consistency=s")
+    patient = QUICK * SECOND_CHANCE
+    asked = {"config": host_state.etcdctl(n, seen, *config, timeout=patient, form="simple")} if m.answers else {}
+    if m.serves and not m.learner:
+        asked["members"] = host_state.etcdctl(n, seen, "member", "list", timeout=patient)
+    return asked
 
 
-def _expired(result: Result) -> Iterator[str]:
-    """Yield the files that have expired by the host's own clock."""
+def _member_list(answers: Sequence[Answers]) -> tuple[Listed, ...]:
+    for answer in (answer["members"] for answer in answers if "members" in answer):
+        with contextlib.suppress(ParseError):
+            return tuple(Listed(m.id, m.name, m.peer_urls, m.is_learner) for m in etcd.member_list(answer.out).members)
+    return ()
+
+
+def _with_etcds_hashes(cluster: Cluster, hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, Seen]) -> Cluster:
+    """Ask etcd if a member serves whose disk could not be compared, such as one without a login."""
+    serving = [m for m in cluster.members if m.serves and not m.broken]
+    known = cluster.disputed or any(m.data is Data.CORRUPT for m in cluster.members)
+    if known or len(serving) < 2 or all(m.hash is not None for m in serving) or not cluster.sound:
+        return cluster
+    n = next(n for n in nodes if n.name == cluster.sound[0].name)
+    revision = min((m.revision for m in serving if m.revision), default=0)
+    others = ",".join(url for m in serving if m.name != n.name for url in m.node.client_urls[:1])
+    words = (f"--endpoints={others}", "endpoint", "hashkv", f"--rev={revision}")
+    asked = host_state.etcdctl(n, seen[n.name], *words, timeout=HASHING)
     with contextlib.suppress(ParseError):
-        files = certificates.seen(result.out)
-        for path in files.texts:
-            with contextlib.suppress(ParseError):
-                if certificate(files.pem(path)).not_after < files.now:
-                    yield path
-
-
-def _absent(plan: Plan, draft: Draft, seen: Sequence[Seen], ours: Sequence[str]) -> Iterator[Member]:
-    """Yield the members whose hosts were not read. The others may still see their etcd."""
-    serving = {host_of(e.endpoint) for s in seen if s.name in ours for e in s.everyone if e.leader}
-    reasons = {s.place.host: s.silent for s in seen}
-    nodes = [node for node in plan.nodes if node.name not in {s.name for s in seen}]
-    for known in members_of(seen, draft.source):
-        if known.peer_urls and (host := host_of(known.peer_urls[0])) in draft.missing:
-            nodes.append(
-                replace(
-                    plan.nodes[0],
-                    name=known.name or host,
-                    host=host,
-                    peer_urls=known.peer_urls,
-                    client_urls=known.client_urls,
-                )
-            )
-    if not ours:  # an empty cluster knows no other member, but a silent host may have all the data
-        nodes += [s.place for s in seen if s.silent and s.place.host not in {node.host for node in nodes}]
-    for node in nodes:
-        why = reasons.get(node.host, "not given with --host") or "the host has no etcd.yaml"
-        yield Member(node, why=why, serves=any(host_of(url) in serving for url in node.client_urls))
+        return hashes.of_etcd(cluster, etcd.hashkv(hosts.ask({n.name: [asked]})[n.name][0].out), revision)
+    return cluster
 
 
 def _with_etcds_view(cluster: Cluster, answers: Sequence[Answers]) -> Cluster:
-    """Add the members' IDs and the alarms. A CORRUPT alarm without an ID means that no majority agrees."""
-    ids: dict[str, int] = {}
-    for answer in answers:
-        with contextlib.suppress(ParseError):
-            ids |= {url: m.id for m in etcd.member_list(answer["members"].out).members for url in m.peer_urls}
+    """Add the alarms. A CORRUPT alarm without an ID means that no majority agrees.
+
+    A leader with wrong data may blame the others. So where the hashes differ, they decide, and not the alarm.
+    """
     errors = (error for answer in answers for status in statuses(answer["status"]) for error in status.errors)
     alarms = {(int(found[1] or 0), found[2]) for error in errors if (found := _ALARM.search(error))}
-    members = []
-    for m in cluster.members:
-        number = next((ids[url] for url in m.node.peer_urls if url in ids), m.id)
-        if ids and m.silent and not (number or m.serves):
-            continue  # a former member, which must not be brought back
-        blamed = bool(alarms & {(number, "CORRUPT"), (0, "CORRUPT")})
-        members.append(replace(m, id=number, blamed=blamed, data=Data.CORRUPT if blamed and not m.silent else m.data))
-    survivor = "" if any(m.data is Data.CORRUPT for m in members) else cluster.survivor
-    return replace(cluster, members=tuple(members), alarms=tuple(sorted({a for _, a in alarms})), survivor=survivor)
+    cluster = replace(cluster, alarms=tuple(sorted({alarm for _, alarm in alarms})))
+    blamed = [m for m in cluster.members if alarms & {(m.id, "CORRUPT"), (0, "CORRUPT")}]
+    if not blamed or cluster.disputed or any(m.data is Data.CORRUPT for m in cluster.members):
+        return cluster
+    members = tuple(
+        replace(m, blamed=True, data=m.data if m.silent else Data.CORRUPT) if m in blamed else m
+        for m in cluster.members
+    )
+    best = max((m for m in members if m.data is Data.INTACT), key=lambda m: m.revision, default=None)
+    return replace(cluster, members=members, survivor=f"member://{best.name}" if best else "", complete=False)

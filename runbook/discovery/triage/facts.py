@@ -4,17 +4,24 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import StrEnum
+from urllib.parse import quote
 
 from runbook.base.text import listed
 from runbook.discovery.draft import Source
+from runbook.discovery.triage.exits import Exit
 from runbook.model.plan import Node
 
 KUBELET, RUNTIME, ETCD, API = "kubelet", "container runtime", "etcd", "kube-apiserver"
 PODS = (ETCD, API, "kube-controller-manager", "kube-scheduler")
+BACKDATED = 300
+"""Seconds by which kubeadm dates a new certificate back. A clock that is further off makes a useless one."""
 
 
 class Data(StrEnum):
-    """The state of a member's data. EMPTY is a new cluster on a wiped disk; CORRUPT is etcd's own alarm."""
+    """The state of a member's data. Only verified data is INTACT.
+
+    EMPTY is a new cluster on a wiped disk. CORRUPT data differs from the other members', by its hash or etcd's alarm.
+    """
 
     INTACT = "intact"
     UNKNOWN = "unknown"
@@ -28,7 +35,7 @@ class Data(StrEnum):
 
 @dataclass(frozen=True)
 class Member:
-    """One control plane. ``why`` says what could not be read.
+    """One control plane. ``why`` says what is wrong with its data, or why that is unknown.
 
     ``answers``: its etcd does, in whatever cluster. ``serves``: it also has a leader, in the right cluster. ``id`` is
     from that cluster's member list, else 0. ``etcdctl`` has the words that run etcdctl against it on its host.
@@ -52,6 +59,36 @@ class Member:
     etcdctl: tuple[str, ...] = ()
     blamed: bool = False
     """Whether a CORRUPT alarm applies to it. This is known even if its disk was not read."""
+    fault: str = ""
+    """The ID of what ``why`` says, if the verification or etcd's log names it."""
+    unverified: bool = False
+    """Whether its disk was read without a verdict, for example because it changed meanwhile."""
+    absent: bool = False
+    """Whether it is in the member list, but on no host that answered."""
+    learner: bool = False
+    started: bool = True
+    """False for a member that was added to the cluster, and has never run."""
+    hash: int | None = None
+    """Of its keys at the revision ``Cluster.compared``; None if it was not compared."""
+    exits: tuple[Exit, ...] = ()
+    """Why its pods fail. A pod that was ended from outside is only in ``stopped``."""
+    api_said: str = ""
+    kubelet_fails: bool = False
+    """Whether systemd starts the kubelet again and again."""
+    kubelet_certificate: str = ""
+    """The file in ``expired`` that is the kubelet's own."""
+    premature: tuple[str, ...] = ()
+    """Certificates that are not valid yet, by the host's clock."""
+    clock: int = 0
+    """Seconds by which the host's clock is ahead of this machine's, at least; negative if it is behind."""
+    lost_addresses: tuple[str, ...] = ()
+    """Addresses on which etcd.yaml listens, and which the host does not have."""
+    dangers: tuple[str, ...] = ()
+    """The settings in etcd.yaml that destroy data when etcd starts."""
+    forces_new_cluster: bool = False
+    has_room: bool = False
+    """Whether its disk is known to have free space and free inodes."""
+    room_to_defragment: bool = True
 
     @property
     def name(self) -> str:
@@ -61,12 +98,36 @@ class Member:
     @property
     def silent(self) -> bool:
         """Whether its disk was not read: usually its host did not answer, or was not named."""
-        return self.data is Data.UNKNOWN
+        return self.absent or (self.data is Data.UNKNOWN and not self.unverified)
+
+    @property
+    def bare(self) -> bool:
+        """Whether its host answers, but has no etcd.yaml anywhere."""
+        return ETCD in self.no_manifest and not self.stray
+
+    @property
+    def wrong_clock(self) -> bool:
+        """Whether its host's clock is too far off to judge or renew a certificate."""
+        return abs(self.clock) > BACKDATED
+
+    def exit_of(self, pod: str) -> Exit | None:
+        """Return why that pod fails, if it does."""
+        return next((one for one in self.exits if one.pod == pod), None)
 
     @property
     def broken(self) -> bool:
         """Whether its data must not be used again."""
         return self.blamed or self.data not in (Data.INTACT, Data.UNKNOWN)
+
+
+@dataclass(frozen=True)
+class Listed:
+    """An entry of etcd's member list. ``name`` is "" until the member has started."""
+
+    id: int
+    name: str
+    peer_urls: tuple[str, ...]
+    learner: bool = False
 
 
 @dataclass(frozen=True)
@@ -77,6 +138,38 @@ class Deletion:
     revision: int
     time: str
     later: int
+    key: str = ""
+    """Set if not the namespace was deleted, but kubeadm's ConfigMap in it: the first key that went with it."""
+
+    @property
+    def target(self) -> str:
+        """The name after ``until=before-delete:``."""
+        return self.key or f"namespace/{self.namespace}"
+
+
+@dataclass(frozen=True)
+class SetAside:
+    """A renamed or copied ``member`` directory. ``revision`` is 0 unless it was verified, and is of this cluster."""
+
+    member: str
+    directory: str
+    revision: int = 0
+    why: str = ""
+
+    @property
+    def url(self) -> str:
+        """The source of a restore from it."""
+        return f"member://{self.member}?dir={quote(self.directory)}"
+
+
+@dataclass(frozen=True)
+class Salvage:
+    """A source that is not the members' ordinary data. ``what`` names it in a sentence."""
+
+    url: str
+    revision: int
+    what: str
+    loses: str
 
 
 @dataclass(frozen=True)
@@ -97,6 +190,17 @@ class Cluster:
     logged: int = 0
     deletions: tuple[Deletion, ...] = ()
     found: tuple[str, ...] = ()
+    roster: tuple[Listed, ...] = ()
+    """The member list in the freshest data; empty if there is no such data."""
+    unconfigured: bool = False
+    """Whether the cluster that serves lacks kubeadm's ConfigMap, and its log does not say why."""
+    compared: int = 0
+    """The revision at which the members' hashes were taken; 0 if fewer than two members have one."""
+    set_aside: tuple[SetAside, ...] = ()
+    salvage: Salvage | None = None
+    """Data that was set aside, or a database without a log, if that is better than the survivor."""
+    replay: Salvage | None = None
+    """The snapshot with a member's log applied to it, if no database is left."""
 
     @property
     def majority(self) -> int:
@@ -104,14 +208,24 @@ class Cluster:
         return self.voters // 2 + 1
 
     @property
+    def voting(self) -> list[Member]:
+        """The members that are no learners."""
+        return [m for m in self.members if not m.learner]
+
+    @property
     def spare(self) -> int:
-        """How many members a quorum can do without. One that was removed already is no voter."""
-        return max(self.voters, len(self.members)) - self.majority
+        """How many of the voting members a quorum can do without. One that was removed already is no voter."""
+        return max(self.voters, len(self.voting)) - self.majority
 
     @property
     def sound(self) -> list[Member]:
-        """The members that serve, and whose data is intact."""
-        return [m for m in self.members if m.serves and m.data is Data.INTACT]
+        """The voters that serve, whose hosts answer, and whose data has no known fault."""
+        return [m for m in self.voting if m.serves and not (m.silent or m.broken)]
+
+    @property
+    def disputed(self) -> bool:
+        """Whether the members' hashes differ, and no majority shows which is right."""
+        return len({m.hash for m in self.members if m.hash is not None and not m.broken}) > 1
 
     @property
     def broken(self) -> list[Member]:
@@ -127,7 +241,7 @@ class Cluster:
     @property
     def viable(self) -> bool:
         """Whether a majority may still have its data."""
-        return len(self.broken) <= self.spare
+        return sum(m.broken for m in self.voting) <= self.spare
 
     @property
     def quorum(self) -> bool:

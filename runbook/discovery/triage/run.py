@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,28 +11,35 @@ from runbook.discovery.init import Request, ask_hosts, plan_from
 from runbook.discovery.triage import restores
 from runbook.discovery.triage.decision import Kind, Way, decide, warnings
 from runbook.discovery.triage.examine import examine, refuse_locked
-from runbook.discovery.triage.repairs import REPAIRS
+from runbook.discovery.triage.repairs import REPAIRS, precautions
 from runbook.discovery.triage.report import Report
 from runbook.planfile import load as planfile
 
 
-def run(asked: Request, since: float, out: Path | None) -> Report:
-    """Read the hosts, and write the plans into the directory ``out``. Raises UsageError, Refused and HostLocked."""
+def run(asked: Request, since: float, out: Path | None, tell: Callable[[str], object] = str) -> Report:
+    """Read the hosts, and write the plans into the directory ``out``. Raises UsageError, Refused and HostLocked.
+
+    ``tell`` is called with what triage waits for.
+    """
+    tell("the first answers of the hosts")
     seen, snapshot = ask_hosts(asked)
     refuse_locked(seen)
-    made = plan_from(asked, seen, snapshot)
+    # A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others.
+    made = plan_from(asked, [s for s in seen if s.pod or s.silent] if any(s.pod for s in seen) else seen, snapshot)
     plan, _ = planfile.read(made.text.encode(), Path("plan.yaml"))
     try:
-        cluster = examine(plan, made.draft, seen, since)
+        cluster = examine(plan, made.draft, seen, since, tell)
     except OSError as error:
-        raise Refused(f"cannot copy the logs to TMPDIR: {error}", reference="member-data-unreadable") from error
+        raise Refused(
+            f"cannot copy the members' data to TMPDIR: {error}", reference="member-data-unreadable"
+        ) from error
 
     def with_steps(way: Way) -> Way:
         if not way.open or way.id is Kind.NOTHING:
             return way
         if way.id in REPAIRS:
             again = NextStep(asked.typed(), "after a minute: shows what is left to do")
-            return replace(way, steps=(*REPAIRS[way.id](cluster), again))
+            return replace(way, steps=(*precautions(cluster), *REPAIRS[way.id](cluster), again))
         return restores.with_plan(way, cluster, asked, seen, out)
 
     notes = list(warnings(cluster))

@@ -18,6 +18,8 @@ class Peer:
 
     peer_urls: frozenset[str]
     learner: bool = False
+    name: str = ""
+    """Empty until the member has started."""
 
 
 @dataclass(frozen=True)
@@ -53,4 +55,5 @@ def _peer(key: bytes, value: bytes) -> tuple[int, Peer]:
     member = json.loads(value)
     if member["id"] != int(key, 16):
         raise ValueError("the member's ID is damaged")
-    return member["id"], Peer(frozenset(map(str, member["peerURLs"])), bool(member.get("isLearner")))
+    urls = frozenset(map(str, member["peerURLs"]))
+    return member["id"], Peer(urls, bool(member.get("isLearner")), str(member.get("name", "")))

@@ -72,6 +72,7 @@ class Verdict:
     state: State
     fault: str = ""
     why: str = ""
+    fingerprint: comparison.Fingerprint | None = None
 
 
 class Disk(ABC):
@@ -170,12 +171,15 @@ class Disk(ABC):
         if self.applied < index:
             self._file, self.position, self.settled, self.changing, self.why, self.silent = before
 
-    def verify(self) -> Verdict:
-        """Copy the database, and check it and the log. Both were read. Raises OSError for this machine's disk."""
+    def verify(self, horizon: int | None = None) -> Verdict:
+        """Copy the database, and check it and the log. Both were read. Raises OSError for this machine's disk.
+
+        With the members' last compaction as ``horizon``, a verified database gets a fingerprint.
+        """
         try:
             if self.silent:
                 raise Unanswered(self.why)
-            applied = self._verified_database()
+            applied, fingerprint = self._verified_database(horizon)
         except Changing as error:
             return Verdict(State.UNKNOWN, "changed-while-read", str(error))
         except (Unreadable, SourceTrouble) as error:
@@ -192,21 +196,21 @@ class Disk(ABC):
         if applied < log.snapshot_index:
             why = f"the database ends at entry {applied}, but the member has a snapshot of entry {log.snapshot_index}"
             return Verdict(State.DAMAGED, "database-behind-snap-file", why)
-        return Verdict(State.VERIFIED)
+        return Verdict(State.VERIFIED, fingerprint=fingerprint)
 
-    def _verified_database(self) -> int:
-        """Return the index of its last entry. Raises Refused for damage."""
+    def _verified_database(self, horizon: int | None) -> tuple[int, comparison.Fingerprint | None]:
+        """Return the index of its last entry, and its fingerprint. Raises Refused for damage."""
         with scratch.room(0) as copy, scratch.room(0) as spool, readable():
             self.copy_database(copy)
             database = opened(copy)
             if database.asks_for_a_login():  # then the log does not show which requests were refused
                 collections.deque(verified_changes(database), 0)
-                return database.applied()
+                return database.applied(), None
             keyspace = Keyspace(database, spool)
             if self.log and database.term() <= self.log.last_term:
                 comparison.ends_as_the_log(keyspace, self.entries)
                 comparison.has_the_logged_values(keyspace, self.entries)
-            return database.applied()
+            return database.applied(), None if horizon is None else comparison.fingerprint(keyspace, horizon)
 
     def _read(self, names: Sequence[str]) -> Log:
         self.entries.truncate(0)

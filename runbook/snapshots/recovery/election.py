@@ -14,9 +14,11 @@ from enum import StrEnum
 
 from runbook.base.errors import Refused
 from runbook.model.recovery_url import FRESHEST
+from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, memberships, relation, started_empty
+from runbook.snapshots.recovery.disks import Disk
 
-__all__ = ["Election", "Standing", "elect", "figures", "is_wiped", "started_empty"]
+__all__ = ["Election", "Standing", "choose", "elect", "figures", "is_wiped", "started_empty"]
 
 
 class Standing(StrEnum):
@@ -76,6 +78,13 @@ def elect(candidates: Sequence[Candidate], member: str = FRESHEST) -> Election:
     committed = winner.log_end[1] if complete else min(known, winner.log_end[1])
     empty = is_wiped(winner)
     return Election(winner.name, best.name, standing, members.voters, members.learners, complete, committed, empty)
+
+
+def choose(disks: Sequence[Disk], member: str, account: Account) -> Election:
+    """Hold the election among disks that were read, and enter its result in the account. Raises Refused."""
+    chosen = elect([disk.candidate() for disk in disks], member)
+    account.member, account.complete = chosen.winner, chosen.complete
+    return chosen
 
 
 def figures(candidates: Sequence[Candidate]) -> str:

@@ -15,7 +15,6 @@ _ANOTHER_DISK = "if another member's disk can be brought back, do that first"
 
 def note(chosen: Election, disks: Sequence[Disk], member: str, account: Account) -> None:
     """Note each disk's figures, the winner, and the data that is left out. ``member``: a name, or ``freshest``."""
-    account.member, account.complete = chosen.winner, chosen.complete
     for disk in disks:
         _note_disk(disk, chosen.standing[disk.name], account)
     winner = next(disk for disk in disks if disk.name == chosen.winner)

@@ -11,7 +11,7 @@ from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.recovery import databases, election_notes
 from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.disks import Disk, in_parallel
-from runbook.snapshots.recovery.election import Election, Standing, elect
+from runbook.snapshots.recovery.election import Election, Standing, choose
 from runbook.snapshots.recovery.rebuild import Replay, opened, rebuild, write_moment
 from runbook.snapshots.wal.summary import Tail
 
@@ -20,7 +20,7 @@ def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> Accoun
     """Write the snapshot to ``out``. The disks' positions were read. Raises Refused and OSError."""
     in_parallel(disks, Disk.read_log)
     member, account = how.member or FRESHEST, Account()
-    chosen = elect([disk.candidate() for disk in disks], member)
+    chosen = choose(disks, member, account)
     winner = next(disk for disk in disks if disk.name == chosen.winner)
     history = [disk for disk in disks if chosen.standing[disk.name] is Standing.SAME]
     if not (how.until or how.force) and any(in_parallel(history, lambda disk: disk.has_quorum())):

@@ -1,7 +1,7 @@
-# Twenty broken clusters. The answers were committed before triage was written; do not fit an answer to the program.
+# Broken clusters. Each answer comes from its source; do not fit an answer to the program.
 #
 # `do` has lines of "ACTION HOST…": a function of damage.py, or a case of damage.sh. `also` are ways that must be open.
-# `person` is what the test does where triage asks for something that is no command.
+# `person` is what the test does where triage asks for something that is no command. `names` must be in the reason.
 #
 # The documents know only one restore, "a new cluster from the old data". Among its sources, the answer is the one that
 # loses least: a member's data with its log, then a snapshot.
@@ -16,6 +16,9 @@ sources:
   corrupt: https://etcd.io/docs/v3.5/op-guide/data_corruption/#restoring-a-corrupted-member  # the member, then the alarm
   quota: https://etcd.io/docs/v3.5/op-guide/maintenance/#space-quota  # free space, defragment, disarm
   renewal: https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs/#manual-certificate-renewal
+  power-loss: https://github.com/etcd-io/etcd/issues/11949  # the database is older than the newest .snap file
+  renamed: https://github.com/kubernetes/kubernetes/issues/88574  # `member` was moved away to end a crash loop
+  burst: https://github.com/argoproj/argo-cd/issues/17440  # a controller deleted several namespaces at once
 clusters:
   leader-killed-once: {do: [kill_leader], answer: nothing, source: leader}
   one-member-stopped: {do: [stop m2], answer: restart, source: temporary}
@@ -37,3 +40,15 @@ clusters:
   all-disks-wiped: {do: [stop m1 m2 m3, wipe m1 m2 m3, start m2 m3, start_empty m1], snapshot: true, answer: snapshot, source: restore}
   only-node-back-empty: {nodes: 1, do: [stop m1, wipe m1, start_empty m1], snapshot: true, answer: snapshot, source: restore}
   only-disk-overwritten: {nodes: 1, do: [stop m1, overwrite m1, start m1], snapshot: true, answer: snapshot, source: restore}
+  database-older-than-its-snap-file: {nodes: 1, do: [lose_database_writes m1], answer: survivor, source: power-loss}
+  log-removed: {nodes: 1, do: [settle m1, stop m1, remove-log m1], snapshot: true, answer: survivor, source: old-data, also: [snapshot]}
+  database-overwritten-log-whole: {nodes: 1, do: [stop m1, overwrite-database m1, start m1], snapshot: true, answer: snapshot, era: kept, source: restore}
+  member-directory-renamed: {nodes: 1, do: [stop m1, rename-member m1, start_empty m1], answer: survivor, names: member.bak, source: renamed}
+  only-kubeadms-backup-left: {nodes: 1, do: [stop m1, upgrade-backup m1, wipe m1], answer: survivor, names: kubeadm-backup-etcd, source: old-data}
+  two-namespaces-deleted-at-once: {nodes: 1, do: [delete_two_namespaces m1], answer: point-in-time, names: payments, source: burst}
+  kubeadm-config-deleted: {nodes: 1, do: [delete_config_maps m1], snapshot: true, answer: point-in-time, names: kubeadm-config, source: restore}
+  namespace-deleted-and-quota-exceeded: {nodes: 1, do: [delete_namespace m1, space_alarm m1], answer: point-in-time, also: [clear-alarm], source: restore}
+  force-new-cluster-left: {do: [stop m1, force-new-cluster m1], answer: restart, source: temporary}
+  leader-has-a-wrong-value: {do: [diverge m3], answer: replace-member, names: m3 has, source: corrupt}
+  healthy-member-refused-by-a-wrong-one: {do: [diverge m3, refused m1], answer: replace-member, names: m3 has, source: corrupt}
+  all-back-empty-together: {do: [stop m1 m2 m3, wipe m1 m2 m3, list-all m1 m2 m3, start m2 m3, start_empty m1], snapshot: true, answer: snapshot, source: restore}

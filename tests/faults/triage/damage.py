@@ -81,13 +81,13 @@ def exceed_quota(desk: Desk, host: str) -> None:
     assert "NOSPACE" in desk.etcdctl(host, "alarm", "list")
 
 
-def corrupt_alarm(desk: Desk, host: str) -> None:
-    """The alarm is real. A call of etcd's API stands in for the corruption that would raise it."""
+def raise_alarm(alarm: str, desk: Desk, host: str) -> None:
+    """The alarm is real. A call of etcd's API stands in for the fault that would raise it."""
 
     def call() -> None:
         with contextlib.closing(etcd_of(desk.lab, desk.lab.host(host))) as etcd:
             member = etcd.call("/v3/maintenance/status", {})["header"]["member_id"]
-            etcd.call("/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": member, "alarm": "CORRUPT"})
+            etcd.call("/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": member, "alarm": alarm})
 
     desk.lab.in_operator(call)
 
@@ -97,8 +97,62 @@ def delete_namespace(desk: Desk, host: str) -> None:
     desk.put("after", "the deletion")
 
 
+def delete_two_namespaces(desk: Desk, host: str) -> None:
+    words = ["kubectl", "--kubeconfig=/etc/kubernetes/admin.conf", "delete", "ns", "payments", "team-01"]
+    desk.lab.exec(host, words, check=True)
+
+
+def delete_config_maps(desk: Desk, host: str) -> None:
+    desk.etcdctl(host, "del", "--prefix", "/registry/configmaps/kube-system/")
+
+
+def logged(desk: Desk, host: str, text: str) -> None:
+    """Wait until an etcd has ended with this text in its log."""
+    log = 'crictl ps -a -q --state exited --name "^etcd$" | head -n 1 | xargs -r crictl logs 2>&1'
+    eventually(f"etcd logs {text}", lambda: text in desk.lab.exec(host, ["sh", "-c", log]).stdout, every=1)
+
+
+def settle(desk: Desk, host: str) -> None:
+    """Taking a snapshot commits the database."""
+    desk.etcdctl(host, "snapshot", "save", "/root/saved.db")
+
+
+def lose_database_writes(desk: Desk, host: str) -> None:
+    do(desk, f"stop {host}", f"frequent-snapshots {host}", f"start {host}")
+    takes_writes(desk, host)
+    desk.put("era", "lost")
+    settle(desk, host)
+    for _ in range(25):
+        desk.put("era", "kept")
+    do(desk, f"stop {host}")
+    desk.lab.exec(host, ["sh", "-c", "head -c -32 /root/saved.db > /var/lib/etcd/member/snap/db"], check=True)
+    do(desk, f"start {host}")
+    logged(desk, host, "failed to recover v3 backend")
+
+
+def diverge(desk: Desk, host: str) -> None:
+    """Change a value in the database of a running member, which then leads."""
+    desk.put("balance", "GOODVALUE")
+    assert desk.get(host, "balance") == "GOODVALUE"
+    settle(desk, host)
+    do(desk, f"wrong-value {host}")
+    assert desk.get(host, "balance") == "EVILVALUE"
+    member = json.loads(desk.etcdctl(host, "endpoint", "status", "-w", "json"))[0]["Status"]["header"]["member_id"]
+    for node in desk.lab.nodes:
+        with contextlib.suppress(LabError):  # only the leader obeys
+            desk.etcdctl(node.name, "move-leader", f"{member:x}")
+
+
+def refused(desk: Desk, host: str) -> None:
+    do(desk, f"kill {host}")
+    logged(desk, host, "found data inconsistency with peers")
+
+
+_PLAIN = (kill_leader, start_empty, exceed_quota, delete_namespace, delete_two_namespaces, delete_config_maps)
 ACTIONS: dict[str, Callable[[Desk, str], object]] = {
-    **{f.__name__: f for f in (kill_leader, start_empty, exceed_quota, corrupt_alarm, delete_namespace)},
+    **{f.__name__: f for f in (*_PLAIN, settle, lose_database_writes, diverge, refused)},
+    "corrupt_alarm": partial(raise_alarm, "CORRUPT"),
+    "space_alarm": partial(raise_alarm, "NOSPACE"),
     "expire_etcd": partial(expire, ("etcd/server.crt", "etcd/peer.crt")),
     "expire_client": partial(expire, ("apiserver-etcd-client.crt",)),
     "compact": lambda desk, host: desk.etcdctl(host, "compact", "--physical", str(desk.revision(host))),

@@ -39,7 +39,7 @@ class Responder(Desk):
     def follow(self, way: dict[str, Any]) -> None:
         """Paste the commands of a way, up to the next triage."""
         for step in way["steps"]:
-            if not step["command"].startswith("runbook triage "):
+            if step["command"] and not step["command"].startswith("runbook triage "):
                 self.paste(step["command"])
 
     def assert_whole(self, era: str = "kept") -> None:
@@ -50,6 +50,8 @@ class Responder(Desk):
             assert self.get("m1", "probe") == node.name
             assert (self.get(node.name, "era"), self.get(node.name, "after")) == (era, "")
             assert self.get(node.name, NAMESPACE)
+            assert self.get(node.name, "/registry/configmaps/kube-system/kubeadm-config")
+            assert self.get(node.name, "balance") in ("", "GOODVALUE")
         assert len(self.etcdctl("m1", "member", "list").splitlines()) == len(self.lab.nodes)
 
 

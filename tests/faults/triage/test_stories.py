@@ -10,7 +10,7 @@ from pathlib import Path
 
 from runbook.lab.fill import etcd_of
 from runbook.lab.handle import WAL_DIR
-from tests.faults.triage.damage import do, takes_writes
+from tests.faults.triage.damage import do, logged, takes_writes
 from tests.faults.triage.kit import Up
 from tests.lab.conftest import eventually
 from tests.lab.test_recovery import kill_etcd
@@ -98,7 +98,62 @@ def test_a_crashing_api_server_needs_no_restore(up: Up) -> None:
     do(desk, "kill m1")
     takes_writes(desk, "m1")
     found = desk.triage("--snapshot", desk.snapshot)
-    assert found["recommended"] == "restart"
+    assert (found["recommended"], found["ways"]["restart"]["open"]) == ("investigate", False)
+    assert [ended["pod"] for ended in found["members"][0]["exits"]] == ["kube-apiserver"]
     desk.lab.exec("m1", ["mv", "/root/key", key], check=True)
-    desk.follow(found["ways"]["restart"])
+    desk.follow(found["ways"]["investigate"])
     desk.assert_whole()
+
+
+def test_a_voter_was_added_and_never_started(up: Up) -> None:
+    """As reported in https://github.com/kubernetes/kubeadm/issues/2275."""
+    desk = up(nodes=1)
+    desk.etcdctl("m1", "member", "add", "m2", "--peer-urls=https://10.0.1.50:2380")
+    eventually("the quorum is gone", lambda: not desk.triage()["quorum"])
+    found = desk.triage("-o", "plans")
+    assert found["recommended"] == "survivor"
+    assert [(m["host"], m["started"]) for m in found["members"]] == [("10.0.1.10", True), ("10.0.1.50", False)]
+    desk.follow(found["ways"]["survivor"])
+    desk.assert_whole()
+
+
+def test_the_host_has_another_address_than_its_manifest(up: Up) -> None:
+    """As reported in https://github.com/kubernetes/kubeadm/issues/3299."""
+    desk = up(nodes=1)
+    do(desk, "stop m1", "other-address m1", "start m1")
+    logged(desk, "m1", "cannot assign requested address")
+    found = desk.triage()
+    assert [name for name, way in found["ways"].items() if way["open"]] == ["investigate"]
+    assert found["members"][0]["lost_addresses"] == ["10.0.1.50"]
+    assert found["members"][0]["exits"][0]["cause"] == "address-missing"
+
+
+def test_a_control_plane_was_reset(up: Up) -> None:
+    """As reported in https://github.com/kubernetes/kubeadm/issues/1211."""
+    desk = up()
+    do(desk, "stop m1", "reset m1")
+    takes_writes(desk, "m2")
+    found = desk.triage()
+    assert found["recommended"] == "replace-member"
+    assert {m["name"]: m["data"] for m in found["members"]} == {"m1": "missing", "m2": "intact", "m3": "intact"}
+    desk.follow(found["ways"]["replace-member"])
+    assert len(desk.etcdctl("m2", "member", "list").splitlines()) == 2
+    assert desk.triage()["recommended"] == "nothing"
+
+
+def test_a_wrong_value_on_a_host_without_a_login_is_found_by_etcds_hash(up: Up) -> None:
+    desk = up()
+    do(desk, "diverge m3")
+    found = desk.triage(hosts="m1 m2")
+    assert [m["data"] for m in found["members"]] == ["intact", "intact", "corrupt"]
+
+
+def test_a_member_that_was_restored_by_hand_beside_old_disks_is_refused(up: Up) -> None:
+    desk = up()
+    do(desk, "settle m1", "stop m1 m2 m3", "wipe m1")
+    peer = "--initial-cluster=m1=https://10.0.1.10:2380 --initial-advertise-peer-urls=https://10.0.1.10:2380"
+    restore = f"etcdutl snapshot restore /root/saved.db --name=m1 --data-dir=/root/new {peer}"
+    desk.lab.exec("m1", ["sh", "-c", f"{restore} && mv /root/new/member /var/lib/etcd"], check=True)
+    do(desk, "start m1")
+    takes_writes(desk, "m1")
+    assert desk.triage(code=3)["reference"] == "members-disagree"

@@ -36,7 +36,7 @@ def test_an_empty_majority_does_not_replace_the_last_good_disk(tmp_path: Path, o
         disks = [held.enter_context(contextlib.closing(CopiedDisk(tmp_path, f"m{n}"))) for n in (1, 2, 3)]
         for disk, cluster_id, revision in zip(disks, (1, 1, old_cluster_id), (900, 900, 50_000), strict=True):
             disk.log = replace(Reader().log(), cluster_id=cluster_id, last_index=revision)
-        disk.position = replace(disk.position, revision=revision)
+            disk.position = replace(disk.position, revision=revision)
         assert judge(cluster("up up stopped"), disks, {"m1": True, "m2": True}, 0).quorum
         with pytest.raises(Refused) as caught:
             judge(cluster("up up stopped"), disks, {"m1": False, "m2": False}, 0)
