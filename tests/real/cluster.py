@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import functools
 import secrets
 import subprocess
 import sys
@@ -51,6 +52,8 @@ def up(*, nodes: int = 3, workers: int = 1, kubernetes: str = DEFAULT, etcd: str
     for host in others:
         with said(f"kubeadm join on {host.name}"):
             kubeadm(lab, host, "join", join_config(host, token, key))
+            # Older kubeadm does not wait for the new API server, which would refuse the next host's token.
+            wait(f"the API server on {host.name} is ready", functools.partial(is_serving, lab, host), 180)
     for host in lab.hosts[len(lab.nodes) :]:
         with said(f"kubeadm join on {host.name}"):
             kubeadm(lab, host, "join", join_config(host, token, ""))
@@ -168,6 +171,14 @@ def registration(host: Host) -> dict[str, Any]:
         "imagePullPolicy": "IfNotPresent",
         "ignorePreflightErrors": IGNORED,
     }
+
+
+def is_serving(lab: Lab, host: Host) -> bool:
+    """Whether this host's API server says that it is ready."""
+    try:
+        return Api(lab, host).kubectl("get", "--raw", "/readyz") == "ok"
+    except LabError:
+        return False
 
 
 def not_ready(lab: Lab) -> str:
