@@ -24,6 +24,10 @@ RECOVERY: Mapping[str, tuple[str, str]] = {
         "The window begins at the snapshot, or at the member's last compaction. It ends with the log.",
         "For an earlier point, use an older snapshot with `until=`. For the newest data, use `member://freshest`.",
     ),
+    "newer-writes": (
+        "The cluster took writes after the snapshot for `member://freshest` was built. The restore would lose them.",
+        "Roll back, which keeps them. If the cluster is down, run again. To give them up, add `?force=true`.",
+    ),
     "restore-needless": (
         "A cluster with quorum has all of its data. A restore would only add an outage, and lose the newest writes.",
         "Ask `runbook triage`. To go back in time, add `?until=`. To restore anyway, add `?force=true`.",

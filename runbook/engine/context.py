@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 from runbook.base.clock import Clock
 from runbook.guidance import next_steps
@@ -11,7 +12,7 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.states import Views
-from runbook.model.step import Binding
+from runbook.model.step import Binding, Target
 from runbook.model.transport import RunHosts
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Journal
@@ -20,6 +21,8 @@ from runbook.runs.run_state import Replay
 
 Review = Callable[[Sequence[Finding]], Sequence[Finding]]
 """Takes the findings of checks, and returns further findings that block."""
+Count = Callable[[Sequence[Target], Replay], Mapping[str, Any]]
+"""Counts what the restore has lost on these nodes, in another thread, and returns the fields of the line ``loss``."""
 
 
 @dataclass(frozen=True)
@@ -45,6 +48,7 @@ class RunContext:
     supply: Callable[[Plan], Plan] = lambda plan: plan
     review: Review | None = None
     """If set, the first checks run again once the hosts are locked, and it gets their findings."""
+    count: Count | None = None
     copies: Copies = field(init=False)
     """The hosts' copies of the journal."""
 

@@ -11,6 +11,7 @@ from typing import NoReturn
 from runbook.base.errors import Halted, Refused, Unverified
 from runbook.engine import changed_manifests, finishing, outcome_check
 from runbook.engine.absent_nodes import CatchUp
+from runbook.engine.counting import Counting
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import NOT_BEGUN, LiveRun
 from runbook.engine.rollback_restore import RollbackRestore
@@ -18,8 +19,8 @@ from runbook.engine.undoing import may_undo, undo
 from runbook.guidance import findings, next_steps
 from runbook.guidance.foreign_lock import by_another
 from runbook.model.finding import Severity
-from runbook.model.reason import CHECK, HOST_LOCKED, PREPARING_FAILED, Reason
-from runbook.model.states import FINISHED, Verdict, first_code
+from runbook.model.reason import CHECK, HOST_LOCKED, NEWER_WRITES, PREPARING_FAILED, Reason
+from runbook.model.states import FINISHED, Verdict, View, first_code
 from runbook.model.step import Phase, Scope
 
 
@@ -52,10 +53,13 @@ class Engine(LiveRun):
     def carry_on(self) -> None:
         """Run all unfinished steps. The hosts must already be locked."""
         doubts: list[str] = []  # a lost worker must not keep the restored control plane from being checked
+        counting = Counting(self)
         for current in self.steps:
             if current.state in FINISHED:
                 continue
             self._enter(current.step.phase)
+            if current.step.phase is Phase.VERIFY:
+                counting.begin()
             if self.back.number:
                 RollbackRestore(self).before(current)
             elif not current.step.checks:
@@ -67,8 +71,11 @@ class Engine(LiveRun):
             if current.state not in FINISHED and current.step.on is Scope.WORKERS:
                 doubts.append(f"{current.step.title()}: {next_steps.objections(current.views)}")
             elif current.state not in FINISHED:
+                if current.step.phase is Phase.VERIFY:
+                    counting.end()
                 self._stopped_at(current)
             self._review(current)
+        counting.end()
         kept = self.lock.release()
         if doubts:
             self._doubt("; ".join(doubts), "; ".join(doubts), kept)
@@ -140,6 +147,11 @@ class Engine(LiveRun):
             f"{current.step.title()}: {objections}",
             f"halted in the step `{current.step.short}`: {objections}",
         )
+        newer = {host: View(Verdict.NO, (r,)) for host, v in current.views.items() if (r := v.reason(NEWER_WRITES))}
+        if newer:
+            self.run.go("halt", why, NEWER_WRITES)
+            said = f"halted, because the restore would lose newer writes: {next_steps.objections(newer)}"
+            raise Halted(said, reference="newer-writes", **self.situation(current.views))
         says_no = any(view.verdict is Verdict.NO for view in current.views.values())
         if current.step.phase is Phase.PREPARE and says_no and self.back.number:
             RollbackRestore(self).refused(why, self._reason(current, why))

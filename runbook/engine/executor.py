@@ -12,6 +12,7 @@ from runbook.base.clock import Clock
 from runbook.base.errors import Halted, HostLocked, NextStep
 from runbook.checks.registry import all_checks
 from runbook.checks.runner import inspect
+from runbook.engine import newer_writes
 from runbook.engine.context import Review, RunContext
 from runbook.engine.probing import ask_before, ask_once, ask_until
 from runbook.guidance import explanation, run_commands
@@ -54,6 +55,8 @@ class Executor:
         self.findings: list[Finding] = []
         self.shown = RecentAnswers(self.clock)
         self.open = KnownNotDone(self.clock)
+        self._cleared = ""
+        """The step before which the members' logs have just been read."""
 
     def bind(self, bound: Binding) -> None:
         """Use this binding for all further steps."""
@@ -98,7 +101,17 @@ class Executor:
         open_ = [h for h, view in views.items() if view.verdict is Verdict.NO]
         self.open.keep(step, [h for h in open_ if h in self.calm])
         may |= ask_until(self.hosts, {h: ready[h] for h in open_ if h not in may}, self.clock)
-        return views | {h: READY if view.verdict is Verdict.YES else view for h, view in may.items()}
+        views |= {h: READY if view.verdict is Verdict.YES else view for h, view in may.items()}
+        if all(view.verdict in (Verdict.YES, Verdict.READY) for view in views.values()):
+            objections = self._newer_writes(step, [n for n in targets if views[n.name] is READY])
+            self._cleared = "" if objections else step.id()
+            views |= objections
+        return views
+
+    def _newer_writes(self, step: Step, nodes: Sequence[Target]) -> dict[str, View]:
+        if not newer_writes.promises_all_writes(self.plan):
+            return {}
+        return newer_writes.objections(self.hosts, step, nodes, self.context.past)
 
     def _with_trouble(self, host: str, view: View, clue: tuple[Reason, ...] = ()) -> View:
         """If the host is not done, add the clue and the error of its failed command to its view."""
@@ -162,6 +175,11 @@ class Executor:
         settled = self._settle(todo)
         asked = ask_once(self.hosts, {name: step.done(targets[name]) for name in settled if name not in known})
         open_ = {h: todo[h] for h in settled if h in known or asked[h].verdict is Verdict.NO}
+        cleared, self._cleared = self._cleared == step.id(), ""
+        # An earlier engine has begun the step. Somebody may have started the old cluster since.
+        if not cleared and (objections := self._newer_writes(step, [targets[name] for name in open_])):
+            self.trouble |= objections
+            return
         self._in_turns(step, open_, "do", {name: step.turn(targets[name]) for name in open_})
 
     def _in_turns(

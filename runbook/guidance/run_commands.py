@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from runbook.base.errors import NextStep
 from runbook.guidance import host_facts
 from runbook.model.generation import OLD, RESTORED
-from runbook.model.reason import BUMP_TOO_SMALL
+from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
 from runbook.runs.run_state import Replay
 
 
@@ -139,6 +139,9 @@ def _generation(past: Replay, run: str) -> tuple[NextStep, ...]:
 
 def _forward(past: Replay, run: str) -> tuple[NextStep, ...]:
     """The next steps for an unfinished run, also if its engine was killed."""
+    if past.reason == NEWER_WRITES:  # the snapshot is pinned, so resuming halts again
+        anew = "if the cluster is down then: builds a new snapshot, with those writes"
+        return NextStep(back(past, run), "keeps the old data, with the newer writes"), NextStep(_anew(past)[1], anew)
     silent = awaited(past)
     on = "continues the run"
     other: tuple[NextStep, ...] = ()

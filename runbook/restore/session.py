@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import secrets
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -21,12 +21,14 @@ from runbook.engine.context import Review, RunContext
 from runbook.engine.engine import Engine
 from runbook.guidance import findings, next_steps
 from runbook.hosts.connecting import hosts_of, missing_files
+from runbook.hosts.fleet import Fleet
 from runbook.model.plan import Plan
 from runbook.model.step import Binding
 from runbook.model.transport import Claim
 from runbook.procedures.registry import by_name
 from runbook.procedures.replay import replay
 from runbook.restore import snapshot_supply as supply
+from runbook.restore.final_count import final_count
 from runbook.restore.prefetch import learned
 from runbook.runs import crash_log, silent_hosts
 from runbook.runs import directory as runs
@@ -117,12 +119,15 @@ def _engine(on: EngineSession, procedure: Procedure, progress: Progress) -> Iter
     _may_log_in(plan, run, journal)
     journal.append("engine", {"command": on.command, "holder": runs.holder(), "version": __version__, "owner": owner})
     declare(plan, journal, on.without)
-    hosts = Watched(connect(on.bound), progress.answered)
+    fleet = connect(on.bound)
+    hosts = Watched(fleet, progress.answered)
     try:
         learn = partial(learned, plan, procedure=procedure)
         context = RunContext(
             plan, on.bound, procedure, hosts, journal, RealClock(), run.files, on.without, learn, on.supply, on.review
         )
+        if isinstance(fleet, Fleet):  # the count opens SSH connections of its own
+            context = replace(context, count=partial(final_count, run.path))
         with silent_hosts.noted(run.path):
             yield Engine(context)
     finally:

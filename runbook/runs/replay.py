@@ -136,6 +136,10 @@ def _manifest(past: Replay, line: Line) -> None:
     past.manifests = (*past.manifests, accepted)
 
 
+def _loss(past: Replay, line: Line) -> None:
+    past.loss = dict(line)
+
+
 def _consent(past: Replay, _: Line) -> None:
     past.consented = True
 
@@ -252,6 +256,7 @@ EVENTS: Mapping[str, Callable[[Replay, Line], None]] = {
     "serving": _serving,
     "manifest": _manifest,
     "consent": _consent,
+    "loss": _loss,
     "card": _card,
     "superseded": _superseded,
 }

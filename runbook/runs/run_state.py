@@ -100,6 +100,8 @@ class Replay:
     """Digest of an adopted run's `on: local` checks that are not approved yet; "" if there are none."""
     unproven: str = ""
     """The run's final state according to a copy of the journal; "" once the hosts have been asked again."""
+    loss: dict[str, Any] = field(default_factory=dict)
+    """The line that has counted the restore's loss in the old data; empty until then."""
     outages: list[tuple[datetime, datetime | None]] = field(default_factory=list)
     lines: Sequence[Line] = field(default=(), repr=False, compare=False)
     """The replayed lines."""

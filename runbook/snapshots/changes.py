@@ -165,6 +165,15 @@ def effects(summary: Mapping[str, Any]) -> str:
     return listed(f"{count if at else plural(count, 'object')} {effect}" for at, (count, effect) in enumerate(counts))
 
 
+def first_names(summary: Mapping[str, Any]) -> str:
+    """Name some objects of a summary: the first of each verb and kind, then the second, and so on."""
+    kinds = [kind for verb in VERBS for kind in summary["kinds"][verb]]
+    prefixes = ["" if kind["kind"] == "other" else f"{kind['kind']}/" for kind in kinds]
+    pairs = list(zip(prefixes, kinds, strict=True))
+    names = [prefix + name for at in range(FIRST) for prefix, kind in pairs for name in kind["names"][at : at + 1]]
+    return some({"count": sum(summary[verb] for verb in VERBS), "names": names}, 10)
+
+
 def by_kind(summary: Mapping[str, Any], most: int = 10) -> str:
     """Count a summary's objects by verb and kind; "" if there are none."""
     parts = []

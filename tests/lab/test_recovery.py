@@ -72,6 +72,9 @@ def test_a_deleted_namespace_comes_back(desk: Desk, monkeypatch: pytest.MonkeyPa
     assert VALUE in desk.get("m2", inside)
     report = desk.runbook("report").stdout
     assert "configmaps/default/late" in report
+    lost = desk.status()["lost"]
+    assert (lost["final"], lost["at_least"]) == (True, False)
+    assert "configmaps/default/late" in Path(lost["list"]).read_text()
     assert VALUE not in report + json.dumps([desk.lines(), listed])
     desk.runbook("finish", "--yes")
 
@@ -134,7 +137,7 @@ def test_quorum_that_returns_halts_the_restore(desk: Desk) -> None:
     desk.kill_at(run, lambda line: line["event"] == "run")
     repair()
     desk.runbook("resume", code=4)
-    assert desk.status()["step"] == "StopEtcd"
+    assert (desk.status()["step"], desk.status()["outage_seconds"]) == ("StopApiServers", 0)
     desk.runbook("rollback")
     assert desk.get("m1", "era") == "newer"
     desk.runbook("finish", "--yes")

@@ -203,6 +203,7 @@ class WhatIsLost(OfContent):
         """``why``: what the counts lack; "" if nothing."""
         data = {**source.data(), **{key: summary[key] for key in (*VERBS, "kinds")}, "at_least": bool(why), "why": why}
         if counts := changes.by_kind(summary):
+            counts += f"; the first names: {changes.first_names(summary)}"
             lacking = f"Leases, events and {why}" if why else "Leases and events"
             yield self.warns(
                 "", f"{source.says}; changes since then: {counts}; not counted: {lacking}", SAVE_FIRST, data

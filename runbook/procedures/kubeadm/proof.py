@@ -17,7 +17,6 @@ from runbook.cluster import etcd, member_view
 from runbook.cluster.clients import etcdctl
 from runbook.cluster.member_view import total
 from runbook.model.reason import BUMP_TOO_SMALL, Reason
-from runbook.model.recovery_url import FRESHEST
 from runbook.model.step import NOTHING, Command, Probe, Result, Target, probe
 from runbook.procedures.kubeadm import scripts
 from runbook.procedures.kubeadm.pods import client_port
@@ -83,12 +82,6 @@ def same_data_everywhere(n: Target, *, brief: bool = False) -> Probe:
     return proof
 
 
-def _promises_all_writes(n: Target) -> bool:
-    """True for a plain ``member://freshest``. Only a follower then shows quorum: a leader may be a cluster of one."""
-    how = n.plan.snapshot.recovery
-    return bool(how and how.member == FRESHEST and not (how.until or how.force))
-
-
 def bump_enough(n: Target) -> Probe:
     """With all API servers down, check that the restored revision will be above the running etcd's last one.
 
@@ -106,10 +99,6 @@ def bump_enough(n: Target) -> Probe:
         head, _, rest = result.out.partition("\n\n" if "\n\n" in result.out else "\n")
         snapshot = etcd.snapshot_status(head)
         seen = etcd.endpoint_status(rest) if rest.strip() else ()
-        if _promises_all_writes(n) and any(
-            s.leader not in (0, s.member_id) and s.revision > snapshot.revision for s in seen
-        ):
-            return "the cluster has quorum again, and has taken writes that the restore would lose: roll back"
         if not seen or n.plan.cluster.bump_revision == 0:
             return ""
         least = max(s.revision for s in seen) + (SINCE if result.code == 4 else 0)

@@ -310,15 +310,16 @@ class HostDisk(Disk):
     """A node's data directory, over its own SSH connection, with at most ``window`` bytes in flight.
 
     ``member_dir`` names data that was set aside: a directory with ``snap`` and ``wal``. No running etcd is asked then.
+    ``wal_dir`` names its log, if that is elsewhere.
     """
 
-    def __init__(self, n: Target, window: int = WINDOW, *, member_dir: str = "") -> None:
+    def __init__(self, n: Target, window: int = WINDOW, *, member_dir: str = "", wal_dir: str = "") -> None:
         super().__init__(n.name)
         self._target, self._paths, self._no_quorum = n, n.node.paths, False
         self._link = Link(Address.to(n.name, n.node.host, n.node.ssh), window)
         self._set_aside, member = bool(member_dir), member_dir or f"{self._paths.data_dir}/member"
         self._snap = f"{member}/snap"
-        self._logs = f"{member}/wal" if member_dir else self._paths.wal_dir or f"{member}/wal"
+        self._logs = (wal_dir if member_dir else self._paths.wal_dir) or f"{member}/wal"
 
     def close(self) -> None:
         """Also drop the connection."""

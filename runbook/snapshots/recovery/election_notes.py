@@ -60,5 +60,5 @@ def _note_disk(disk: Disk, standing: Standing, account: Account) -> None:
     facts: dict[str, object] = {"name": disk.name, "revision": disk.revision, "standing": str(standing)}
     if log := disk.log:
         facts |= {"term": log.last_term, "index": log.last_index, "commit": log.known_commit, "tail": log.tail}
-        facts |= {"cluster_id": f"{log.cluster_id:x}"}
+        facts |= {"cluster_id": f"{log.cluster_id:x}", "end": [log.end.file, log.end.offset, log.end.crc]}
     account.note("disk", f"{disk.name}: {disk.candidate().described()}", "", **facts)

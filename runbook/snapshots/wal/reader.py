@@ -85,6 +85,12 @@ class Reader:
         self._buffer, self._at, self._offset = b"", 0, 0
         self._place, self._over = 0, self.broken
 
+    def resume(self, after: Cut) -> None:
+        """Begin in the middle of a file, where an earlier reader of the same log has ended."""
+        self.begin(after.file)
+        self._offset, self._crc, self._place = after.offset, after.crc, 2
+        self._end = (after.file, after.offset, after.crc)
+
     def feed(self, piece: bytes) -> bool:
         """Read the next bytes of the file. Return False when no further piece of this file is needed."""
         if bool(self._over):

@@ -21,7 +21,7 @@ from runbook.procedures.replay import replay_run
 from runbook.view.preview.follow_up import sentence
 from runbook.view.progress.rows import Mark
 from runbook.view.progress.tracker import Tracker
-from runbook.view.report import data_loss, document, html
+from runbook.view.report import aftercare, data_loss, document, html
 from runbook.view.status import silent_hosts
 
 if TYPE_CHECKING:
@@ -230,10 +230,5 @@ def _lost(lost: Mapping[str, Any], past: Replay) -> tuple[str, str]:
         return "All changes", f"made to the restored cluster{times}, before the rollback"
     if not _counts(lost, past):
         return "Not decided", "The run is not over."
-    since = f"changes after the snapshot of {stamp(lost['taken'])}" if lost["taken"] else "changes after the snapshot"
-    since = f"if the restore completes: {since}" if lost["what"] == data_loss.OPEN else since
-    if lost["created"] is None:
-        return "All changes", f"{since}; not counted"
-    back = f"; {lost['deleted']} deleted objects are back" if lost["deleted"] else ""
-    more = "; there may be more" if lost["at_least"] else ""
-    return f"{lost['created']} new, {lost['changed']} changed objects", since + back + more
+    said = aftercare.loss({**lost, "what": data_loss.SINCE_SNAPSHOT})
+    return aftercare.headline(lost), f"if the restore completes: {said}" if lost["what"] == data_loss.OPEN else said

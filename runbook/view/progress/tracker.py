@@ -322,6 +322,12 @@ class Tracker:
         self.joining = ""
         return [f"{line.get('host', '')} is back, and its pending steps are done"]
 
+    def _counting(self, _: Line) -> list[str]:
+        return ["counting the lost changes in the old data; the cluster serves meanwhile"]
+
+    def _loss(self, line: Line) -> list[str]:
+        return [f"the loss could not be counted again: {line.get('why')}"] if line.get("failed") else []
+
     def _proven(self, _: Line) -> list[str]:
         return ["the hosts were asked how the run ended"]
 

@@ -4,18 +4,23 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterator, Mapping
+from shlex import quote
 from typing import TYPE_CHECKING, Any
 
-from runbook.base.text import listed, stamp
+from runbook.base.errors import NextStep
+from runbook.base.layout import Screen
+from runbook.base.text import listed, plural, stamp
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.members import Members
 from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.model.finding import LATER, reference
+from runbook.model.generation import tag
 from runbook.model.step import Binding
+from runbook.snapshots.changes import some
 from runbook.view.preview.follow_up import Found, follow_up, sentence
-from runbook.view.report.data_loss import NOTHING, OPEN, SINCE_RESTORE, lost
+from runbook.view.report.data_loss import NOTHING, OPEN, SINCE_RESTORE, SINCE_SNAPSHOT, lost
 from runbook.view.report.newest_findings import newest
 
 if TYPE_CHECKING:
@@ -36,7 +41,20 @@ def to_do(past: Replay, plan: Plan | None) -> list[dict[str, str]]:
     if not restored(past):
         return []
     always = follow_up(plan, Binding(past.run, absent=tuple(past.absent), back=past.back), _found(past)) if plan else []
-    return [*always, *_from_checks(past)]
+    return [*_revoke_again(past), *always, *_from_checks(past)]
+
+
+def _revoke_again(past: Replay) -> list[dict[str, str]]:
+    """Return the item about access that the restore has brought back; without names if the loss is not known."""
+    found = lost(past.lines, past)
+    if found["what"] != SINCE_SNAPSHOT or not (found["access"]["count"] or (found["why"] and found["created"] is None)):
+        return []
+    why = "revoke again what was revoked or replaced on purpose; "
+    if found["access"]["count"]:
+        why += f"these are as they were in the restored data: {some(found['access'], 8)}"
+    else:
+        why += "every account, binding and Secret is as it was in the restored data"
+    return [{"why": why, "on": "", "command": "", "when": ""}]
 
 
 def _found(past: Replay) -> Found:
@@ -109,12 +127,11 @@ def text(past: Replay, plan: Plan | None) -> list[str]:
     if not restored(past):
         return []
     found = lost(past.lines, past)
-    kept = (
-        "; the old data still has the lost changes, until `runbook finish`"
-        if found["created"] or found["changed"]
-        else ""
-    )
-    lines = _wrapped("You lost:", f"{loss(found)}{kept}")
+    lines = _wrapped("You lost:", "; ".join(filter(None, (loss(found), _kept(found, past, plan)))))
+    if found["list"] and not past.back.number:
+        lines += Screen.current().commands(
+            [NextStep(f"cat {quote(found['list'])}", "names every object")], " " * INDENT
+        )
     for number, todo in enumerate(to_do(past, plan), 1):
         lines += _wrapped("Do by hand:" if number == 1 else "", f"{number}. {sentence(todo)}")
         lines += [f"{'':{INDENT + 3}}{todo['command']}"] if todo["command"] else []
@@ -128,6 +145,30 @@ def _wrapped(label: str, said: str) -> list[str]:
     return textwrap.wrap(said, WIDTH, initial_indent=first, subsequent_indent=others, break_on_hyphens=False)
 
 
+def _kept(found: Mapping[str, Any], past: Replay, plan: Plan | None) -> str:
+    """Say where the lost changes are until `runbook finish`; "" if nothing is known to be lost."""
+    if not past.back.number:
+        there = found["created"] or found["changed"] or found["beside"]
+        return "the old data on the hosts has them, until `runbook finish`" if there else ""
+    hidden = f"the hidden directory .{tag(past.run, past.back.number)}.old"
+    if not (plan and past.discarded_on):
+        return f"{hidden} on each host has them, until `runbook finish`"
+    run_dir = f"{plan.node(past.discarded_on).paths.workspace}/{past.run}"
+    file = f"{past.back.dir(run_dir) if past.back.base else run_dir}/discarded.db on {past.discarded_on}"
+    return f"until `runbook finish`, they are in {hidden} on each host and, if etcd still answered, in {file}"
+
+
+def headline(found: Mapping[str, Any]) -> str:
+    """Return the loss since the snapshot in a few words, above the sentence of :func:`loss`."""
+    if found["created"] is None:
+        return f"All changes since {stamp(found['taken']) if found['taken'] else 'the snapshot'}"
+    if objects := found["created"] + found["changed"]:
+        return f"{'At least ' * found['at_least']}{plural(objects, 'new or changed object')}"
+    if writes := sum(one["writes"] for one in found["beside"]):
+        return f"{plural(writes, 'write')} to an empty cluster"
+    return "Unknown" if found["at_least"] else "Nothing"
+
+
 def loss(found: Mapping[str, Any]) -> str:
     """Return the lost changes in one sentence, from :func:`runbook.view.report.data_loss.lost`."""
     if found["what"] in (NOTHING, OPEN):
@@ -136,19 +177,23 @@ def loss(found: Mapping[str, Any]) -> str:
         return "all changes to the restored cluster"
     since = f"since {stamp(found['taken'])}, when the snapshot was taken" if found["taken"] else "since the snapshot"
     if "revision" in found:
-        since = f"after revision {found['revision']} (about {stamp(found['taken'])})"
+        about = f" (about {stamp(found['taken'])})" if found["taken"] else ""
+        since = f"after revision {found['revision']}{about}"
+    beside = [
+        f"{plural(one['writes'], 'write')} to the empty cluster on {listed(one['hosts'])}"
+        for one in found.get("beside", ())
+    ]
+    why = found.get("why", "")
     if found["created"] is None:
-        return f"all changes {since}; runbook could not count them"
-    return f"{_counted(found, since)}{'; there may be more' if found['at_least'] else ''}"
-
-
-def _counted(found: Mapping[str, Any], since: str) -> str:
-    gone = [f"{found[what]} objects {what}" for what in ("created", "changed") if found[what]]
-    back = f"{found['deleted']} objects that were deleted {'since then' if gone else since} are back"
+        return "; ".join([*beside, f"all changes {since}, which runbook could not count{f': {why}' if why else ''}"])
+    counts = [(found[what], what) for what in ("created", "changed") if found[what]]
+    gone = " and ".join(f"{count if at else plural(count, 'object')} {what}" for at, (count, what) in enumerate(counts))
+    parts = [*([f"{'at least ' * found['at_least']}{gone} {since}"] if gone else []), *beside]
+    if not parts:
+        unchanged = f"no object was created or changed {since}"
+        parts = [
+            f"unknown: in the data that was compared, {unchanged}" if found["at_least"] else f"nothing: {unchanged}"
+        ]
     if found["deleted"]:
-        if not gone and found["at_least"]:
-            return back
-        return f"{' and '.join(gone)} {since}; {back}" if gone else f"nothing; {back}"
-    if not gone and found["at_least"]:
-        return f"runbook found no lost change {since}"
-    return f"{' and '.join(gone)} {since}" if gone else f"nothing: no object was changed {since}"
+        parts.append(f"{plural(found['deleted'], 'deleted object is', 'deleted objects are')} back")
+    return "; ".join([*parts, *([f"not counted: {why}"] if found["at_least"] and why else [])])

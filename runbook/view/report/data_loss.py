@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.model.generation import OLD
 from runbook.model.states import FINISHED
 from runbook.runs.run_state import RECOVERED
+from runbook.snapshots.changes import VERBS
 from runbook.view.report import newest_findings
 
 if TYPE_CHECKING:
@@ -20,30 +21,75 @@ SINCE_SNAPSHOT, SINCE_RESTORE, NOTHING, OPEN = "since-snapshot", "since-restore"
 
 
 def lost(lines: Sequence[Line], past: Replay) -> dict[str, Any]:
-    """Return what was lost, with the figures of the check that compared the snapshot with the running cluster.
+    """Return what was lost: as counted in the old data if that was done (``final``), else as the first checks saw it.
 
-    ``created``, ``changed`` and ``deleted`` count objects since the snapshot, None if they were not counted. ``taken``
-    is the snapshot's time, ``at`` that of the check. ``from`` and ``to`` are the time in which the discarded changes
-    were made. Times are RFC 3339, "" if unknown. ``saw`` has the findings of the check. ``revision`` is
-    there only if the snapshot was built from a log.
+    ``created``, ``changed`` and ``deleted`` count objects since the snapshot, None if they were not counted. With
+    ``at_least``, ``why`` says what they lack. ``beside`` has the clusters that had started on empty disks, and
+    ``access`` the accounts, bindings and Secrets that are back. ``taken`` is the snapshot's time, ``at`` that of the
+    count. ``from`` and ``to`` are the time in which the discarded changes were made. Times are RFC 3339, "" if unknown.
+    ``saw`` has the details. ``revision`` is there only if the snapshot was built from a log.
     """
     seen = [line for line in newest_findings.newest(lines) if line.get("check") == WhatIsLost.id()]
     newest = [line for line in seen if line["epoch"] == seen[-1]["epoch"]]
-    figures: dict[str, Any] = next((line["data"] for line in newest if isinstance(line.get("data"), dict)), {})
-    counts = {name: figures.get(name) for name in ("created", "changed", "deleted")}
+    data = [_mapping(line.get("data")) for line in newest]
+    checked = next(filter(None, data), {})
     what = _what(past)
+    # If the old data is gone, an etcd that the checks could still ask knows more.
+    final = "created" in past.loss or (bool(past.loss) and not past.loss.get("failed") and "created" not in checked)
+    figures = past.loss if final else checked
+    counts = {name: count if isinstance(count := figures.get(name), int) else None for name in VERBS}
+    named = _mapping(figures.get("named")) if final else {one.get("about"): one for one in data}
+    why = _lacking(figures, past, counted=counts["created"] is not None, early=not final)
     start, end = _served(past) if what == SINCE_RESTORE else ("", "")
+    notes = [line for line, one in zip(newest, data, strict=True) if not final or "note" in one]
     return {
         "what": what,
-        "at": newest[0]["at"] if newest else "",
-        "taken": str(figures.get("taken", "")),
-        **{name: count if isinstance(count, int) else None for name, count in counts.items()},
-        "at_least": bool(figures.get("at_least")),
+        "at": past.loss["at"] if final else newest[0]["at"] if newest else "",
+        "taken": str(checked.get("taken", "")),
+        **counts,
+        "final": final,
+        "at_least": bool(why) and counts["created"] is not None,
+        "why": why,
+        "beside": [_beside(_mapping(one)) for one in _list(past.loss.get("beside"))],
+        "access": _merged([_mapping(named.get(about)) for about in ("access-back", "access-changed")]),
+        "list": str(past.loss.get("list", "")),
         **({"revision": past.header[RECOVERED].get("revision")} if RECOVERED in past.header else {}),
         "from": start,
         "to": end,
-        "saw": list(dict.fromkeys(str(line.get("saw", "")) for line in newest)),
+        "saw": list(dict.fromkeys(map(str, [*_list(figures.get("details")), *(n.get("saw", "") for n in notes)]))),
     }
+
+
+def _lacking(figures: Mapping[str, Any], past: Replay, *, counted: bool, early: bool) -> str:
+    """Say what the counts lack, or else why there are none. ``early``: they are from before the outage."""
+    why = str(figures.get("why") or ("changes that runbook could not see" if figures.get("at_least") else ""))
+    if not counted:
+        return str(past.loss.get("why") or why)
+    later = "the writes between the first checks and the outage" if early else ""
+    again = "the writes while the old data was back" if past.back.number and past.back.to != OLD else ""
+    return "; ".join(filter(None, (why, later, again)))
+
+
+def _mapping(value: object) -> Mapping[str, Any]:
+    """An adopted journal is from a host, so its data may have any form."""
+    return value if isinstance(value, dict) else {}
+
+
+def _list(value: object) -> Sequence[object]:
+    return value if isinstance(value, list) else ()
+
+
+def _number(value: object) -> int:
+    return value if isinstance(value, int) else 0
+
+
+def _merged(lists: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    names = [str(name) for one in lists for name in _list(one.get("names"))]
+    return {"count": sum(_number(one.get("count")) for one in lists), "names": names}
+
+
+def _beside(one: Mapping[str, Any]) -> dict[str, Any]:
+    return {"hosts": list(map(str, _list(one.get("hosts")))), "writes": _number(one.get("writes")), **_merged([one])}
 
 
 def _what(past: Replay) -> str:

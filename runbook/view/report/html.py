@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base.text import duration, printable, stamp
 from runbook.view.preview.follow_up import sentence
+from runbook.view.report import aftercare
 from runbook.view.report.chart import chart
 from runbook.view.report.markdown import facts
 
@@ -63,6 +64,7 @@ def environment(load: Callable[[str], str]) -> Environment:
         lstrip_blocks=True,
     )
     made.filters |= {"sentence": sentence, "with_code": with_code}
+    made.filters |= {"loss": aftercare.loss, "loss_headline": aftercare.headline}
     made.filters |= {"duration": duration, "stamp": stamp, "clock": clock, "by_action": by_action}
     return made
 

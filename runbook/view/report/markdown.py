@@ -10,6 +10,7 @@ from runbook.base.text import duration, printable
 from runbook.runs.run_state import FOUND
 from runbook.view.preview.follow_up import sentence
 from runbook.view.report import aftercare
+from runbook.view.report.data_loss import SINCE_SNAPSHOT
 
 _SPECIAL = re.compile(r"([\\`*_\[\]<>|&~#$!])")
 
@@ -169,7 +170,9 @@ def _left(report: Mapping[str, Any]) -> list[str]:
 
 def _to_do(report: Mapping[str, Any]) -> list[str]:
     """Return the lost changes and the work by hand, which come before all details."""
-    lines = _section("What was lost", [f"{escaped(aftercare.loss(report['lost']))}.", ""])
+    counted = report["lost"]["final"] and report["lost"]["what"] == SINCE_SNAPSHOT and report["lost"]["saw"]
+    details = [*(f"- {escaped(saw)}" for saw in counted), ""] if counted else []
+    lines = _section("What was lost", [f"{escaped(aftercare.loss(report['lost']))}.", "", *details])
     work = []
     for number, todo in enumerate(report["follow_up"], 1):
         command = f": {code(todo['command'])}" if todo["command"] else ""

@@ -79,7 +79,7 @@ def test_a_loss_that_was_not_counted_has_no_figures(runs: dict[str, dict[str, An
     unknown = parsed({**runs["plain"], "lost": {**lost, "created": None, "changed": None, "deleted": None}})
     assert "2026-04-09 07:51:20 UTC" in said(unknown, ".lost strong")[0]
     assert "310" not in said(unknown, ".lost")[0]
-    none = parsed({**runs["plain"], "lost": {**lost, "created": 0, "changed": 0, "deleted": 0}})
+    none = parsed({**runs["plain"], "lost": {**lost, "created": 0, "changed": 0, "deleted": 0, "at_least": False}})
     assert said(none, ".lost strong") == ["Nothing"]
 
 

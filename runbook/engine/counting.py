@@ -1,0 +1,52 @@
+"""Count a restore's loss beside the last steps, and journal the result."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from concurrent.futures import Future
+from functools import partial
+from typing import Any
+
+from runbook.base.debug_log import logger
+from runbook.base.text import duration
+from runbook.engine.live_run import LiveRun
+from runbook.model.step import Target
+from runbook.snapshots.format.reader import beside
+
+PATIENCE = 300.0
+"""Seconds for which a restored and verified cluster waits for the count."""
+
+
+class Counting:
+    """The count of one engine. It never stops a run: the cluster serves, whatever becomes of it."""
+
+    def __init__(self, live: LiveRun) -> None:
+        self._live = live
+        self._result: Future[Mapping[str, Any]] | None = None
+
+    def begin(self) -> None:
+        """Start to count, unless that is under way or done. Call it only after the outage."""
+        live = self._live
+        if self._result or not live.context.count or live.back.number:
+            return
+        past = live.past
+        if not past.loss or past.loss.get("failed"):
+            nodes = [Target(live.plan, live.bound, node) for node in live.plan.nodes]
+            self._result = beside(partial(live.context.count, nodes, past))
+
+    def end(self) -> None:
+        """Wait for the count, and journal it."""
+        self.begin()
+        if not self._result:
+            return
+        if not self._result.done():
+            self._live.journal.append("counting", {})
+        try:
+            fields = self._result.result(PATIENCE)
+        except TimeoutError:
+            fields = {"why": f"reading the old data took longer than {duration(PATIENCE)}", "failed": True}
+        except Exception:
+            logger().error("counting the loss failed", exc_info=True)
+            fields = {"why": "runbook has a bug; details are in the run's debug.log", "failed": True}
+        self._result = None
+        self._live.journal.append("loss", fields)

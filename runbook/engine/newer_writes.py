@@ -1,0 +1,57 @@
+"""Keep the promise of a plain ``member://freshest``: no acknowledged write is lost.
+
+The cluster may come back while the run prepares. So the members' logs are read again before the outage, which spares a
+cluster that serves, and once more before the swap, when no etcd runs that could take another write.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.base.text import listed, plural
+from runbook.model import data_places
+from runbook.model.plan import Plan
+from runbook.model.reason import NEWER_WRITES, NO_ANSWER, Reason
+from runbook.model.recovery_url import FRESHEST
+from runbook.model.states import Verdict, View
+from runbook.model.step import Step, Target
+from runbook.model.transport import Hosts
+from runbook.procedures.kept_data import place_in_use
+from runbook.runs.run_state import RECOVERED, Replay
+from runbook.snapshots.recovery.later_writes import Later, later_writes
+
+
+def promises_all_writes(plan: Plan) -> bool:
+    """Return True for ``member://freshest`` without ``until=`` and ``force=true``."""
+    how = plan.snapshot.recovery
+    return bool(how and how.member == FRESHEST and not (how.until or how.force))
+
+
+def objections(hosts: Hosts, step: Step, nodes: Sequence[Target], past: Replay) -> dict[str, View]:
+    """Return the views of the hosts on which this step must not begin."""
+    account = past.header.get(RECOVERED)
+    if not (nodes and account) or step.id() not in (past.roles.stop_api, past.roles.swap) or nodes[0].bound.joining:
+        return {}
+    places = {n.name: (data_places.before_swap(n), place_in_use(n).directory) for n in nodes}
+    views = {name: _view(later) for name, later in later_writes(hosts, places, account).items()}
+    if not views and (left_out := _left_out_since_a_halt(past)):
+        said = f"this run has found newer writes than its snapshot has, and {listed(left_out)} may still have them"
+        return {n.name: View(Verdict.NO, (Reason(NEWER_WRITES, said),)) for n in nodes}
+    return views
+
+
+def _view(later: Later) -> View:
+    if later.silent:
+        return View(Verdict.UNKNOWN, (Reason(NO_ANSWER, later.silent),))
+    first = f", first to {listed(later.names)}" if later.names else ""
+    said = f"etcd has taken {plural(later.writes, 'write')} since the snapshot was built{first}"
+    return View(Verdict.NO, (Reason(NEWER_WRITES, said),))
+
+
+def _left_out_since_a_halt(past: Replay) -> list[str]:
+    """``resume --without`` must not hide the only host that has the writes."""
+    halts = [
+        at for at, line in enumerate(past.lines) if line["event"] == "state" and line.get("reason") == NEWER_WRITES
+    ]
+    since = past.lines[halts[0] :] if halts else ()
+    return [name for line in since if line["event"] == "absent" for name in line["hosts"]]

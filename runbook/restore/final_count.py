@@ -1,0 +1,86 @@
+"""Count what a restore has lost, from the old data that the swap has set aside.
+
+The first checks saw a cluster that went on writing, or none at all. The old data no longer changes, so it is read while
+the restored cluster is verified, over connections of its own. The outage is over by then.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import IO, Any
+
+from runbook.base.errors import RunbookError
+from runbook.hosts.upload import SourceTrouble
+from runbook.model import data_places
+from runbook.model.step import Target
+from runbook.runs.run_state import RECOVERED, Replay
+from runbook.snapshots import changes, scratch
+from runbook.snapshots.changes import Changes
+from runbook.snapshots.format.integrity import inspect_source
+from runbook.snapshots.recovery import at_the_stop
+from runbook.snapshots.recovery.disks import HostDisk
+
+LIST = "lost.txt"
+"""The file in the run's directory on this machine that names every object."""
+
+
+def final_count(directory: Path, nodes: Sequence[Target], past: Replay) -> dict[str, Any]:
+    """Return the fields of the journal's line ``loss``. ``nodes`` are all of the plan; ``directory`` is the run's."""
+    try:
+        with contextlib.ExitStack() as held:
+            disks = [held.enter_context(contextlib.closing(_set_aside(n))) for n in nodes]
+            present = [(n, disk) for n, disk in zip(nodes, disks, strict=True) if n.name not in past.absent]
+            at_the_stop.read_ends([disk for _, disk in present])
+            loss = at_the_stop.count(disks, lambda: _snapshot(*present[0], held), past.header.get(RECOVERED))
+    except (RunbookError, SourceTrouble, OSError) as error:
+        return {"why": error.message if isinstance(error, RunbookError) else str(error), "failed": True}
+    beside = [{"hosts": list(b.hosts), "writes": b.writes, **changes.named(b.keys)} for b in loss.beside if b.writes]
+    fields = {"why": loss.why, "beside": beside, **_listed(directory / LIST, loss)}
+    if loss.changes is None:
+        return fields
+    summary = loss.changes.summary()
+    counts = {key: summary[key] for key in (*changes.VERBS, "named")}
+    return {**fields, **counts, "member": loss.member, "revision": loss.revision, "details": _details(summary)}
+
+
+def _details(summary: Mapping[str, Any]) -> list[str]:
+    if not (counts := changes.by_kind(summary)):
+        return []
+    jobs = [f"these may have run again: {changes.some(found)}" for found in [summary["named"].get("jobs")] if found]
+    return [f"changes that were undone: {counts}", f"the first names: {changes.first_names(summary)}", *jobs]
+
+
+def _set_aside(n: Target) -> HostDisk:
+    old = f".{n.data_tag}.old"
+    logs = f"{n.node.paths.wal_dir}/{old}" if n.node.paths.wal_dir else ""
+    return HostDisk(n, member_dir=f"{data_places.hidden(n)}/{old}/member", wal_dir=logs)
+
+
+def _snapshot(n: Target, disk: HostDisk, held: contextlib.ExitStack) -> IO[bytes]:
+    """Open this machine's copy if it is still the run's snapshot. Otherwise fetch the one that a host has."""
+    source = n.plan.snapshot
+    here = not source.node and (source.fetched or not source.supplied)
+    with contextlib.suppress(RunbookError, OSError):
+        if here and inspect_source(source).sha256 == n.bound.sha256:
+            return held.enter_context(source.path.open("rb"))
+    copy = held.enter_context(scratch.room(0))
+    disk.download(str(n.bound.back.snapshot(n.run_dir)), copy)
+    return copy
+
+
+def _listed(path: Path, loss: at_the_stop.Loss) -> Mapping[str, str]:
+    """Write the list of all objects. The counts do not depend on it."""
+    lines = loss.changes.lines() if loss.changes else []
+    for one in loss.beside:
+        lines += [f"{line}  (in the empty cluster on {', '.join(one.hosts)})" for line in Changes(one.keys).lines()]
+    if not lines:
+        return {}
+    try:
+        with open(path, "w", encoding="utf-8", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+            file.writelines(f"{line}\n" for line in lines)
+    except OSError:
+        return {}
+    return {"list": str(path)}

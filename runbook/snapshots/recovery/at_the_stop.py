@@ -1,0 +1,183 @@
+"""Compare the members' data, as it was when etcd stopped, with the snapshot that has replaced it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import IO, Any
+
+from runbook.base.errors import Refused
+from runbook.base.text import listed
+from runbook.hosts.upload import SourceTrouble
+from runbook.snapshots import changes, scratch
+from runbook.snapshots.changes import JOBS, Changes, Stamp
+from runbook.snapshots.format.object_names import RESTLESS
+from runbook.snapshots.format.protobuf import job_ended
+from runbook.snapshots.recovery.candidate import Candidate, started_empty
+from runbook.snapshots.recovery.disks import Disk, in_parallel
+from runbook.snapshots.recovery.election import Election, Standing, elect
+from runbook.snapshots.recovery.keyspace import Change, Keyspace
+from runbook.snapshots.recovery.rebuild import Replay, opened, readable, replay
+from runbook.snapshots.wal.records import MOST
+from runbook.snapshots.wal.remote_reader import Unreadable
+
+
+@dataclass(frozen=True)
+class Beside:
+    """A cluster that started on empty disks: its hosts, the writes that it took, and its keys at the end."""
+
+    hosts: Sequence[str]
+    writes: int
+    keys: Sequence[bytes]
+
+
+@dataclass
+class Loss:
+    """``changes`` is None if no disk has data to compare. ``why`` says what is not counted; "" if everything is.
+
+    ``member`` is the one whose data was compared, and ``revision`` its last.
+    """
+
+    changes: Changes | None = None
+    member: str = ""
+    revision: int = 0
+    why: str = ""
+    beside: list[Beside] = field(default_factory=list)
+
+
+@dataclass(frozen=True)
+class _Keys:
+    """The live keys at a revision, without Leases and events; and the Jobs among them that have not ended."""
+
+    revision: int
+    stamps: dict[bytes, Stamp]
+    unfinished: set[bytes]
+
+
+def count(disks: Sequence[Disk], snapshot: Callable[[], IO[bytes]], account: Mapping[str, Any] | None = None) -> Loss:
+    """Count the loss. ``disks``: all members, also unread ones; the others have their positions and the logs' ends.
+
+    ``snapshot`` opens the restored snapshot, and ``account`` is its own if it was built from a log. Raises Refused,
+    SourceTrouble and OSError.
+    """
+    restored: list[_Keys] = []
+
+    def keys() -> _Keys:
+        if not restored:
+            with readable():
+                database = opened(snapshot())
+                entries = (Change(name, stored) for name, stored, _, _ in database.newest_first(b"key", MOST))
+                restored.append(_keys(database.revision(), entries))
+        return restored[0]
+
+    loss, rest = Loss(), list(disks)
+    for hosts in _empty_clusters(disks):
+        if not _is_in_account(hosts[0], account) and (own := _read(hosts)) and not _continues(own[1], keys()):
+            loss.beside.append(Beside([d.name for d in hosts], own[1].revision - 1, sorted(own[1].stamps)))
+            rest = [disk for disk in rest if disk not in hosts]
+    chosen = _elected(disks, rest)
+    history = [disk for disk in rest if chosen and chosen.standing[disk.name] is Standing.SAME]
+    history.sort(key=lambda disk: disk.candidate().log_end, reverse=True)
+    if not chosen or not history:
+        loss.why = "no host had the old cluster's data any more"
+        return loss
+    if account and _is_in_account(history[0], account) and _is_unchanged(history[0], account):
+        loss.changes, loss.member, loss.revision = Changes(), history[0].name, account["revision"]
+    elif found := _read(history):
+        disk, last = found
+        behind = last.revision < keys().revision and changes.continues(keys().stamps, last.stamps, last.revision)
+        loss.changes = (
+            Changes() if behind else changes.compare(keys().stamps, last.stamps, keys().unfinished.__contains__)
+        )
+        loss.member, loss.revision = disk.name, last.revision
+        history = [one for one in history if one.candidate().log_end <= disk.candidate().log_end]
+    else:
+        loss.why = f"the old data cannot be read: {'; '.join(f'{disk.name}: {disk.why}' for disk in history)}"
+        return loss
+    others = [name for name, standing in chosen.standing.items() if standing is Standing.OTHER]
+    if not chosen.complete or others or chosen.winner not in {disk.name for disk in history}:
+        missing = [d.name for d in disks if d not in history or not d.candidate().intact]
+        loss.why = f"writes that only {listed(missing) or 'other members'} had"
+    return loss
+
+
+def read_ends(disks: Sequence[Disk]) -> None:
+    """Read each database's position, and the part of the log that follows it."""
+    in_parallel(disks, Disk.read_position)
+    in_parallel(disks, lambda disk: disk.read_log(disk.applied))
+
+
+def _empty_clusters(disks: Sequence[Disk]) -> list[list[Disk]]:
+    """Group the members that look as if they had started empty, the newest log first."""
+    found: dict[object, list[Disk]] = {}
+    for disk in sorted(disks, key=lambda disk: disk.candidate().log_end, reverse=True):
+        if disk.log and started_empty(disk.candidate()):
+            found.setdefault((disk.log.cluster_id, disk.log.voters), []).append(disk)
+    return list(found.values())
+
+
+def _elected(disks: Sequence[Disk], rest: Sequence[Disk]) -> Election | None:
+    """If the histories compete, the one with the highest revision has the most to lose."""
+    candidates = [disk.candidate() if disk in rest else Candidate(disk.name, None, disk.entries) for disk in disks]
+    best = max(rest, key=lambda disk: disk.revision, default=None)
+    for member in (), (best.name,) if best else ():
+        try:
+            return elect(candidates, *member)
+        except Refused:
+            continue
+    return None
+
+
+def _is_in_account(disk: Disk, account: Mapping[str, Any] | None) -> bool:
+    """Return True if the snapshot was built from this member's history, and its log has not changed since."""
+    disks = {note["data"]["name"]: note["data"] for note in (account or {}).get("notes", ()) if note["id"] == "disk"}
+    noted = disks.get(disk.name, {})
+    end = (noted.get("term"), noted.get("index"))
+    return noted.get("standing") == Standing.SAME and end == disk.candidate().log_end
+
+
+def _is_unchanged(disk: Disk, account: Mapping[str, Any]) -> bool:
+    """Return True if the snapshot has all of this log. Then nothing needs to be copied."""
+    cut = any(note["id"] in ("window", "uncertain") for note in account["notes"])
+    return not cut and disk.entries.last == account.get("last_index")
+
+
+def _continues(own: _Keys, restored: _Keys) -> bool:
+    """An etcd that is not kubeadm's looks like an empty cluster, but the snapshot is of its history."""
+    shared = any(restored.stamps.get(key) == stamp for key, stamp in own.stamps.items())
+    return (
+        shared
+        and own.revision >= restored.revision
+        and changes.continues(own.stamps, restored.stamps, restored.revision)
+    )
+
+
+def _read(history: Sequence[Disk]) -> tuple[Disk, _Keys] | None:
+    """Return the first member whose data can be read, and its keys at the end of its log."""
+    for disk in history:
+        try:
+            with scratch.room(0) as copy, scratch.room(0) as spool, readable():
+                disk.copy_database(copy)
+                keyspace = Keyspace(opened(copy), spool)
+                replay(keyspace, Replay(disk.entries, disk.entries.last))
+                return disk, _keys(keyspace.revision, keyspace.newest_first())
+        except Refused as error:
+            disk.why = error.message
+        except (Unreadable, SourceTrouble) as error:
+            disk.why = str(error)
+    return None
+
+
+def _keys(revision: int, newest_first: Iterable[Change]) -> _Keys:
+    found, seen = _Keys(revision, {}, set()), {b""}
+    for change in newest_first:
+        key = change.key
+        if key in seen or key.startswith(RESTLESS):
+            continue
+        seen.add(key)
+        if not change.deletes:
+            entry = change.parsed()
+            found.stamps[key] = Stamp(entry.changed, entry.created, hash(entry.value))
+            if key.startswith(JOBS) and not job_ended(entry.value):
+                found.unfinished.add(key)
+    return found

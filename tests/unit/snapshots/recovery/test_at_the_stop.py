@@ -1,0 +1,137 @@
+"""The final count, on the disks of real members that were killed."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import shutil
+from collections.abc import Sequence
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from runbook.snapshots.changes import Changes
+from runbook.snapshots.recovery import at_the_stop
+from runbook.snapshots.recovery.disks import CopiedDisk
+from tests.support.members import Member, b64, cluster, noted, recover
+
+pytestmark = pytest.mark.slow
+ENDED = json.dumps({"status": {"conditions": [{"type": "Complete", "status": "True"}]}})
+
+
+def key(name: str) -> bytes:
+    return f"/registry/{name}".encode()
+
+
+def fill(member: Member, *, kubeadm: bool = True) -> int:
+    member.put("/registry/jobs/shop/old", ENDED)
+    names = ("jobs/shop/bill", "serviceaccounts/shop/ci", "secrets/shop/token", "pods/shop/web", "leases/a/b")
+    for name in (*names, *["configmaps/kube-system/kubeadm-config"] * kubeadm):
+        revision = member.put(f"/registry/{name}")
+    return revision
+
+
+def go_on(member: Member) -> Changes:
+    """Write, and return what a restore to before that undoes."""
+    member.put("/registry/jobs/shop/bill", ENDED)
+    member.put("/registry/leases/a/b", "renewed")
+    member.put("/registry/pods/shop/brief")
+    for name in ("jobs/shop/old", "serviceaccounts/shop/ci", "secrets/shop/token", "pods/shop/brief"):
+        member.delete(f"/registry/{name}")
+    member.put("/registry/serviceaccounts/shop/ci")
+    member.put("/registry/configmaps/shop/last")
+    deleted = [key("jobs/shop/old"), key("secrets/shop/token"), key("serviceaccounts/shop/ci")]
+    bill = [key("jobs/shop/bill")]
+    return Changes([key("configmaps/shop/last"), key("serviceaccounts/shop/ci")], bill, deleted, bill)
+
+
+def stop(members: Sequence[Member]) -> None:
+    for member in members:
+        member.wait()
+    for member in members:
+        member.kill()
+
+
+def count(members: Sequence[Member], snapshot: Path, account: Any = None) -> at_the_stop.Loss:
+    with contextlib.ExitStack() as held:
+        disks = [held.enter_context(contextlib.closing(CopiedDisk(m.data, m.name))) for m in members]
+        at_the_stop.read_ends(disks)
+        return at_the_stop.count(disks, lambda: held.enter_context(snapshot.open("rb")), account)
+
+
+def start_empty(member: Member, writes: int) -> None:
+    shutil.rmtree(member.data)
+    member.start([member])
+    member.wait()
+    for number in range(writes):
+        member.put(f"/registry/configmaps/default/{number % 4}")
+    member.kill()
+
+
+@pytest.mark.parametrize("kubeadm", [True, False])
+def test_every_write_up_to_the_stop_is_counted_also_after_a_compaction(kubeadm: bool) -> None:
+    with cluster(3, "3.5", "--backend-batch-interval=1h") as members:
+        fill(members[0], kubeadm=kubeadm)
+        snapshot = members[0].snapshot()
+        truth = go_on(members[0])
+        members[0].call("kv/compaction", revision=members[0].state()[0], physical=True)
+        members[0].call("kv/put", key=b64("/registry/configmaps/shop/zz"))
+        stop(members)
+        loss = count(members, snapshot)
+        assert loss.changes
+        assert set(loss.changes.created) == {*truth.created, key("configmaps/shop/zz")}
+        assert (loss.changes.changed, loss.changes.deleted, loss.changes.jobs) == (
+            truth.changed,
+            truth.deleted,
+            truth.jobs,
+        )
+        assert (loss.why, loss.beside) == ("", [])
+
+
+def test_the_log_counts_before_the_question_as_the_old_data_does_afterwards() -> None:
+    with cluster() as members:
+        revision = fill(members[0])
+        truth = go_on(members[0])
+        stop(members)
+        account = recover(members, revision)
+        assert noted(account)["changes"] == truth.summary()
+        assert count(members, members[0].box.directory / "built.db", asdict(account)).changes == truth
+
+
+@pytest.mark.parametrize("writes", [3, 130])
+def test_the_writes_to_a_wiped_node_are_counted_apart(writes: int) -> None:
+    with cluster(3) as members:
+        fill(members[0])
+        stop(members)
+        start_empty(members[0], writes)
+        account = asdict(recover(members))
+        loss = count(members, members[0].box.directory / "built.db", account)
+        assert (loss.changes, loss.why) == (Changes(), "")
+        assert [(one.hosts, one.writes, len(one.keys)) for one in loss.beside] == [(["m1"], writes, min(4, writes))]
+
+
+@pytest.mark.parametrize("writes", [3, 130])
+def test_without_the_old_data_the_loss_is_unknown(writes: int) -> None:
+    with cluster() as members:
+        fill(members[0])
+        snapshot = members[0].snapshot()
+        stop(members)
+        start_empty(members[0], writes)
+        loss = count(members, snapshot)
+        assert (loss.changes, bool(loss.why), [one.writes for one in loss.beside]) == (None, True, [writes])
+
+
+def test_one_disk_of_three_gives_a_lower_bound_and_a_damaged_one_is_passed_over() -> None:
+    with cluster(3) as members:
+        fill(members[0])
+        snapshot = members[0].snapshot()
+        truth = go_on(members[0])
+        stop(members)
+        (members[0].data / "member/snap/db").write_bytes(b"damaged")
+        assert (count(members, snapshot).changes, count(members, snapshot).why) == (truth, "")
+        for member in members[:2]:
+            shutil.rmtree(member.data)
+        loss = count(members, snapshot)
+        assert (loss.changes, loss.member, bool(loss.why)) == (truth, "m3", True)
