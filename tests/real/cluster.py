@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import functools
+import re
 import secrets
 import subprocess
 import sys
@@ -99,9 +100,9 @@ def load_images(lab: Lab, host: Host) -> None:
     for name in names:
         argv = ["ctr", "-n", "k8s.io", "images", "import", f"{GUEST}/images/{name}"]
         lab.exec(host.name, argv, timeout=300, check=True)
-    # kubeadm would pull the pause image of its own release.
+    # kubeadm would pull the pause image of its own release, and an older one also those of the add-ons that it skips.
     listed = lab.exec(host.name, ["kubeadm", "config", "images", "list", "--kubernetes-version", version], check=True)
-    for name in {name for name in listed.stdout.split() if "/pause:" in name} - {PAUSE_IMAGE}:
+    for name in set(re.findall(r"\S+/(?:pause|kube-proxy|coredns):\S+", listed.stdout)) - {PAUSE_IMAGE}:
         lab.exec(host.name, ["ctr", "-n", "k8s.io", "images", "tag", PAUSE_IMAGE, name], check=True)
 
 
