@@ -5,7 +5,7 @@ import itertools
 import re
 
 from tests.screens import Terminal
-from tests.tutorial.shell import COLUMNS, LINES, REDRAW, without_erased_lines
+from tests.tutorial.shell import COLUMNS, LINES, REDRAW, UP
 
 WIDTH, HEIGHT, MARGIN = 8.4, 18, 16
 """Pixels of a character, and around the text."""
@@ -15,9 +15,9 @@ FONT = "ui-monospace,Menlo,Consolas,'DejaVu Sans Mono',monospace"
 
 
 def last_frame(output):
-    """The terminal after the last complete frame of this output."""
+    """A terminal with only the last complete frame of this output."""
     terminal = Terminal(COLUMNS, LINES)
-    terminal.write(without_erased_lines(output.rpartition(REDRAW)[0]))
+    terminal.write(output.split(REDRAW)[-2].replace(UP, ""))
     return terminal
 
 
