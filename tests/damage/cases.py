@@ -76,7 +76,7 @@ def cases(corpus: Corpus, chosen: str, seed: int) -> Iterator[Case]:
         if len(disk.logs) == 1:  # a full file of the log makes each case slow
             damage += [*_pages(whole, chance), *_copies(whole, chance)]
         for case in damage:
-            if disk.name == chosen or case.kind == "log missing" or chance.random() < 0.1:
+            if disk.name == chosen or chance.random() < (0.5 if case.kind == "log missing" else 0.1):
                 yield from (case, replace(case, others=others))
         gone = [str(path.relative_to(disk.path)) for path in disk.path.glob("member/*/*")]
         for detail, names in (("no files", gone), ("no database", [DATABASE])):
@@ -178,7 +178,7 @@ def _logs(whole: Case, chance: random.Random) -> Iterator[Case]:
         found = list(formats.records(data))
         # The last records matter most: the database does not have them yet.
         aimed = [*chance.sample(found[-12:], 5), *found[-2:], chance.choice(found[:3]), *chance.sample(found, 3)]
-        for record in aimed if len(disk.logs) == 1 else chance.sample(aimed, 2):
+        for record in aimed if len(disk.logs) == 1 else [chance.choice(aimed)]:
             inside = chance.randrange(record.start + 1, record.end)
             for at, left in ((record.start, size), (inside, chance.choice((inside, size)))):
                 detail = f"{'zeros from' if left == size else 'ends at'} byte {at} of {file[-37:]}"

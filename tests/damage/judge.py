@@ -25,6 +25,8 @@ from tests.damage.writer import Truth, alive, served, without_sub
 from tests.support.members import Member
 
 BUILT = "built.db"
+END_IS_LOST = {"damaged", "shortened", "no-log"}
+"""The warnings that name the entry or revision after which writes are lost."""
 
 
 class Outcome(StrEnum):
@@ -117,7 +119,7 @@ def _named(account: Account, built: Content, truth: Truth, needed: int) -> bool:
     """The warning that every lone disk gets names nothing. Another one counts only for what it says."""
     warnings = {note["id"]: note["data"] for note in account.notes if note["do"]}
     if built.revision < needed:
-        return "damaged" in warnings and not differences(built, truth)
+        return bool(END_IS_LOST & set(warnings)) and not differences(built, truth)
     # A deposed leader has writes that were never acknowledged, after all others.
     named = {key.encode() for key in warnings.get("uncertain", {}).get("keys", ())}
     extra = {entry.key for entry in built.entries if entry.revision > needed}
@@ -127,7 +129,7 @@ def _named(account: Account, built: Content, truth: Truth, needed: int) -> bool:
 
 def undetectable(case: Case, place: Path, built: Content, wrong: set[bytes]) -> str:
     """Name the damage if the damaged disk is one that an undamaged etcd could have left. Otherwise return ""."""
-    if case.kind in ("log cut", "log, page zeroed", "log missing"):
+    if case.kind in ("log cut", "log, page zeroed"):
         return "the end of the log" if not wrong and _like_an_earlier_crash(case, place, built) else ""
     if case.kind.startswith("log") or not case.corpus.logged_after:
         return ""  # a log has checksums, and one that begins with the cluster has everything
@@ -163,9 +165,13 @@ def _changes(corpus: Corpus, real: Content, damaged: Content, log: bytes) -> Ite
 def _like_an_earlier_crash(case: Case, place: Path, built: Content) -> bool:
     """Nothing follows the first damaged record, and the database is not ahead. All whole records must be restored."""
     disk, file = case.victim, case.victim.logs[-1]
-    if set(case.files()) != {file} or not (place / file).exists():
+    if set(case.files()) != {file}:
         return False
-    real, left = disk.read(file), (place / file).read_bytes()[: len(disk.read(file))]
+    if (place / file).stat().st_size != (disk.path / file).stat().st_size:
+        return False  # etcd allocates the whole file at once
+    real = disk.read(file)
+    with (place / file).open("rb") as opened:
+        left = opened.read(len(real))
     index = 0
     for record in formats.records(real):
         if left[record.start : record.end] != real[record.start : record.end]:
