@@ -227,19 +227,32 @@ class Disk(ABC):
         log = reader.log()
         if not log.last_index:
             raise _NoEntries(log.why or "there is no write-ahead log")
-        self.shortened = log.tail is not Tail.CORRUPT and size <= log.end.offset
+        self.shortened = log.tail is not Tail.CORRUPT and (size <= log.end.offset or size < self._end_of_torn(log))
         if log.tail is Tail.TORN and self._continues(log):
             return replace(log, tail=Tail.CORRUPT, why=f"{log.end.file} has a hole at byte {log.end.offset}")
         return log
 
+    def _end_of_torn(self, log: Log) -> int:
+        """Return where the torn record would end; 0 if there is none."""
+        if log.tail is not Tail.TORN:
+            return 0
+        header, position = b"", 0
+        with contextlib.closing(self._wal(log.end.file)) as blocks:
+            for block in blocks:
+                header += block[max(0, log.end.offset - position) :][: records.HEADER - len(header)]
+                position += len(block)
+                if len(header) == records.HEADER:
+                    break
+        size = int.from_bytes(header[:7], "little")
+        return log.end.offset + records.HEADER + size + -size % 8
+
     def _continues(self, log: Log) -> bool:
         """Return True if data follows the torn record. Then the record may have been synced, and damaged later."""
-        header, position, used = b"", 0, 0
+        position, used = 0, 0
         for block in self._wal(log.end.file):
-            header += block[max(0, log.end.offset - position) :][: records.HEADER - len(header)]
             used = position + filled if (filled := len(block.rstrip(b"\0"))) else used
             position += len(block)
-        return used > log.end.offset + records.HEADER + int.from_bytes(header[:7], "little")
+        return used > self._end_of_torn(log)
 
     def close(self) -> None:
         """Remove the copy of the log."""
