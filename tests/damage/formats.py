@@ -40,6 +40,10 @@ def varint(data: bytes, at: int) -> tuple[int, int]:
     raise Malformed("a number has no end")
 
 
+def as_varint(number: int) -> bytes:
+    return bytes([number]) if number < 0x80 else bytes([number & 0x7F | 0x80]) + as_varint(number >> 7)
+
+
 def fields(data: bytes) -> dict:
     """A protobuf message with its fields in ascending order."""
     found, at, last = {}, 0, 0

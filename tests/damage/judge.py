@@ -140,26 +140,38 @@ def undetectable(case: Case, place: Path, built: Content, wrong: set[bytes]) -> 
         return ""
     if (real.index, real.revision, real.compacted) != (damaged.index, damaged.revision, damaged.compacted):
         return ""
-    log = b"".join(written(path) for path in place.glob("member/wal/*.wal"))
-    kinds = set(_changes(case.corpus, real, damaged, log))
+    log = b"".join(_unbroken(written(path)) for path in place.glob("member/wal/*.wal"))
+    kinds = set(_changes(real, damaged, log))
     return "" if "" in kinds else min(kinds, default="")
 
 
-def _changes(corpus: Corpus, real: Content, damaged: Content, log: bytes) -> Iterator[str]:
+def _unbroken(log: bytes) -> bytes:
+    """The log since the leader last sent its database. As in etcd, the entries before that gap do not count."""
+    start = index = 0
+    for record in formats.records(log):
+        start = record.start if record.index > index + 1 else start
+        index = record.index or index
+    return log[start:]
+
+
+def _changes(real: Content, damaged: Content, log: bytes) -> Iterator[str]:
     """The kind of each difference; "" for one that the log contradicts."""
     before, after = ({entry[:2]: entry for entry in content.entries} for content in (real, damaged))
+    # The log does not have revisions. Only an older put shows that it reaches back to a given one.
+    oldest = next((entry for entry in real.entries if entry.version and entry.value in log), None)
     for place in before.keys() | after.keys():
         old, new = before.get(place), after.get(place)
         if old is None or new is None:
             yield "keys from before the compaction, gone or back"  # above it, check_history has found the gap
         elif (old.key, old.value, old.lease) != (new.key, new.value, new.lease):
-            logged = old.version and old.value in log
+            logged = old.version and old.value in log and old != oldest
             yield "" if logged else "a value" if old.value != new.value else "the name or lease of a key"
         elif old != new:
             yield "the version or creation of a key"  # no request has these numbers
     for lease in real.leases.keys() | damaged.leases.keys():
         if real.leases.get(lease) != damaged.leases.get(lease):
-            yield "the time to live of a lease" if lease in corpus.unlogged_leases else ""
+            grant = b"\x08" + formats.as_varint(real.leases.get(lease, 0)) + b"\x10" + formats.as_varint(lease)
+            yield "" if grant in log else "the time to live of a lease"
 
 
 def _like_an_earlier_crash(case: Case, place: Path, built: Content) -> bool:

@@ -33,6 +33,7 @@ def verified_changes(database: Database) -> Iterator[tuple[bytes, bool, int, int
     _verify_small_buckets(database)
     compacted = database.compacted()
     finished = int.from_bytes(database.value(b"meta", b"finishedCompactRev", 8) or b"", "big")
+    _verify_compaction(database, finished)
     sequence = Revisions(compacted)
     awaited: dict[bytes, tuple[int, int] | None] = {}
     """The creation and the version that a key's next older entry must have; None after a deletion: any version."""
@@ -118,11 +119,21 @@ def _varint(data: bytes, at: int) -> tuple[int, int]:
         return len(data), at
 
 
+def _verify_compaction(database: Database, finished: int) -> None:
+    """A compaction is scheduled before it finishes, and only to a revision that etcd has."""
+    scheduled = int.from_bytes(database.value(b"meta", b"scheduledCompactRev", 8) or b"", "big")
+    if 0 < scheduled < finished or scheduled > max(1, finished, database.last_revision()):
+        raise NotBolt(f"has an impossible compaction: scheduled to revision {scheduled}, finished to {finished}")
+
+
 def _verify_small_buckets(database: Database) -> None:
     for bucket in database.buckets():
         if bucket != b"key":
             for _ in database.newest_first(bucket, 0):
                 pass
+    for name, lease, *_ in database.newest_first(b"lease"):
+        if lease[:1] != b"\x08" or _varint(lease, 1)[0] != int.from_bytes(name, "big"):
+            raise NotBolt(f"has a lease that is stored under another ID ({name[:8].hex()})")
     for bucket, name in ((b"cluster", b"clusterVersion"), (b"meta", b"storageVersion")):
         version = database.value(bucket, name)
         if version is not None and not _VERSION.fullmatch(version):

@@ -6,15 +6,20 @@ The log has checksums, and the members' keyspaces are equal byte for byte, so bo
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 from array import array
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import google_crc32c
 
+from runbook.base.errors import Refused
+from runbook.snapshots import scratch
 from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.format.bolt_writer import write_snapshot
 from runbook.snapshots.recovery.keyspace import Change, Keyspace
+from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.wal import requests as pb
 from runbook.snapshots.wal.entries import Entries
 
@@ -29,6 +34,8 @@ def ends_as_the_log(keyspace: Keyspace, entries: Entries) -> bool:
     must write nothing now either, for the database is still in the state that they met.
     """
     applied = keyspace.applied
+    if 0 < entries.last < applied and keyspace.database.last_revision() < keyspace.database.compacted():
+        raise NotBolt(f"lacks its last revision {keyspace.revision}, and the log ends too early to explain that")
     if not entries.first <= applied <= entries.last:
         return False
     last = next(_revisions(keyspace), [])
@@ -38,35 +45,81 @@ def ends_as_the_log(keyspace: Keyspace, entries: Entries) -> bool:
         pending = kind == pb.REVOKE and keyspace.would_write(kind, body)  # a revoke does not name its keys
         if last and _may_have_written(kind, body, last) and not pending:
             return True
-        # An alarm may have stopped the request. Without the last revision, it is unknown where to stop.
-        if kind == pb.ALARM or keyspace.alarms or (not last and keyspace.revision > 1):
+        # An alarm may have stopped the request. If a compaction has removed the last revision, it came after that.
+        if kind == pb.ALARM or keyspace.alarms or (not last and kind == pb.COMPACT):
             return False
         if keyspace.would_write(kind, body):
             raise NotBolt(f"ends at revision {keyspace.revision}, and lacks the write of log entry {index}")
     return False
 
 
+def is_not_ahead_of_its_index(keyspace: Keyspace, entries: Entries) -> None:
+    """Check that the log does not continue with the write of the last revision. Raises NotBolt.
+
+    For a database whose last revision was not found before its index: that index is then too low.
+    """
+    last = next(_revisions(keyspace), [])
+    if not last or not entries.first <= keyspace.applied <= entries.last or _writer(entries, keyspace.applied, last):
+        return
+    if not any(any(pb.possible_writes(kind, body)) for _, kind, body in _backwards(entries, keyspace.applied)):
+        return  # the last revision is older than the log, and a client may write the same value again
+    earlier = next(itertools.islice(_revisions(keyspace), 1, None), [])
+    at = _writer(entries, entries.last, last)
+    if at and earlier and _writer(entries, at - 1, earlier):
+        raise NotBolt(f"ends at entry {keyspace.applied}, but has the write of log entry {at}")
+
+
 def has_the_logged_values(keyspace: Keyspace, entries: Entries) -> None:
-    """Check each put above the compaction that the log still has, before any replay. Raises NotBolt."""
-    applied, compacted = keyspace.applied, keyspace.database.compacted()
+    """Check each put that the log still has, before any replay. Raises NotBolt."""
+    applied = keyspace.applied
     if not entries.first <= applied <= entries.last:
         return
-    recent = itertools.takewhile(lambda changes: changes[0].revision > compacted, _revisions(keyspace))
-    puts = (changes for changes in recent if not all(change.deletes for change in changes))
+    puts = (changes for changes in _revisions(keyspace) if not all(change.deletes for change in changes))
     end = applied
     for changes in puts:
         if found := _writer(entries, end, changes):
             end = found - 1
             continue
         # Either the log begins after this revision, or the revision is damaged.
-        older = list(itertools.islice(puts, ALIGNED))
-        for one in older:
-            if not (end := _writer(entries, end, one)):
-                return
-            end -= 1
-        if len(older) == ALIGNED or (older and entries.first == 1):
+        older, at = [], end
+        for one in itertools.islice(puts, ALIGNED):
+            if not (at := _writer(entries, at, one)):
+                break
+            older.append(at)
+            at -= 1
+        if len(older) == ALIGNED or (older and _has_a_similar_put(entries, older[0], end, changes)):
             raise NotBolt(f"has another key or value at revision {changes[0].revision} than the log")
         return
+
+
+def _has_a_similar_put(entries: Entries, after: int, last: int, changes: Sequence[Change]) -> bool:
+    """Return True if one of these entries puts the same key, or the same value."""
+    writes = (write for _, data in entries.between(after, last) for write in pb.possible_writes(*pb.request(data)))
+    puts = (request for kind, request in writes if kind == pb.PUT)
+    return any(put.get(pb.KEY) == c.key or put.get(pb.VALUE) == c.parsed().value for put in puts for c in changes)
+
+
+def has_its_leases(keyspace: Keyspace) -> None:
+    """Check that each key's lease exists: etcd deletes both in one commit. Raises NotBolt."""
+    if missing := keyspace.leases_in_use() - keyspace.leases().keys():
+        raise NotBolt(f"has keys with the lease {min(missing):x}, but not that lease")
+
+
+def equals_the_whole_log(keyspace: Keyspace, entries: Entries) -> None:
+    """Compare a database, before any replay, with a log that began on an empty disk. Raises NotBolt and OSError."""
+    if entries.first != 1 or keyspace.applied > entries.last or keyspace.revision > keyspace.applied:
+        return
+    # Refused: only etcd itself can apply this log.
+    with scratch.room(0) as empty, scratch.room(0) as spool, contextlib.suppress(Refused):
+        write_snapshot(empty, {b"key": ()})
+        logged = Keyspace(opened(empty), spool)
+        for _, data in entries.between(0, keyspace.applied):
+            logged.apply(data)
+        horizon = keyspace.database.compacted()
+        ours, theirs = (replace(fingerprint(one, horizon), leases=0) for one in (keyspace, logged))
+        # With another revision, etcd may have been started on a database from elsewhere.
+        if ours.revision == theirs.revision and ours.agrees(theirs) is False:
+            raise NotBolt("has other data than its log, which has every write since the cluster began")
 
 
 def _revisions(keyspace: Keyspace) -> Iterator[list[Change]]:

@@ -16,7 +16,7 @@ from runbook.snapshots.recovery import comparison
 from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.disks import Disk, in_parallel
 from runbook.snapshots.recovery.keyspace import Keyspace
-from runbook.snapshots.recovery.rebuild import Replay, Replayed, opened, readable, replay
+from runbook.snapshots.recovery.rebuild import Replay, Replayed, granted, opened, readable, replay
 from runbook.snapshots.wal.entries import Entries
 from runbook.snapshots.wal.remote_reader import Unanswered, Unreadable
 
@@ -149,6 +149,12 @@ class _Vote:
                 raise Unreadable("nothing shows that its database belongs to this log")
             if copy.logged:
                 comparison.has_the_logged_values(keyspace, entries)
+                comparison.has_its_leases(keyspace)
+                if not fits:
+                    comparison.is_not_ahead_of_its_index(keyspace, entries)
+                if log and not log.restored:
+                    comparison.equals_the_whole_log(keyspace, entries)
+                keyspace.ttls |= granted(entries)  # the log has checksums
             replayed = replay(keyspace, Replay(entries, min(self.committed, entries.last), landmarks))
         self._loaded = copy, replayed
         return replayed

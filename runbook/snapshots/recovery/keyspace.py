@@ -154,6 +154,10 @@ class Keyspace:
         """Return the seconds of each lease that exists now."""
         return {lease: self.ttls[lease] for lease in self._granted}
 
+    def leases_in_use(self) -> set[int]:
+        """Return the leases that keys have now."""
+        return {lease for lease, keys in self._attached.items() if keys}
+
     def _alarm(self, body: bytes) -> None:
         before = set(self.alarms)
         pb.change_alarms(self.alarms, body)

@@ -106,7 +106,7 @@ def write_moment(replayed: Replayed, how: Recovery, out: IO[bytes], account: Acc
         account.revision, account.last_index = revision, keyspace.applied
         _describe(keyspace, window, exact, how, account)
         if revision < window.last and not how.base:  # at the end of the log, every lease that is in use is known
-            keyspace.ttls |= _granted(replayed.entries)
+            keyspace.ttls |= granted(replayed.entries)
         write_at(keyspace, revision, out)
 
 
@@ -129,7 +129,7 @@ def _at_landmark(keyspace: Keyspace, log: Replay) -> None:
             keyspace.confirmed = revision
 
 
-def _granted(entries: Entries) -> dict[int, int]:
+def granted(entries: Entries) -> dict[int, int]:
     """Return the seconds of all leases in the log: a member's database has forgotten those that have expired."""
     asked = (requests.request(data) for _, data in entries.between(0, entries.last))
     return {lease: ttl for ttl, lease in (numbers(body, 1, 2) for kind, body in asked if kind == requests.GRANT)}
