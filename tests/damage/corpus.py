@@ -52,8 +52,8 @@ class Disk:
 class Corpus:
     """Three undamaged disks. ``earlier`` has copies of each from while it ran, the oldest first.
 
-    The logs have the requests of all revisions above ``logged_after``, and have granted the leases that are not in
-    ``unlogged_leases``. ``strangers`` are disks of the same members with another history, by their kind of damage.
+    The logs have the requests of all revisions above ``logged_after``. ``strangers`` are disks of the same members
+    with another history, by their kind of damage.
     """
 
     series: str
@@ -62,7 +62,6 @@ class Corpus:
     disks: list[Disk]
     earlier: dict[str, list[Disk]]
     logged_after: int
-    unlogged_leases: frozenset[int]
     strangers: list[tuple[str, Disk]] = field(default_factory=list)
 
 
@@ -106,7 +105,7 @@ class Life:
         self.running: list[Member] = []
         self.reached: dict[str, int] = {}
         self.earlier: dict[str, list[Disk]] = {member.name: [] for member in self.members}
-        self.logged_after, self.unlogged_leases = 0, frozenset[int]()
+        self.logged_after = 0
 
     def grow(self) -> None:
         """As kubeadm does: the first member starts alone, and each other one joins as a learner."""
@@ -181,10 +180,7 @@ class Life:
         self.stop(self.running, kill=kill)
         disks = [self.copy(member) for member in self.members]
         truth, earlier = copy.deepcopy((self.writer.truth, self.earlier))
-        return Corpus(self.series, name, truth, disks, earlier, self.logged_after, self.unlogged_leases)
-
-    def forget_log(self) -> None:
-        self.logged_after, self.unlogged_leases = self.writer.truth.revision, frozenset(self.writer.truth.ttls)
+        return Corpus(self.series, name, truth, disks, earlier, self.logged_after)
 
     def _catch_up(self) -> None:
         for member in self.running:
@@ -201,16 +197,16 @@ class Life:
         self.work(3)
         return self.end("stopped", kill=False)
 
-    def two_files(self) -> tuple[Corpus, int, frozenset[int]]:
-        """Also returns what the first file has: up to which revision, and which leases."""
+    def two_files(self) -> tuple[Corpus, int]:
+        """Also returns the last revision in the first file."""
         self.start(self.members)
         while not all(len(list(member.data.glob("member/wal/*.wal"))) > 1 for member in self.members):
             # Small steps at the end, so that the second file stays small.
             self.writer.fill_log(min(1_400_000, max(10_000, self._room() - 20_000)))
             self._catch_up()
-        first = self.writer.truth.revision, frozenset(self.writer.truth.ttls)
+        first = self.writer.truth.revision
         self.writer.write(70)  # two of etcd's snapshots, after which it needs only the second file
-        return self.end("two files"), *first
+        return self.end("two files"), first
 
     def _room(self) -> int:
         """Bytes until the fullest of the first files is full."""
@@ -277,7 +273,7 @@ class Life:
         self.box.run("etcdutl", [*argv, *([f"--bump-revision={bump}", "--mark-compacted"] if bump else [])], 120)
         truth.revision += bump
         self.writer.truth, self.writer.leases, self.writer.compacted = truth, [], truth.revision
-        self.forget_log()
+        self.logged_after = truth.revision
         self.grow()
         self.work(4)
         return self.end(name)
@@ -307,7 +303,7 @@ def corpora(series: str, home: Path, seed: int = 0) -> list[Corpus]:
     with sandbox() as box:
         life = Life(box, series, home, seed)
         killed, stopped = life.killed(), life.stopped()
-        two_files, life.logged_after, life.unlogged_leases = life.two_files()
+        two_files, life.logged_after = life.two_files()
         old = [killed, stopped, two_files, life.purged(), life.lagging(), life.caught_up(), life.deposed()]
         new = [life.restored(stopped, "restored", 1_000_000), life.restored(stopped, "restored, no bump", 0)]
         empty = life.started_empty([3, killed.truth.revision + 20])

@@ -34,7 +34,7 @@ def ends_as_the_log(keyspace: Keyspace, entries: Entries) -> bool:
     must write nothing now either, for the database is still in the state that they met.
     """
     applied = keyspace.applied
-    if 0 < entries.last < applied and keyspace.database.last_revision() < keyspace.database.compacted():
+    if entries.last < applied and keyspace.database.last_revision() < keyspace.database.compacted():
         raise NotBolt(f"lacks its last revision {keyspace.revision}, and the log ends too early to explain that")
     if not entries.first <= applied <= entries.last:
         return False

@@ -30,6 +30,7 @@ def disk(place: Path, first: int = 50, cut: int = 0, **damage) -> Path:
     keys |= damage.get("keys", {})
     meta = {
         b"consistent_index": (index + damage.get("index", 0)).to_bytes(8, "big"),
+        b"term": damage.get("term", 2).to_bytes(8, "big"),
         b"scheduledCompactRev": revision(damage.get("scheduled", 6)),
         b"finishedCompactRev": revision(damage.get("finished", 6)),
     }
@@ -60,6 +61,7 @@ DAMAGE = {
     "an old key that only a whole log misses": {"first": 1, "keys": {4: b""}},
     "all revisions since the compaction": {"keys": {6: b"", 7: b"", 8: b""}},
     "the same, beyond the log": {"keys": {6: b"", 7: b"", 8: b""}, "index": 9},
+    "the same, in a later term": {"keys": {6: b"", 7: b"", 8: b""}, "index": 9, "term": 3},
     "a compaction beyond the last revision": {"scheduled": 1 << 40},
     "a compaction that finished beyond its schedule": {"finished": 1 << 40},
     "an index that is too low": {"index": -1},
