@@ -136,6 +136,7 @@ def diverge(desk: Desk, host: str) -> None:
     assert desk.get(host, "balance") == "GOODVALUE"
     settle(desk, host)
     do(desk, f"wrong-value {host}")
+    desk.put("probe", "x")  # until the next write, etcd answers from a copy of its buffer
     assert desk.get(host, "balance") == "EVILVALUE"
     member = json.loads(desk.etcdctl(host, "endpoint", "status", "-w", "json"))[0]["Status"]["header"]["member_id"]
     for node in desk.lab.nodes:
