@@ -88,6 +88,7 @@ class RealDesk(Keeper):
 
     def init(self, snapshot: str = "", identity: Path | None = None) -> str:
         """Have the plan written from the hosts, add the tools that no kubeadm host has; what init minded."""
+        self.plan.unlink(missing_ok=True)  # init overwrites no file
         done = self.runbook("init", *self.hosts(), "--snapshot", snapshot or self.snapshot, "-o", self.plan)
         plan: dict[str, Any] = yaml.safe_load(self.plan.read_text())
         plan["spec"].setdefault("tools", {})["upload"] = str(self.tools())
