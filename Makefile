@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test lint test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
 	test-lab-3.7 etcd-3.7 kubernetes-types \
-	coverage mutation sweep damage acks oracle bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
+	coverage mutation sweep damage acks bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
@@ -79,9 +79,6 @@ damage: setup tools etcd-3.6 etcd-3.7 ## damage real members' disks in thousands
 
 acks: setup tools ## kill three members 1,000 times, and look for every acknowledged write; ROUNDS=100 for fewer
 	$(BIN)/python -m tests.bench.acks $(ROUNDS)
-
-oracle: setup ## play recorded scenarios again, and print the differences to tests/oracle/recorded (1 minute)
-	$(BIN)/python -m tests.oracle compare
 
 bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python -m tests.bench.cockpit

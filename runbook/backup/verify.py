@@ -83,6 +83,8 @@ def prove(path: Path, name: str, sidecar: Sidecar | None) -> Proof:
         raise NotASnapshot(f"{name}: it {error}") from error
     if not held_.keys:
         raise NotASnapshot(f"{name} is empty: it has no keys")
+    if held_.lacks:
+        raise NotASnapshot(f"{name} lacks {held_.lacks}: the member's database was damaged when it was taken")
     differs = _agrees(name, facts, held_, sidecar) if sidecar else ()
     warnings = facts.warnings() if shown == "" else ()  # the mode of a copy says nothing about the stored file
     return Proof(name, facts, held_, sidecar is not None, (*warnings, *differs))

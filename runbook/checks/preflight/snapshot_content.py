@@ -166,6 +166,12 @@ class SnapshotContent(OfContent):
         if not content.keys:
             yield self.blocks("", f"{path} contains no keys, so there is nothing to restore", "use another snapshot")
             return
+        if content.lacks:
+            saw = f"{path} lacks {content.lacks}, so writes are missing"
+            if plan.snapshot.allow_missing_trailer:
+                yield self.blocks("", saw, "copy the database again while etcd is stopped, or use another member's")
+            else:
+                yield self.warns("", f"{saw}: its member was damaged", "use a snapshot of another member, if you can")
         version = content.storage_version or content.cluster_version
         minor = ".".join((version or "").split(".")[:2])  # etcd stores no patch version
         summary = f"{content.keys} keys ({shown(content.kinds)}), from etcd {minor or 'of an unknown version'}"

@@ -86,6 +86,8 @@ class Content:
     asks_for_a_login: bool = False
     has_alarms: bool = False
     identity: Identity = field(default_factory=Identity)
+    lacks: str = ""
+    """The newest revisions above the compaction that are missing, in words; "" if none is."""
     touched: tuple[int, ...] = ()
     """Device, inode, size and times (in nanoseconds) of the file; for a fetched snapshot, of the file on its host."""
     unfinished_jobs: tuple[str, ...] = ()
@@ -180,6 +182,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         asks_for_a_login=database.asks_for_a_login(),
         has_alarms=database.has_alarms(),
         identity=identity_of(found.identifying),
+        lacks=found.lacks,
         touched=before,
         unfinished_jobs=tuple(sorted(found.unfinished_jobs)),
         inventory=tuple(found.inventory),

@@ -16,6 +16,7 @@ from runbook.cluster.identity import KUBE_SYSTEM, KUBEADM_CONFIG
 from runbook.snapshots.format import inventory
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.protobuf import job_ended, renewed, value_at, varint
+from runbook.snapshots.format.verification import Revisions
 
 _MOST = 1_200_000
 """Hashes remembered in one pass: about 80 MB."""
@@ -58,6 +59,7 @@ class Tally:
     present: list[str] = field(default_factory=list)
     alike: list[str] = field(default_factory=list)
     renewed: float = 0.0
+    lacks: str = ""
     inventory: list[str] = field(default_factory=list)
     unfinished_jobs: list[str] = field(default_factory=list)
     identifying: dict[bytes, bytes] = field(default_factory=dict)
@@ -75,6 +77,7 @@ class Tally:
         self.alike += other.alike[: _ALIKE - len(self.alike)]
         self.renewed = max(self.renewed, other.renewed)
         self.identifying |= other.identifying
+        self.lacks = other.lacks
 
 
 def _value(entry: bytes, end: int) -> bytes:
@@ -116,11 +119,10 @@ class _Pass:
         seen: set[int] = set()
         known: dict[bytes, bytes] = {}  # all keys in one directory have the same kind
         places, floor, most, wanted = self.tally.places, self.floor, self.most, self.wanted
-        kinds, alike = self.kinds, self.tally.alike
+        kinds, alike, revisions = self.kinds, self.tally.alike, Revisions(self.database.compacted())
         objects: list[bytes] = []
         for revision, head, offset, size in self.database.newest_first(b"key"):
-            if len(revision) not in (17, 18) or revision[8] != 0x5F:
-                raise NotBolt(f"has an invalid revision in the database bucket `key` ({revision[:20].hex()})")
+            revisions.take(revision)
             if not size:  # written by a restore with --bump-revision, only so that the revision exists
                 continue
             if size > 2 and head[0] == 0x0A and head[1] < 0x80 and head[1] + 2 <= len(head):
@@ -160,6 +162,8 @@ class _Pass:
                     self.tally.present.append(plain(key))
                 elif len(alike) < _ALIKE:
                     alike.append(plain(key))
+        revisions.end()
+        self.tally.lacks = revisions.first_gap
         self.tally.inventory.append(inventory.pack(objects))
         return self.tally
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from runbook.backup.verify import prove
 from runbook.checks.preflight import data_loss, snapshot_content
 from runbook.checks.words import script
 from runbook.cluster.key_listing import LIST
@@ -21,6 +22,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Plan, Snapshot, Verify
 from runbook.model.step import Result
 from runbook.snapshots.format.content import Content
+from runbook.snapshots.format.trailer import NotASnapshot
 from tests.support.broken_clusters import no_etcd
 from tests.support.check_cases import timeless
 from tests.support.golden import golden
@@ -342,3 +344,13 @@ def test_namespaces_are_named() -> None:
     told = [f.saw for f in of("WhatIsLost", lists(listing(edit)))]
     assert all(any(f": {name}" in saw for saw in told) for name in ("shop", "kube-system"))
     golden(*map(timeless, told))
+
+
+def test_missing_revisions_are_named_and_a_raw_copy_with_them_is_refused(tmp_path: Path) -> None:
+    plan = planned(tmp_path, [(2, POD, b"v"), (3, POD, b"v"), (9, POD, b"v")])
+    raw = replace(plan, snapshot=replace(plan.snapshot, allow_missing_trailer=True))
+    for source, severity in ((plan, WARNS), (raw, BLOCKS)):
+        (told,) = bad(of("SnapshotContent", plan=source))
+        assert (told.severity, "4 to 8" in told.saw) == (severity, True)
+    with pytest.raises(NotASnapshot):
+        prove(plan.snapshot.path, "s.db", None)

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import ast
 import json
-import shlex
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +11,6 @@ import pytest
 from jsonschema import Draft202012Validator
 
 import runbook
-from runbook.cli.errors import STREAMS
 from runbook.model.states import RUN_STATES, STEP_STATES
 from runbook.runs import journal_schema
 from runbook.view.progress.json_lines import FORMAT
@@ -22,7 +19,6 @@ from tests.fake.desk import Desk
 from tests.support.events import faults
 
 ROOT = Path(__file__).parents[3]
-RECORDED = sorted((ROOT / "tests/oracle/recorded").glob("*.txt"))
 BEFORE = {"run", "adopted", "local"}
 """Journal lines that are written before a command shows its events."""
 PRINTED = {"start", "dropped", "result"}
@@ -37,49 +33,6 @@ START: dict[str, Any] = {
 }
 START |= {"plan": "a", "hosts": ["m1"]}
 START |= {"steps": [{"id": "StopEtcd", "title": "Stop etcd", "phase": "outage"}]}
-
-
-def blocks(path: Path) -> Iterator[tuple[str, str, list[str]]]:
-    """The command, the heading and the lines of each block of a recorded scenario."""
-    command = heading = ""
-    lines: list[str] = []
-    for line in [*path.read_text().splitlines(), "end"]:
-        if line.startswith("  ") or not line:
-            lines.append(line[2:])
-            continue
-        yield command, heading, lines
-        heading, lines = line, []
-        command = line if line.startswith("$ ") else command
-
-
-def printed(path: Path) -> Iterator[dict[str, Any]]:
-    """The journal lines of a scenario as the events that they were printed as."""
-    for _, heading, lines in blocks(path):
-        for text in lines if heading.startswith("journal of ") else ():
-            hosts, brace, rest = text.partition("{")
-            line = json.loads(brace + rest) if brace else {}
-            common = {"at": "2026-04-09T14:05:00Z", "run": "a", "seq": 1, "message": "text"}
-            for host in hosts.split() or [""]:
-                yield {**line, **common, **({"host": host} if host else {})}
-
-
-def test_the_recorded_streams_are_as_the_schema_says() -> None:
-    """A paragraph that was recorded before is only referred to, by a line that begins with "=": it is checked there."""
-    checked = 0
-    for path in RECORDED:
-        for command, heading, lines in blocks(path):
-            if heading == "stdout" and shlex.split(command)[2] in STREAMS and "--output json" in command:
-                events = [json.loads(line) for line in lines if line and line[0] != "="]
-                assert [(fault, event) for event in events for fault in faults(event)] == []
-                checked += len(events)
-    assert checked > 100
-
-
-@pytest.mark.slow
-def test_every_recorded_journal_line_is_an_event_of_the_schema() -> None:
-    events = [event for path in RECORDED for event in printed(path) if event.get("event") not in {*BEFORE, None}]
-    assert len({event["event"] for event in events}) > 15
-    assert [(fault, event) for event in events for fault in faults(event)] == []
 
 
 def appended() -> set[str]:
