@@ -47,7 +47,7 @@ def _newer_flags(etcd: str) -> dict[str, str]:
 
 
 def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str) -> Json:
-    # A member's manifest lists the members at the time it joined, itself included; kubeadm never writes it again.
+    # A manifest lists the members at the time of its join. After `kubeadm upgrade`, it lists only its own member.
     known = control_plane[: control_plane.index(host) + 1]
     flags = {
         "advertise-client-urls": f"https://{host.ip}:2379",
