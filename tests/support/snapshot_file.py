@@ -142,9 +142,7 @@ def keyspace(
 ) -> bytes:
     """A bbolt file with this history; ``meta``, ``members`` and ``cluster`` are these buckets, as are ``more``."""
     writer = Writer(page_size)
-    if (
-        history and history[0][0] > 2 and b"finishedCompactRev" not in (meta or {})
-    ):  # or revisions would be missing
+    if history and history[0][0] > 2 and b"finishedCompactRev" not in (meta or {}):  # or revisions would be missing
         meta = {b"scheduledCompactRev": revision(history[0][0] - 1), **(meta or {})}
     entries = [(0, revision(m, 0, v is None), key_value(k, v, m, m)) for m, k, v in history]
     root: list[Entry] = [(1, b"key", struct.pack("<QQ", writer.tree(entries, fan), 0))]

@@ -16,15 +16,24 @@ import google_crc32c
 
 from runbook.base.errors import Refused
 from runbook.snapshots import scratch
-from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.bolt_writer import write_snapshot
 from runbook.snapshots.recovery.keyspace import Change, Keyspace
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.wal import requests as pb
 from runbook.snapshots.wal.entries import Entries
+from runbook.snapshots.wal.summary import Log, Tail
 
 ALIGNED = 3
 """Older puts that the log must have, to prove that it reaches back beyond a put that it lacks."""
+
+
+def has_a_logged_term(database: Database, log: Log | None) -> None:
+    """Check a database against its own member's log, which records a term before any entry of it. Raises NotBolt."""
+    if not log or log.tail is Tail.CORRUPT or database.applied() > log.last_index:
+        return
+    if database.term() > log.last_term:
+        raise NotBolt(f"claims term {database.term()}, but its log ends in term {log.last_term}")
 
 
 def ends_as_the_log(keyspace: Keyspace, entries: Entries) -> bool:

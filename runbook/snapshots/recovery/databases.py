@@ -141,6 +141,7 @@ class _Vote:
         self.close()
         with readable():
             keyspace = Keyspace(opened(copy.file), self._held.enter_context(scratch.room(0)))
+            comparison.has_a_logged_term(keyspace.database, copy.disk.log)
             entries, log = self.winner.entries, self.winner.log
             if not log or keyspace.database.term() > log.last_term:  # the log is of a leader that was deposed
                 entries = self._held.enter_context(contextlib.closing(Entries()))

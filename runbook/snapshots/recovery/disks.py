@@ -203,6 +203,7 @@ class Disk(ABC):
         with scratch.room(0) as copy, scratch.room(0) as spool, readable():
             self.copy_database(copy)
             database = opened(copy)
+            comparison.has_a_logged_term(database, self.log)
             if database.asks_for_a_login():  # then the log does not show which requests were refused
                 collections.deque(verified_changes(database), 0)
                 return database.applied(), None

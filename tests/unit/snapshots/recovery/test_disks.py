@@ -284,3 +284,11 @@ def test_the_leaders_snapshot_counts_before_it_is_renamed(members: list[Member])
     assert verdict(m1) == ("verified", "")
     recover([m1])
     assert built(members) == ALL
+
+
+def test_a_damaged_term_does_not_hide_the_log(members: list[Member]) -> None:
+    db = members[0].data / "member/snap/db"
+    db.write_bytes(db.read_bytes().replace(b"term\0\0\0\0", b"term\0\4\0\0"))
+    assert refusal(members[:1]) == "member-data-unreadable"
+    recover(members)
+    assert built(members) == ALL
