@@ -33,7 +33,11 @@ def objections(hosts: Hosts, step: Step, nodes: Sequence[Target], past: Replay) 
     if not (nodes and account) or step.id() not in (past.roles.stop_api, past.roles.swap) or nodes[0].bound.joining:
         return {}
     places = {n.name: (data_places.before_swap(n), place_in_use(n).directory) for n in nodes}
-    views = {name: _view(later) for name, later in later_writes(hosts, places, account).items()}
+    try:
+        found = later_writes(hosts, places, account)
+    except OSError as error:
+        found = {n.name: Later(silent=f"its log could not be copied: {error}") for n in nodes}
+    views = {name: _view(later) for name, later in found.items()}
     if not views and (left_out := _left_out_since_a_halt(past)):
         said = f"this run has found newer writes than its snapshot has, and {listed(left_out)} may still have them"
         return {n.name: View(Verdict.NO, (Reason(NEWER_WRITES, said),)) for n in nodes}

@@ -77,7 +77,7 @@ class KeptData:
                 chosen = replace(chosen, complete=True, committed=first.committed)
             usable = [disk for disk in self.disks if disk.name not in self.unusable]
             winner = next(disk for disk in usable if disk.name == chosen.winner)
-            ordered = in_order(usable, chosen, winner, first=winner if named else None)
+            ordered = in_order(usable, chosen, winner, first=winner if named or chosen.complete else None)
             disk = ordered[0]
             try:
                 return Source(disk, chosen, _verified(ordered, chosen, named=bool(named)))

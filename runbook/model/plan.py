@@ -313,6 +313,8 @@ class Plan:
             del plain["strategy"]
         if (recovery := plain["snapshot"]["recovery"]) and not recovery["member_dir"]:
             del recovery["member_dir"]
+        if (base := plain["snapshot"]["base"]) and not base["warnings"]:
+            del base["warnings"]
         for key in ("signed_by", "recovery", "base", "account", "warnings"):
             if not plain["snapshot"][key]:
                 del plain["snapshot"][key]

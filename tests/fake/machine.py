@@ -310,7 +310,7 @@ class FakeHost(Files):
         lost = self.name in self.world.logs_lost and "/." in args[0]
         if lost or self.read(f"{args[0]}/0.wal") is None:
             err.append(f"sh: cd: can't cd to {args[0]}\n")
-            return 1
+            return remote_reader.NO_DIRECTORY
         out += [f"{len(data)} {name}\n" for name, data in self.wal_of(args[0]).items()]
         return 0
 
@@ -513,7 +513,7 @@ def _log(cluster: int, own: int, members: tuple[int, ...], committed: int, key: 
         files.change(index, 1, ADD_NODE, member)
     for index in range(len(members) + 1, ENTRIES + 1):
         files.entry(index, 9 if key else 2, put(key if key and index == 2 else f"/k/{index}"))
-    return files.state(9 if key else 2, 1, committed).files
+    return {name: data + bytes(512) for name, data in files.state(9 if key else 2, 1, committed).files.items()}
 
 
 def _container(name: str) -> dict[str, object]:

@@ -34,6 +34,8 @@ class Candidate:
     entries: LogEntries = field(compare=False)
     database: Position = field(default_factory=Position)
     why: str = ""
+    shortened: bool = False
+    """The log may have been cut, so it is no part of a majority."""
 
     @property
     def log_end(self) -> tuple[int, int]:

@@ -26,6 +26,8 @@ from runbook.snapshots.wal.summary import Log, Tail
 
 ALIGNED = 3
 """Older puts that the log must have, to prove that it reaches back beyond a put that it lacks."""
+SHORT_LEASE = 10
+"""Seconds. etcd stores at least one and a half election timeouts for a lease, whatever the log asks for."""
 
 
 def has_a_logged_term(database: Database, log: Log | None) -> None:
@@ -202,5 +204,5 @@ def fingerprint(keyspace: Keyspace, horizon: int) -> Fingerprint:
         elif change.stored and not change.deletes:
             settled = google_crc32c.extend(google_crc32c.extend(settled, change.name), change.stored)
     revisions.reverse()
-    leases = hash(frozenset(keyspace.leases().items()))
+    leases = hash(frozenset((lease, max(ttl, SHORT_LEASE)) for lease, ttl in keyspace.leases().items()))
     return Fingerprint(horizon, keyspace.applied, keyspace.revision, settled, revisions, leases)

@@ -111,7 +111,7 @@ class Disk(ABC):
 
     def candidate(self) -> Candidate:
         """Return what was read, for the election."""
-        return Candidate(self.name, self.log, self.entries, self.position, self.why)
+        return Candidate(self.name, self.log, self.entries, self.position, self.why, self.shortened)
 
     def read_position(self) -> None:
         """Read how far the database is."""
@@ -134,7 +134,7 @@ class Disk(ABC):
 
     def read_log(self, after: int = 0) -> None:
         """Read the log, without files that end before the entry ``after``. Raises OSError for this machine's disk."""
-        damage = ""
+        damage, damaged_after = "", 0
         for _ in range(0 if self.silent else ATTEMPTS):
             try:
                 names = sorted(self._wal_files())
@@ -142,9 +142,10 @@ class Disk(ABC):
                 skipped = names[: max(begun, default=0)]
                 log = self.take_log(self._read(names[len(skipped) :]))
                 if log.tail is Tail.CORRUPT and not after:
-                    after, damage = self.applied, log.why  # it may be in a file that the database does not need
+                    # It may be in a file that the database does not need, or be a record that etcd was just writing.
+                    after, damage, damaged_after = self.applied, log.why, log.last_index
                 if log.tail is not Tail.CORRUPT and max(self._wal_files(), default="") == names[-1]:
-                    self.old_damage = damage if skipped else ""
+                    self.old_damage = damage if skipped and damaged_after < log.first_index else ""
                     return
             except (Unreadable, SourceTrouble) as error:
                 self.log, self.silent = None, isinstance(error, Unanswered)

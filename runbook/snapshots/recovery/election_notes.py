@@ -26,8 +26,7 @@ def note(chosen: Election, disks: Sequence[Disk], member: str, account: Account)
     if chosen.empty and len(disks) > 1:
         saw = f"{winner.name} started alone on an empty disk, and its cluster never had kubeadm-config"
         account.note("empty", saw, "this is what a wiped node looks like; use another member, or a snapshot")
-    if winner.shortened and (len(disks) == 1 or not chosen.complete):
-        account.complete = False
+    if winner.shortened and not chosen.complete:
         saw = f"the log of {winner.name} may have been cut after entry {winner.entries.last}: its last file lacks the "
         account.note("shortened", f"{saw}zeros that etcd preallocates", "if this is a copy, make sure that it is whole")
     _note_choice(chosen, winner, member, account)

@@ -124,7 +124,9 @@ def _of_member(
             return writes.later()
     except Unanswered:
         raise
-    except Unreadable:
+    except Unreadable as error:
+        if end and answers[0].code != remote_reader.NO_DIRECTORY and not writes.found:
+            return Later(silent=str(error))  # it had a log, which may have grown
         files = []
     if writes.found or not files:
         return writes.later()
@@ -176,4 +178,6 @@ def _of_whole_disk(disk: KeptDisk, built: _Built) -> Later:
     if candidate.log_end > built.end:
         for index, data in disk.entries.between(built.end[1], disk.entries.last):
             writes.take(index, data)
-    return writes.later(disk.revision - max(built.revision, noted.get("revision", 0)))
+    # A later leader has replaced the end of the log that the snapshot was built from, so its entries are all new.
+    replaced = candidate.log_end > built.end and candidate.log_end[1] <= built.end[1]
+    return writes.later(max(int(replaced), disk.revision - max(built.revision, noted.get("revision", 0))))

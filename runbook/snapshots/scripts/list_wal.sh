@@ -1,7 +1,7 @@
-# Argument: WAL directory. Print size and name of each file of the log.
+# Argument: WAL directory. Print size and name of each file of the log. Exit code 3: there is no directory.
 
 set -u
-[ -d "$1" ] || { echo "the directory is missing" >&2; exit 1; }
+[ -d "$1" ] || { echo "the directory is missing" >&2; exit 3; }
 cd -- "$1" || exit 1
 for name in *.wal; do
   [ ! -f "$name" ] || printf '%s %s\n' "$(stat -c %s -- "$name")" "$name"

@@ -39,6 +39,8 @@ LISTINGS = 5
 """How often a directory is listed: a running etcd begins a new file every 64 MB, and removes the oldest."""
 NAME = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal")
 TIME = 60.0
+NO_DIRECTORY = 3
+"""The exit code of :data:`LIST` for a missing directory."""
 TIMED_OUT = 124
 """The exit code of a command that timed out."""
 

@@ -149,7 +149,8 @@ def _kept(found: Mapping[str, Any], past: Replay, plan: Plan | None) -> str:
     """Say where the lost changes are until `runbook finish`; "" if nothing is known to be lost."""
     if not past.back.number:
         there = found["created"] or found["changed"] or found["beside"]
-        return "the old data on the hosts has them, until `runbook finish`" if there else ""
+        which = "the counted ones" if found["at_least"] else "them"
+        return f"the old data on the hosts has {which}, until `runbook finish`" if there else ""
     hidden = f"the hidden directory .{tag(past.run, past.back.number)}.old"
     if not (plan and past.discarded_on):
         return f"{hidden} on each host has them, until `runbook finish`"

@@ -195,3 +195,7 @@ def test_a_forced_new_cluster_is_another_history_and_a_requested_removal_is_not(
 
     assert refused(member(1, 50, then=removing(0)), member(2, 50)) == "members-disagree"
     assert elect([member(1, 50, then=removing(7)), member(2, 50)]).winner == "m1"
+
+
+def test_a_log_that_may_have_been_cut_is_no_part_of_a_majority():
+    assert not elect([replace(member(1, 46), shortened=True), member(2, 45), lost(3)]).complete
