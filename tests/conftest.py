@@ -46,6 +46,12 @@ def pytest_collection_finish() -> None:
 
 
 @pytest.fixture(autouse=True)
+def _no_lines_about_waits(monkeypatch: pytest.MonkeyPatch) -> None:
+    """How busy the machine is must not show in a command's output. The tests of these lines set their own time."""
+    monkeypatch.setattr("runbook.view.progress.waiting.FIRST", 3600.0)
+
+
+@pytest.fixture(autouse=True)
 def _golden_file(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> None:
     if FLAG in os.environ and request.node.get_closest_marker("golden"):
         pytest.skip("compares wording with a file")

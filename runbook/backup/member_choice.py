@@ -16,6 +16,7 @@ from runbook.backup.capture import TIDY, directory
 from runbook.base import untrusted
 from runbook.base.errors import HostLocked, NextStep, Refused
 from runbook.base.shell import load
+from runbook.base.text import plural
 from runbook.checks.preflight import certificates, client_access, host_locks, workspace
 from runbook.checks.words import on, script
 from runbook.cluster import certificates as x509
@@ -161,7 +162,7 @@ def _free(backup: Backup, target: Target, result: Result) -> None:
         true="no snapshot was taken, and nothing was changed",
         means="a restore is running there, or was left unfinished: a snapshot could mix old and restored data",
         next=(
-            f"runbook status {held.run}".rstrip() + NextStep("", "on the machine where the run began"),
+            NextStep(f"runbook status {held.run}".rstrip(), "on the machine where the run began"),
             NextStep(typed("save", backup), "once that run is finished"),
         ),
     )
@@ -232,7 +233,7 @@ def _certificates(found: _Heard, result: Result) -> tuple[str, str]:
         if vital and read.not_after <= seen.now:
             return f"{path} expired on {read.not_after:%F %T} UTC", _renewal(node, path)
         if vital and (days := (read.not_after - seen.now).days) < 30:
-            found.warns.append(f"{path} expires in {days} days; to renew it: {_renewal(node, path)}")
+            found.warns.append(f"{path} expires in {plural(days, 'day')}; to renew it: {_renewal(node, path)}")
     return "", ""
 
 

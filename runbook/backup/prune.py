@@ -8,7 +8,7 @@ from typing import Any
 
 from runbook.backup import pruning
 from runbook.backup.arguments import Tell, Where, _no_plan, told
-from runbook.base.text import columns, stamp
+from runbook.base.text import columns, plural, stamp
 from runbook.snapshots import catalogue
 
 
@@ -23,9 +23,9 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
         judged = pruning.judge(catalogue.read(at.store, now), backup.name, backup.keep, now)
         if not dry_run and (judged.goes or judged.orphans or judged.segments):
             names = [v.name for v in judged.goes] + [f"{name}.json (its snapshot is gone)" for name in judged.orphans]
-            many = f"{len(judged.goes)} of {len(judged.goes) + len(judged.kept)} snapshots of {backup.name}"
+            many = f"{len(judged.goes)} of {plural(len(judged.goes) + len(judged.kept), 'snapshot')} of {backup.name}"
             many += f" and {len(judged.orphans)} sidecar files without a snapshot" if judged.orphans else ""
-            many += f" and {len(judged.segments)} log segments" if judged.segments else ""
+            many += f" and {plural(len(judged.segments), 'log segment')}" if judged.segments else ""
             confirm("\n".join([f"  {name}" for name in names] + [f"Remove these ({many}) from {at.store.url}?"]))
             for name in pruning.carry_out(at.store, judged):
                 tell(f"removed {name}")

@@ -17,7 +17,7 @@ from urllib.parse import quote
 from runbook.backup.arguments import Source, Tell, told
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.redaction.typed import masked
-from runbook.base.text import size
+from runbook.base.text import plural, size
 from runbook.model.snapshot_url import SEALED, Reference, about, parse_reference
 from runbook.planfile.locations import store_url
 from runbook.runs.directory import state_dir
@@ -64,8 +64,8 @@ class Proof:
         """The result as text."""
         agrees = "matches its sidecar file" if self.compared else "no sidecar file to compare with"
         return (
-            f"{self.name}: intact: {size(self.facts.size)}, revision {self.facts.revision}, {self.content.keys} keys; "
-            f"{agrees}\nsha256 {self.facts.sha256}"
+            f"{self.name}: intact: {size(self.facts.size)}, revision {self.facts.revision}, "
+            f"{plural(self.content.keys, 'key')}; {agrees}\nsha256 {self.facts.sha256}"
         )
 
 

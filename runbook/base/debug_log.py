@@ -19,7 +19,10 @@ from typing import Any, Protocol, cast
 from runbook.base.redaction import MASK, NAMED, redact
 from runbook.base.redaction.secret import Secret
 
-__all__ = ["MASK", "Log", "clean", "close_log", "load", "logger", "open_log", "redact"]
+__all__ = ["MASK", "NAME", "Log", "clean", "close_log", "load", "logger", "open_log", "redact"]
+
+NAME = "debug.log"
+"""The log's file in a run's directory."""
 
 
 def clean(value: object, key: str = "") -> object:

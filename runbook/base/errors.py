@@ -10,8 +10,10 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping, Sequence
 
+from runbook.base.layout import UNLIMITED, Screen
+
 NOTE = "   # "
-"""Separates a command from its note; a shell reads the note as a comment."""
+"""Separates a command from its note where both are one string; a screen has the note above the command."""
 LABELS = ("What is true:", "What it means:", "Type next:")
 """Of the three closing sentences."""
 
@@ -41,23 +43,42 @@ def command(words: Sequence[str], options: Mapping[str, str]) -> str:
     return shlex.join([*words, *(word for option, value in options.items() if value for word in (option, value))])
 
 
-def lined(steps: Sequence[NextStep]) -> list[str]:
-    """Format commands with aligned notes, each on one line even if a host's name or path contains a line feed."""
-    width = min(80, max((len(_on_one_line(s.command)) for s in steps if s.note), default=0))
-    return [
-        f"{_on_one_line(s.command):{width}}{NOTE}{_on_one_line(s.note)}" if s.note else _on_one_line(s.command)
-        for s in steps
-    ]
+def closing(true: str, means: str, next: Sequence[NextStep], screen: Screen | None = None) -> list[str]:
+    """Format the three closing sentences for a screen, by default the current one. Empty ones are left out."""
+    screen = screen or Screen.current()
+    commands = [LABELS[2], *screen.commands(next)] if next else []
+    return [*screen.labelled(LABELS[0], true), *screen.labelled(LABELS[1], means), *commands]
 
 
-def _on_one_line(text: str) -> str:
-    return text.replace("\n", "\\n")
+def last_screen(
+    verdict: str,
+    details: Sequence[str],
+    summary: Sequence[str],
+    next: Sequence[NextStep],
+    screen: Screen,
+    *,
+    headed: bool = True,
+) -> list[str]:
+    """Format the end of a command, so that the verdict, with its cause, and the next command are on the last screen.
 
-
-def closing(true: str, means: str, next: Sequence[NextStep]) -> list[str]:
-    """Format the three closing sentences on one or more lines each. Empty ones are left out."""
-    sentences = zip(LABELS, (true, means, "\n".join(lined(next))), strict=True)
-    return [f"{label:15}" + text.replace("\n", "\n" + " " * 15) for label, text in sentences if text]
+    ``details`` and ``summary`` are formatted lines. If all of it is too tall, the verdict is repeated after the
+    details. The summary follows it if there is room, and the least likely commands make room for the verdict.
+    Without ``headed``, the text begins with the details, which then contain the verdict.
+    """
+    head = screen.wrapped(verdict)
+    details = [*head, *details] if headed else details
+    whole = [*details, *summary, *closing("", "", next, screen)]
+    if screen.rows(whole) <= screen.room:
+        return whole
+    kept, room = list(next), screen.room - min(screen.rows(head), screen.room // 3)
+    while len(kept) > 1 and screen.rows(closing("", "", kept, screen)) > room:
+        kept.pop()
+    others = ["Also possible:", *screen.commands(next[len(kept) :])] if len(kept) < len(next) else []
+    commands = closing("", "", kept, screen)
+    again = screen.shortened(head, screen.room - screen.rows(commands))
+    if screen.rows([*again, *summary, *commands]) <= screen.room:
+        return [*details, *others, "", *again, *summary, *commands]
+    return [*details, *summary, *others, "", *again, *commands]
 
 
 class RunbookError(Exception):
@@ -92,10 +113,18 @@ class RunbookError(Exception):
         """True once the result, including this error, has been written to standard output."""
 
     def __str__(self) -> str:
-        by_hand = ["By hand:       " + "\n               ".join(self.by_hand)] if self.by_hand else []
-        reference = f"Reference:     {self.reference}"
-        sentences = [*closing(self.true, self.means, ()), *self.aftercare, *closing("", "", self.next)]
-        return "\n".join([self.message, reference, *sentences, *by_hand])
+        return self.text(UNLIMITED)
+
+    def text(self, screen: Screen, label: str = "") -> str:
+        """Format the error for a screen. ``label`` precedes the message."""
+        details = [
+            *screen.labelled("Reference:", self.reference),
+            *closing(self.true, "", (), screen),
+            *self.aftercare,
+            *(["By hand:", *(f"  {line}" for line in self.by_hand)] if self.by_hand else []),
+        ]
+        summary = closing("", self.means, (), screen)
+        return "\n".join(last_screen(label + self.message, details, summary, self.next, screen))
 
     def document(self) -> dict[str, object]:
         """Return the error for JSON output, with the commands but not their notes."""

@@ -1,4 +1,4 @@
-"""Text that fits the terminal: prose wraps at words, a command is never broken, and its note stands above it.
+"""Text that fits the terminal: prose wraps at words, a command is never broken, and its note is above it.
 
 Output that is not a terminal is not wrapped, so that a search in a log finds a whole sentence. ``COLUMNS`` and
 ``LINES`` override the size.
@@ -7,12 +7,15 @@ Output that is not a terminal is not wrapped, so that a search in a log finds a 
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import re
 import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
+
+from runbook.base.text import clipped
 
 LABEL = 15
 """Columns for a label, such as ``What it means:``."""
@@ -24,10 +27,12 @@ _PROGRAM = (
     r"|chmod|ls|df|curl|pip|apt-get|k3s|rke2|k0s|talosctl) (?!is |was |has |does |did |cannot |and |or )"
     r"|runbook (?:run|resume|rollback|finish|status|report|adopt|preview|init|triage|snapshot|history|drill|lab)\b"
 )
+_UNIT = r"(?:s|min|h|[KMG]iB|UTC)\b"
 _WORD = re.compile(
-    rf"( *)((?:^ *|(?<=: ))(?:{_PROGRAM})(?:'[^']*'|\"[^\"]*\"|;(?! )|[^;])*;?|(?:`[^`]*`|[^ ])+)",
+    rf"( *)((?:^ *|(?<=: ))(?:{_PROGRAM})(?:'[^']*'|\"[^\"]*\"|;(?! )|[^;])*;?|(?:`[^`]*`|\d {_UNIT}|[^ ])+)",
 )
 """The spaces before a word, and the word. A command is one word: in backticks, or after a colon up to a semicolon."""
+_MARK = re.compile(r"(?:[✓✗!?-]|do:|\d+\.) ")
 
 
 class Noted(Protocol):
@@ -71,14 +76,16 @@ class Screen:
     def wrapped(self, text: str, first: str = "", rest: str | None = None) -> list[str]:
         """Wrap each line of a text at words. ``first`` begins the first row, and ``rest`` all others.
 
-        ``rest`` is by default as many spaces as ``first`` is long. A line keeps its own indent in all of its rows.
+        ``rest`` is by default as many spaces as ``first`` is long. A line keeps its own indent in all of its rows,
+        and its mark or number is outdented.
         """
         rest = " " * len(first) if rest is None else rest
         rows: list[str] = []
         for line in text.split("\n"):
             words = line.lstrip(" ")
             indent = line.removesuffix(words) if words else ""
-            rows += self._filled(words, (rest if rows else first) + indent, rest + indent)
+            mark = found[0] if (found := _MARK.match(words)) else ""
+            rows += self._filled(words, (rest if rows else first) + indent, rest + indent + " " * len(mark))
         return rows
 
     def _filled(self, words: str, first: str, rest: str) -> list[str]:
@@ -94,13 +101,33 @@ class Screen:
         """Wrap a text in a column to the right of its label. An empty text has no rows."""
         return self.wrapped(text, f"{label:{width}}") if text else []
 
+    def table(self, rows: Sequence[Sequence[str]], indent: str = "") -> list[list[str]]:
+        """Align the cells in columns, and return the lines of each row. The widest columns wrap until all fit."""
+        cells = list(zip(*rows, strict=True))
+        widths = [max(map(len, column)) for column in cells]
+        words = [max((len(word) for cell in column for _, word in _WORD.findall(cell)), default=0) for column in cells]
+        while self.columns and len(indent) + sum(widths) + 2 * (len(widths) - 1) > self.columns:
+            loose = [at for at, width in enumerate(widths) if width > words[at]]
+            if not loose:
+                break
+            widths[max(loose, key=widths.__getitem__)] -= 1
+        return [self._row(row, widths, indent) for row in rows]
+
+    def _row(self, row: Sequence[str], widths: Sequence[int], indent: str) -> list[str]:
+        parts = [[cell] if len(cell) <= w else Screen(w).wrapped(cell) for cell, w in zip(row, widths, strict=True)]
+        lines = itertools.zip_longest(*parts, fillvalue="")
+        return [(indent + "  ".join(map(str.ljust, line, widths))).rstrip() for line in lines]
+
     def commands(self, steps: Iterable[Noted], indent: str = "  ") -> list[str]:
         """Put each command on one line, below its note. A shell reads the note as a comment.
 
         A line feed in a host's name or a path is escaped, so that it cannot begin another command.
         """
         rows: list[str] = []
+        noted = False
         for step in steps:
+            rows += [""] if noted and not step.note else []  # the note above is not about this command
+            noted = bool(step.note)
             rows += self.wrapped(_one_line(step.note), f"{indent}# ", f"{indent}# ") if step.note else []
             rows += [indent + _one_line(step.command)] if step.command else []
         return rows
@@ -114,10 +141,9 @@ class Screen:
             kept.pop()
         return [*kept, f"  {more}"] if len(kept) < len(lines) else kept
 
-    def cut(self, line: str, used: int = 0) -> str:
-        """Cut a line of progress at a word, so that it fits one row of which ``used`` columns are taken."""
-        room = min(self.columns or WIDEST, WIDEST) - 1 - used
-        return line if len(line) <= room else f"{line[: max(room - 1, 1)].rsplit(' ', 1)[0].rstrip(',;:')} …"
+    def cut(self, line: str) -> str:
+        """Cut a line of progress after a word, so that it fits one row."""
+        return clipped(line, (self.columns or WIDEST) - 1)
 
 
 UNLIMITED = Screen(0, sys.maxsize)

@@ -13,6 +13,11 @@ def printable(text: object) -> str:
     return "".join(c if c.isprintable() else "\ufffd" for c in spaced)
 
 
+def clipped(line: str, most: int) -> str:
+    """Cut a line after a word, so that it has at most so many characters."""
+    return line if len(line) <= most else f"{line[: max(most - 1, 1)].rsplit(' ', 1)[0].rstrip(',;:')[: most - 2]} …"
+
+
 def visible(text: str) -> str:
     """Keep the line breaks, and escape every other invisible character."""
     return "".join(c if c.isprintable() or c == "\n" else ascii(c)[1:-1] for c in text)
@@ -65,6 +70,11 @@ def listed(things: Iterable[object]) -> str:
 def plural(count: int, noun: str, nouns: str = "") -> str:
     """Format a count with its noun: ``1 object``, ``2 objects``. ``nouns`` is the plural, if it is not noun + "s"."""
     return f"{count} {noun if count == 1 else nouns or f'{noun}s'}"
+
+
+def revisions(first: int, last: int) -> str:
+    """Format a range of revisions: ``revisions 7 to 9``, or ``revision 7``."""
+    return f"revision {first}" if first == last else f"revisions {first} to {last}"
 
 
 def size(octets: int) -> str:

@@ -17,7 +17,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from runbook.base.clock import Clock
-from runbook.base.text import duration
+from runbook.base.text import duration, listed, plural
 from runbook.base.untrusted import brief
 from runbook.checks.base import Check
 from runbook.checks.registry import all_checks
@@ -43,6 +43,13 @@ FINDINGS = 1000
 LOCAL = ""
 """The host name for results from the responder's own machine."""
 
+_awaited = [""]
+
+
+def awaited() -> str:
+    """Return what the running checks wait for, for a view: a round of answers, or a check that does not pass yet."""
+    return _awaited[0]
+
 
 def inspect(
     group: str,
@@ -61,14 +68,20 @@ def inspect(
     """
     asked = [c for c in (all_checks(group) if checks is None else checks) if c.applies(plan)]
     start = clock.monotonic()
-    found = _Pass(hosts, plan, bound, targets, tell=tell).run(asked)
-    while True:
-        elapsed = clock.monotonic() - start
-        again = [c for c in asked if _blocked(found[c.id()]) and elapsed < c.within(plan)]
-        if not again:
-            return [f for c in asked for f in found[c.id()]]
-        clock.sleep(POLL)
-        found |= _Pass(hosts, plan, bound, targets).run(again)
+    try:
+        found = _Pass(hosts, plan, bound, targets, tell=tell).run(asked)
+        while True:
+            elapsed = clock.monotonic() - start
+            again = [c for c in asked if _blocked(found[c.id()]) and elapsed < c.within(plan)]
+            if not again:
+                return [f for c in asked for f in found[c.id()]]
+            first = next(f for f in found[again[0].id()] if _blocked([f]))
+            more = f" and {len(again) - 1} more" if again[1:] else ""
+            _awaited[0] = f"the check {again[0].reference()}{more}: {first.host}{': ' * bool(first.host)}{first.saw}"
+            clock.sleep(POLL)
+            found |= _Pass(hosts, plan, bound, targets, repeats=True).run(again)
+    finally:
+        _awaited[0] = ""
 
 
 def _blocked(findings: Sequence[Finding]) -> bool:
@@ -100,6 +113,8 @@ class _Pass:
     reported: set[str] = field(default_factory=set)
     """Silent hosts that already have a finding."""
     tell: Callable[[str], None] = lambda _: None
+    repeats: bool = False
+    """True for checks that have not passed yet."""
 
     def run(self, checks: Sequence[Check]) -> dict[str, list[Finding]]:
         """Return the findings by check ID. If another run has locked a host, the later rounds are skipped.
@@ -119,7 +134,9 @@ class _Pass:
         asked = ", ".join(t.name for t in self.targets if t.name not in self.silent) or "no host"
         but = f" (not {', '.join(self.silent)}: no answer)" if self.silent else ""
         reading = "; reading the snapshot in parallel" if any(c.slow for c in checks) else ""
-        count = f"{len(checks)} check{'' if len(checks) == 1 else 's'}"
+        count = plural(len(checks), "check")
+        if not self.repeats:
+            _awaited[0] = f"{asked} to answer {count}: {listed(c.reference() for c in checks)}"
         self.tell(f"asking {asked}{but}: {stage} ({count}){reading}")
 
     def _round(self, checks: Sequence[Check]) -> dict[str, list[Finding]]:

@@ -14,6 +14,7 @@ import click
 
 from runbook.base import process
 from runbook.base.errors import Interrupted, NextStep, RunbookError, UsageError
+from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.redaction import redact
 from runbook.base.text import as_json, visible
 from runbook.cli.colour import coloured
@@ -101,7 +102,10 @@ def fail(error: RunbookError, words: Sequence[str]) -> NoReturn:
     if files:  # one line per problem, like a compiler's: it begins with the file's name
         error.true, error.means = "nothing was changed, and no host was contacted", "a plan with errors is not used"
         error.next = tuple(dict.fromkeys(map(_after_fixing, files)))
-    click.echo(coloured(visible(str(error) if files else f"Error: {error}"), sys.stderr), err=True)
+    screen = Screen.current()
+    if files and not screen.columns:  # an editor reads the problems, and must find each one once
+        screen = UNLIMITED
+    click.echo(coloured(visible(error.text(screen, "" if files else "Error: ")), sys.stderr), err=True)
     _end(error, words)
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import click
 
 from runbook.base.errors import Refused
+from runbook.base.layout import Screen
 from runbook.cli.explained import explain
 from runbook.cli.options import OUTPUT
 from runbook.discovery.init import Request, login, make
@@ -44,7 +45,7 @@ def parse_since(_ctx: click.Context, _param: click.Parameter, text: str | None) 
 @click.option("--object", "name", default="", metavar="OBJECT", help="KIND/[NAMESPACE/]NAME, /KEY or /PREFIX/.")
 @click.option("--since", callback=parse_since, metavar="AGE|TIME", help="Only changes with a later time.")
 @click.option("--deleted", is_flag=True, help="Only deletions.")
-@click.option("--all", "everything", is_flag=True, help="Also Leases and events.")
+@click.option("--all", "everything", is_flag=True, help="Also Leases, events, and each object of a deleted namespace.")
 @click.option("--identity-file", type=click.Path(path_type=Path), help="SSH key.")
 @click.option("--known-hosts-file", type=click.Path(path_type=Path), help="Known host keys.")
 @click.option("--jump", default="", metavar="[USER@]HOST[:PORT]", help="Jump host.")
@@ -91,7 +92,11 @@ def _print(plan: Plan, wanted: view.Selection, output: str) -> None:
         except OSError as error:
             raise Refused(f"cannot copy the log: {error}", reference="member-data-unreadable") from error
         found = filter(wanted, events(disk))
-        for line in view.document(disk.name, found) if output == "json" else view.text(found):
+        for line in (
+            view.document(disk.name, found)
+            if output == "json"
+            else view.text(found, folded=not (wanted.everything or wanted.name))
+        ):
             click.echo(line)
         ends = f" It ends early: {disk.log.why}." if disk.log and disk.log.why else ""
-        click.echo(f"From the log of {disk.name}.{ends} {HINT}", err=True)
+        click.echo("\n".join(Screen.current().wrapped(f"From the log of {disk.name}.{ends} {HINT}")), err=True)

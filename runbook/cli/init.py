@@ -11,7 +11,7 @@ import click
 import yaml
 
 from runbook.base.errors import NextStep, UsageError, closing
-from runbook.base.text import as_json, visible
+from runbook.base.text import as_json, plural, visible
 from runbook.cli.log_options import logged
 from runbook.discovery.init import Made, Request, login, make, tools_in
 from runbook.discovery.output_file import Again, may_write, write
@@ -136,6 +136,6 @@ def _keep(made: Made, out: Path, force: bool, again: Again, output: str) -> None
 def _summary(made: Made, out: Path | None) -> str:
     """Return a summary of the plan, and the next commands."""
     counts = ((len(made.draft.nodes), "node"), (len(made.draft.workers), "worker"))
-    kinds = [f"{number} {kind}{'s' if number > 1 else ''}" for number, kind in counts if number]
+    kinds = [plural(number, kind) for number, kind in counts if number]
     head = f"{out or 'the plan'}: a plan for {', '.join(kinds)}, made from the hosts' configuration"
     return "\n".join([head, *closing("no host was changed", "", made.next)])

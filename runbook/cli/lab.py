@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from runbook.base.text import plural
 from runbook.lab.errors import LabError
 from runbook.lab.handle import WAL_DIR
 from runbook.lab.lab import Lab
@@ -206,7 +207,11 @@ def fill(context: click.Context, objects: int, mb: int, output: str) -> None:
     """Write test objects into the cluster. They are namespaces, pods, Secrets, ConfigMaps and random ballast."""
     done = chosen(context).fill(objects=objects, mb=mb)
     size = done["db_bytes"] / (1 << 20)
-    show(dict(done), f"{done['objects']} objects; the database has {size:.1f} MiB, revision {done['revision']}", output)
+    show(
+        dict(done),
+        f"{plural(done['objects'], 'object')}; the database has {size:.1f} MiB, revision {done['revision']}",
+        output,
+    )
 
 
 @lab.command(epilog="Example: runbook lab snapshot snapshot.db")

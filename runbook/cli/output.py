@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from runbook.base.errors import closing
+from runbook.base.errors import LABELS, closing, last_screen
+from runbook.base.layout import Screen
 from runbook.base.text import as_json, visible
 from runbook.cli.colour import coloured
 from runbook.cli.log_options import is_verbose
@@ -55,18 +56,19 @@ def _outcome(past: Replay, word: str, said: str) -> str:
         kept = crash_log.keep(error)
         where = f"; details are in {kept}" if kept else ""
         bug = f"warning: the rest of this result is missing, because runbook has a bug{where}"
-        return f"{past.run}: {word or said or past.state}\n{bug}\nType next:     runbook status {past.run}"
+        return f"{past.run}: {word or said or past.state}\n{bug}\n{LABELS[-1]}\n  runbook status {past.run}"
 
 
 def _whole_outcome(past: Replay, word: str, said: str) -> str:
     down = f"; {outage.outage(past)}" if past.outages and not word else ""
     true = next_steps.remembered(past, past.run)["true"] if word else ""
-    sentences = [
-        *closing(true, explanation.meaning(past), ()),
-        *([] if word or said else aftercare.text(past, known_plan(Run(state_dir() / "runs" / past.run), past))),
-        *closing("", "", run_commands.advice(past, past.run)),
-    ]
-    return "\n".join([f"{past.run}: {word or said or past.state}{down}", *sentences])
+    after = [] if word or said else aftercare.text(past, known_plan(Run(state_dir() / "runs" / past.run), past))
+    screen, advice = Screen.current(), run_commands.advice(past, past.run)
+    verdict, details = f"{past.run}: {word or said or past.state}{down}", [*closing(true, "", ()), *after]
+    summary = closing("", explanation.meaning(past), ())
+    if after and screen.rows(last_screen(verdict, details, summary, advice, screen)) > screen.room:
+        summary = [*screen.labelled("Read above:", "the loss, and any work by hand and warnings"), *summary]
+    return "\n".join(last_screen(verdict, details, summary, advice, screen))
 
 
 def _result(text: str) -> None:

@@ -11,7 +11,7 @@ import re
 from collections.abc import Sequence
 
 from runbook.base.redaction import redact
-from runbook.base.text import printable
+from runbook.base.text import plural, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json, load
 
 LINES, LENGTH = 3, 240
@@ -88,7 +88,7 @@ def _end(about: str) -> str:
     except ParseError:
         return "an unknown exit code"
     shown = ": ".join(_short(redact(word)) for word in why if word not in _PLAIN)
-    often = f"after {attempt} restart{'' if attempt == 1 else 's'}" if attempt else "at its first start"
+    often = f"after {plural(attempt, 'restart')}" if attempt else "at its first start"
     return f"exit code {code}{f' ({shown})' if shown else ''}, {often}"
 
 

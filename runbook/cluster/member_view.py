@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Collection, Sequence
 
 from runbook.base import untrusted
+from runbook.base.text import plural
 from runbook.cluster import etcd
 from runbook.model.plan import Node
 from runbook.model.reason import Reason
@@ -91,12 +92,12 @@ def endpoints(n: Target, result: Result) -> str:
     ids = {s.member_id for s in seen}
     if ids < set(nodes) and len(ids) == len(seen) and {s.cluster_id for s in seen} == {cluster}:
         silent = [node.name for id_, node in nodes.items() if id_ not in ids]
-        return f"only {len(seen)} of {len(nodes)} members answer; no answer from {', '.join(silent)}"
+        return f"only {len(seen)} of {plural(len(nodes), 'member')} answered; no answer from {', '.join(silent)}"
     if ids != set(nodes):
         answering = ", ".join(f"{s.member_id:x}" for s in seen)
         return (
-            f"{len(seen)} etcd endpoints answer, but they are not the {len(nodes)} members in the plan; their member "
-            f"IDs: {answering}"
+            f"{plural(len(seen), 'etcd endpoint')} answered, but not as the plan's {plural(len(nodes), 'member')}; "
+            f"the member IDs: {answering}"
         )
     for status in seen:
         if status.cluster_id != cluster:
@@ -140,7 +141,7 @@ def hashes(n: Target, seen: Sequence[etcd.HashKV], where: str) -> str:
     cluster, nodes = present(n)
     if {s.member_id for s in seen} != set(nodes):
         ids = ", ".join(f"{s.member_id:x}" for s in seen)
-        return f"the data hashes come from {len(seen)} members ({ids}), not from the {len(nodes)} in the plan"
+        return f"the data hashes come from {plural(len(seen), 'member')} ({ids}), not from the {len(nodes)} in the plan"
     if {s.cluster_id for s in seen} != {cluster}:
         return "a data hash comes from a member of another cluster"
     if len({(s.hash, s.compact_revision) for s in seen}) > 1:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused, RunbookError
 from runbook.base.redaction import masked
-from runbook.base.text import duration
+from runbook.base.text import duration, plural
 from runbook.checks.base import places
 from runbook.diagnose.archive import Archive, refuse_existing
 from runbook.diagnose.ask_hosts import Answer, Ended, Told, gather
@@ -102,7 +102,7 @@ def _take(heard: Told, subject: Subject, archive: Archive, contents: Contents, s
         mine = [e for e in contents.entries if e.host == heard.host and not e.why]
         if not mine:
             archive.add(f"hosts/{_safe(heard.host)}/no-answer.txt", masked(heard.why)[0] + "\n")
-        say(f"{heard.host}: {len(mine)} answers" if not heard.why else of(heard.host, heard.why))
+        say(f"{heard.host}: {plural(len(mine), 'answer')}" if not heard.why else of(heard.host, heard.why))
         return
     topic, result = heard.topic, heard.result
     entry = Entry(f"hosts/{_safe(heard.host)}/{topic.name}.txt", heard.host, topic.about, topic.shown)

@@ -11,7 +11,7 @@ from typing import Any
 
 from runbook import __version__
 from runbook.base.errors import NextStep, closing
-from runbook.base.text import duration, printable, size
+from runbook.base.text import duration, plural, printable, size
 from runbook.model.plan import Plan
 
 SHOWN = 6
@@ -145,10 +145,10 @@ class Contents:
 
     def told(self, path: str, octets: int) -> str:
         """Return the summary for the terminal."""
-        hosts = f"{len(self.answered)} of {len(self.hosts)} hosts"
+        hosts = f"{len(self.answered)} of {plural(len(self.hosts), 'host')}"
         run = f" and the run {self.run}" if self.run else ""
         files = sum(1 for e in self.entries if not e.why)
-        lines = [f"{path}: {size(octets)}, {files} files from {hosts}{run}, in {duration(self.seconds)}"]
+        lines = [f"{path}: {size(octets)}, {plural(files, 'file')} from {hosts}{run}, in {duration(self.seconds)}"]
         missing = self.missing()
         rest = [f"and {len(missing) - SHOWN} more; see README.txt in the archive"] if len(missing) > SHOWN else []
         for label, rows in (

@@ -119,7 +119,7 @@ def run_command(draft: Draft, seen: Sequence[Seen], file: str) -> str:
     spare = _spare(draft, seen)
     if not spare and {s.place.host for s in seen if s.silent} & {n.host for n in draft.nodes}:
         return NextStep(f"runbook run {file}", "only once most hosts answer; otherwise the preview prints the way out")
-    return f"runbook run {file}{_without(spare)}" + (NextStep("", f"if {listed(spare)} stays down") if spare else "")
+    return NextStep(f"runbook run {file}{_without(spare)}", f"if {listed(spare)} stays down" if spare else "")
 
 
 def preview_command(draft: Draft, seen: Sequence[Seen], file: str) -> str:

@@ -319,13 +319,13 @@ def _bad_host(message: str, word: str, words: Sequence[str], again: Callable[[Se
     user = several[0].rpartition("@")[0] if several else ""
     better = [part if "@" in part or not user else f"{user}@{part}" for part in several] or ["HOST"]
     hosts = [h for w in words for h in (better if w == word else [w])]
-    note = "" if several else NextStep("", "replace HOST with the right host")
+    note = "" if several else "replace HOST with the right host"
     return UsageError(
         message,
         reference="host-invalid",
         true=NOTHING,
         means="each --host names one host: [user@]HOST[:PORT]",
-        next=(f"{again(hosts)}{note}",),
+        next=(NextStep(again(hosts), note),),
     )
 
 

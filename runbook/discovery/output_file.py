@@ -32,13 +32,9 @@ def may_write(out: Path | None, force: bool, again: Again) -> None:
     if not place.is_dir():
         what = f"{place} is not a directory" if os.path.lexists(place) else f"the directory {place} does not exist"
         made = again(Path(out.name)) if os.path.lexists(place) else f"mkdir -p {shlex.quote(str(place))}"
-        after = (
-            NextStep("", "writes into the current directory")
-            if os.path.lexists(place)
-            else NextStep("", "then the same command again")
-        )
+        after = "writes into the current directory" if os.path.lexists(place) else "then the same command again"
         raise UsageError(
-            f"-o {out}: {what}", reference="file-unwritable", true=NOTHING, means=MEANS, next=(f"{made}{after}",)
+            f"-o {out}: {what}", reference="file-unwritable", true=NOTHING, means=MEANS, next=(NextStep(made, after),)
         )
     if os.path.lexists(out) and not force:
         raise UsageError(

@@ -80,7 +80,11 @@ def _refuse(seen: Sequence[Seen]) -> None:
             reference="etcd-external",
             true=TRUE,
             means="runbook restores only etcd that runs as a static pod next to the API server, as set up by kubeadm",
-            next=("etcdutl snapshot restore --help   # restore etcd on its own hosts, with all API servers stopped",),
+            next=(
+                NextStep(
+                    "etcdutl snapshot restore --help", "restore etcd on its own hosts, with all API servers stopped"
+                ),
+            ),
         )
     _unreadable(heard)
     headless = [s for s in heard if s.api and not s.pod]
@@ -120,7 +124,7 @@ def _unreadable(heard: Sequence[Seen]) -> None:
             reference="etcd-manifest-unreadable",
             true=TRUE,
             means="runbook reads a member's name, URLs and directories from the flags in its etcd.yaml",
-            next=(f"{edit}   # write each setting as --flag=value, then run runbook init again",),
+            next=(NextStep(edit, "write each setting as --flag=value, then run runbook init again"),),
         )
 
 
@@ -142,7 +146,7 @@ def _unreachable(members: Sequence[Seen]) -> None:
             reference="member-address-unreachable",
             true=TRUE,
             means="after a restore, the members must reach each other at these addresses",
-            next=(f"{edit}   # on each of these hosts, set the host's own address; then run runbook init again",),
+            next=(NextStep(edit, "on each of these hosts, set the host's own address; then run runbook init again"),),
         )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from urllib.parse import quote
 
+from runbook.base.text import plural
 from runbook.drill.record import Json, Record
 from runbook.lab.guest.jsonhttp import Client
 
@@ -56,7 +57,7 @@ def list_all(client: Client, in_file: Mapping[str, int], record: Record) -> None
         else:
             if read[kind] < in_file[kind] and kind not in CHANGING:
                 wrong.append(f"{kind}: {read[kind]} listed, {in_file[kind]} in the file")
-    saw = "; ".join(wrong) or f"the API lists the snapshot's objects of {len(read)} kinds"
+    saw = "; ".join(wrong) or f"the API lists the snapshot's objects of {plural(len(read), 'kind')}"
     record.judge("kinds", bool(read) and not wrong, saw)
     if unread:
         why = "this API server does not serve them, or needs a webhook for them"

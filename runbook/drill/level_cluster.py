@@ -15,7 +15,7 @@ import yaml
 
 from runbook.base.clock import between
 from runbook.base.errors import Refused, Unavailable
-from runbook.base.text import duration
+from runbook.base.text import duration, plural
 from runbook.drill.level_data import QUOTA, RESTORE, differences, kinds
 from runbook.drill.record import Json, Record
 from runbook.drill.sandbox import RUNBOOK, Sandbox
@@ -146,4 +146,6 @@ def _compare(lab: Lab, snapshot: Verified, record: Record) -> None:
     for host in lab.nodes:
         with contextlib.closing(etcd_of(lab, host)) as etcd:
             wrong = differences(snapshot.content.kinds, kinds(etcd, revision))
-        record.judge(f"member/{host.name}", not wrong, wrong or f"{host.name} serves all {snapshot.content.keys} keys")
+        record.judge(
+            f"member/{host.name}", not wrong, wrong or f"{host.name} serves all {plural(snapshot.content.keys, 'key')}"
+        )

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from runbook.base.errors import Refused
+from runbook.base.text import plural
 from runbook.drill.record import Record
 from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
 from runbook.drill.snapshot import Verified
@@ -70,7 +71,9 @@ def _compare(etcd: Etcd, snapshot: Verified, record: Record) -> None:
     own = record.snapshot["hashkv"] = hashkv(snapshot.path, int(served.get("compact_revision", 0)))
     record.judge("hash", served.get("hash", 0) == own, f"etcd's hash is {served.get('hash', 0)}, the file's is {own}")
     wrong = differences(snapshot.content.kinds, kinds(etcd, snapshot.revision))
-    record.judge("counts", not wrong, wrong or f"etcd serves all {snapshot.content.keys} keys, counted by kind")
+    record.judge(
+        "counts", not wrong, wrong or f"etcd serves all {plural(snapshot.content.keys, 'key')}, counted by kind"
+    )
 
 
 def kinds(etcd: Etcd, revision: int) -> dict[str, int]:

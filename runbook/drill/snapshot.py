@@ -11,7 +11,7 @@ from typing import IO, Any
 
 from runbook.base.age_keys import IDENTITY, NoKey, identities_of
 from runbook.base.errors import Refused, UsageError
-from runbook.base.text import duration, size, utc
+from runbook.base.text import duration, plural, size, utc
 from runbook.cluster.identity import described
 from runbook.drill.record import Record
 from runbook.model.drill_plan import Drill
@@ -218,5 +218,5 @@ def _verified(drill: Drill, path: Path, found: Found, record: Record) -> Verifie
     if not (objects := verified.content.objects):
         raise Refused(f"{found.name} contains no Kubernetes objects", reference="snapshot-empty")
     record.snapshot |= {"revision": verified.revision, "kinds": dict(verified.content.kinds)}
-    record.note("intact", "passed", f"{found.name} is intact: {size(facts.size)}, {objects} objects")
+    record.note("intact", "passed", f"{found.name} is intact: {size(facts.size)}, {plural(objects, 'object')}")
     return verified

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 
 from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
-from runbook.base.text import printable
+from runbook.base.text import plural, printable
 from runbook.checks.base import Check
 from runbook.checks.preflight.manifests import read_all
 from runbook.checks.registry import all_checks
@@ -26,7 +26,7 @@ from runbook.guidance import next_steps, run_commands
 from runbook.model import data_places
 from runbook.model.finding import Severity
 from runbook.model.plan import Plan
-from runbook.model.states import FINISHED, Verdict, Views
+from runbook.model.states import FINISHED, Verdict, Views, complaint
 from runbook.model.step import Phase, Result, Target
 from runbook.runs.run_state import Replay
 
@@ -62,7 +62,7 @@ class Manifest:
         lines = list(
             difflib.unified_diff(old, new, f"saved {self.name}", f"{self.name} on {self.host}", n=1, lineterm="")
         )
-        rest = [f"… {len(lines) - SHOWN} more lines"] if len(lines) > SHOWN else []
+        rest = [f"… {plural(len(lines) - SHOWN, 'more line')}"] if len(lines) > SHOWN else []
         if not lines:
             lines = ["only line endings or non-text bytes differ"]
         return [printable(line)[:200] for line in [*lines[:SHOWN], *rest]]
@@ -202,7 +202,7 @@ def _accept(
         if not result.ok:
             sentences = live.situation()
             raise Halted(
-                f"{n.name}: the accepted {m.name} could not be saved: {result.tail() or 'no error message'}",
+                f"{n.name}: the accepted {m.name} could not be saved: {complaint(result)}",
                 reference="manifest-not-accepted",
                 **sentences,
             )

@@ -97,7 +97,7 @@ class Engine(LiveRun):
         for step in (s.step for s in self.steps[: self.steps.index(done)] if s.step.checks):
             self.executor.check_again(step, self.context.review)
             if blocking := findings.in_the_way(self.executor.findings):
-                why = "; ".join(f"{group.where}: {group.saw}" for group in blocking)
+                why = "; ".join(group.said for group in blocking)
                 self._undo_preparing(why, findings.reason("checks failed", blocking))
 
     def _catch_up(self, *, patient: bool, back: bool = False) -> None:
@@ -152,6 +152,8 @@ class Engine(LiveRun):
             self.run.go("halt", why, NEWER_WRITES)
             said = f"halted, because the restore would lose newer writes: {next_steps.objections(newer)}"
             raise Halted(said, reference="newer-writes", **self.situation(current.views))
+        if log := self.log_note(current.views):
+            halted = f"{objections}\nhalted in the step `{current.step.short}`; {log}"
         says_no = any(view.verdict is Verdict.NO for view in current.views.values())
         if current.step.phase is Phase.PREPARE and says_no and self.back.number:
             RollbackRestore(self).refused(why, self._reason(current, why))
@@ -166,6 +168,8 @@ class Engine(LiveRun):
 
     def _reason(self, current: StepRun, why: str) -> str:
         """Return why a step failed, for the error message; for checks, their findings and what to do."""
+        if log := self.log_note(current.views):
+            return f"{next_steps.objections(current.views)}\nthe step `{current.step.name()}` failed; {log}"
         if not current.step.checks:
             return why
         return findings.reason("checks failed", findings.in_the_way(self.executor.findings))

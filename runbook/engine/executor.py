@@ -23,7 +23,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.reason import CHECK, IRREVERSIBLE, Reason
 from runbook.model.recorded_words import words
-from runbook.model.states import READY, Verdict, View, Views, failure, output
+from runbook.model.states import READY, Verdict, View, Views, cause, failure, output
 from runbook.model.step import Action, Binding, Command, Irreversible, Phase, Probe, Result, Scope, Step, Target
 from runbook.model.transport import NO_DIRECTORY, SUPERSEDED
 from runbook.runs import evidence
@@ -395,6 +395,8 @@ class _Witness:
             self.calm.discard(host)
         said = output(result)
         last: dict[str, object] = {"said": said} if said or not result.ok else {}
+        if not result.ok and (why := failure(result).saw) != said and (said or cause(result)):
+            last["cause"] = why
         if not result.ok and isinstance(action, Command) and action.optional:
             last["optional"] = True
         fields = {"key": key, "code": result.code, **last, **self.generation}

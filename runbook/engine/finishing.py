@@ -9,6 +9,7 @@ from runbook.engine.last_copy import require_serving
 from runbook.engine.live_run import LiveRun
 from runbook.guidance import next_steps
 from runbook.guidance.host_facts import together
+from runbook.model.states import complaint
 from runbook.model.step import Result, Scope, Target
 from runbook.runs.run_state import Replay
 
@@ -26,7 +27,7 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
     require_serving(live, past, targets, accept=accept)
     live.journal.append("finishing")
     results = _removed(live, past, targets, settled) if targets else {}
-    left = {host: result.tail() or f"exit code {result.code}" for host, result in results.items() if not result.ok}
+    left = {host: complaint(result) for host, result in results.items() if not result.ok}
     silent = [host for host in left if results[host].unknown]
     if left and not (accept and len(silent) == len(left)):
         after = live.situation()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from runbook.base import debug_log
 from runbook.base.errors import Halted, HostLocked
 from runbook.engine.context import RunContext
 from runbook.engine.executor import Executor
@@ -13,6 +14,7 @@ from runbook.engine.locking import RunLock
 from runbook.engine.probing import ask_once
 from runbook.guidance import next_steps
 from runbook.model.generation import Generation, Options
+from runbook.model.reason import COMMAND_FAILED
 from runbook.model.states import FINISHED, Verdict, Views
 from runbook.model.step import Binding, Phase, Target
 from runbook.runs.run_state import Replay
@@ -108,6 +110,11 @@ class LiveRun:
     def prepared_everywhere(self) -> bool:
         """Return True if every prepare step is done on every host: the barrier before the outage."""
         return all(s.state in FINISHED for s in self.steps if s.step.phase is Phase.PREPARE)
+
+    def log_note(self, views: Views) -> str:
+        """Say where the output of the commands is that have failed on these hosts; "" if none has."""
+        failed = any(view.reason(COMMAND_FAILED) for view in views.values())
+        return f"the output is in {self.journal.path.with_name(debug_log.NAME)}" if failed else ""
 
     def situation(self, views: Views | None = None) -> next_steps.Sentences:
         """Return the closing sentences of an error."""

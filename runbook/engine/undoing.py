@@ -66,9 +66,8 @@ def stuck(live: LiveRun, why: str, current: StepRun) -> NoReturn:
     card = _by_hand(live, current) if current.state == "STUCK" else []
     if card:
         live.journal.append("card", {"lines": card})
-    raise Halted(
-        f"the rollback is stuck: {why}", reference="rollback-stuck", **live.situation(current.views), by_hand=card
-    )
+    message = "\n".join(filter(None, (f"the rollback is stuck: {why}", live.log_note(current.views))))
+    raise Halted(message, reference="rollback-stuck", **live.situation(current.views), by_hand=card)
 
 
 def _by_hand(live: LiveRun, current: StepRun) -> list[str]:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
-from runbook.base.text import columns, printable
+from runbook.base.layout import Screen
+from runbook.base.text import listed, plural, printable
+from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.revision_bump import UNREAD, Bump
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.registry import all_checks
@@ -34,9 +36,9 @@ class Group:
     todo: list[str] = field(default_factory=list)
 
     @property
-    def where(self) -> str:
-        """The hosts, or "plan"."""
-        return ", ".join(host or "plan" for host in self.hosts)
+    def said(self) -> str:
+        """What was seen, after the hosts. A finding about the whole plan has none."""
+        return _on(self.hosts, self.saw)
 
     @property
     def do(self) -> str:
@@ -44,6 +46,11 @@ class Group:
         if len(self.todo) < 2:
             return "".join(self.todo)
         return f"{self.todo[0]} (likewise on {', '.join(self.hosts[1:])})"
+
+
+def _on(hosts: Iterable[str], saw: str) -> str:
+    named = listed(host for host in hosts if host)
+    return f"{named}: {saw}" if named else saw
 
 
 def decisive(findings: Sequence[Finding]) -> list[Finding]:
@@ -73,7 +80,7 @@ def well(findings: Iterable[Finding]) -> list[str]:
     """Return lines for findings that are shown even if all is well."""
     worth = telling()
     seen = [f for f in findings if f.severity == "ok" and f.check in worth]
-    return list(dict.fromkeys(printable(f"{MARKS['ok']} {f.host or 'plan'}: {f.saw}") for f in seen))
+    return list(dict.fromkeys(printable(f"{MARKS['ok']} {_on([f.host], f.saw)}") for f in seen))
 
 
 def telling() -> set[str]:
@@ -90,9 +97,28 @@ def told(groups: Iterable[Group]) -> list[str]:
     """Format each finding as a line, with a second line for the instruction."""
     lines = []
     for g in groups:
-        lines.append(printable(f"{MARKS[g.severity]} {g.where}: {g.saw}"))
+        lines.append(printable(f"{MARKS[g.severity]} {g.said}"))
         lines += [f"    do: {printable(g.do)}"] if g.do else []
     return lines
+
+
+def briefly(findings: Sequence[Finding], screen: Screen, room: int) -> list[str]:
+    """Format the findings without instructions in so many rows: the loss, then the other warnings.
+
+    If there is too little room, each gets fewer rows, and then some are left out.
+    """
+    loss_first = sorted(findings, key=lambda f: f.check != WhatIsLost.id())
+    said = well(f for f in findings if f.check == WhatIsLost.id())
+    said += told(replace(g, todo=[]) for g in grouped(loss_first))
+    each = [screen.wrapped(f"  {line}") for line in said]
+    most = max(map(len, each), default=1)
+    while most > 1 and screen.rows(row for rows in each for row in rows[:most]) > room:
+        most -= 1
+    lines = []
+    for rows in each:
+        last = screen.cut(f"{rows[most - 1]} {rows[most].lstrip()}") if rows[most:] else rows[-1]
+        lines += [*rows[:most][:-1], last]
+    return screen.shortened(lines, room, "… (all findings are at the beginning)")
 
 
 def reason(what: str, groups: Sequence[Group]) -> str:
@@ -106,18 +132,14 @@ def counted(groups: Sequence[Group]) -> str:
     """Count the findings of each kind, with their hosts."""
     bad = [g for g in groups if g.severity in _IN_THE_WAY]
     rest = [g for g in groups if g.severity == "warns"]
-    said = [f"{len(bad)} blocking finding{_s(bad)} ({_hosts(bad)})" if bad else "no blocking findings"]
-    said += [f"{len(rest)} warning{_s(rest)} ({_hosts(rest)})"] if rest else []
+    said = [f"{plural(len(bad), 'blocking finding')}{_hosts(bad)}" if bad else "no blocking findings"]
+    said += [f"{plural(len(rest), 'warning')}{_hosts(rest)}"] if rest else []
     return ", ".join(said)
-
-
-def _s(things: Sequence[object]) -> str:
-    return "" if len(things) == 1 else "s"
 
 
 def _hosts(groups: Iterable[Group]) -> str:
     named = {host for g in groups for host in g.hosts}
-    return ", ".join([*sorted(named - {""}), *(["plan"] if "" in named else [])])
+    return f" ({listed(sorted(named))})" if all(named) else ""
 
 
 # Silent hosts.
@@ -184,12 +206,15 @@ def table(
     if not whole:
         made = [row for row in made if row not in passed]
     titles = _titles({row[0] for row in made})
-    lines = columns([[printable(titles.get(cell, cell)) for cell in row] for row in made])
+    screen = Screen.current()
+    shown = screen.table([[printable(titles.get(cell, cell)) for cell in row] for row in made])
+    lines = [line for row in shown for line in row]
     groups = grouped(findings)
     legend = [f"{NOT_ASKED} not checked: the host does not answer"] if missed else []
-    said = [*well(findings), *told(groups)]
-    count = [] if whole else [f"{len(passed)} check{_s(passed)} passed{' on every host' if missed else ''}"]
-    return [*(lines if len(made) > 1 else []), *legend, *count, "", *said, *([""] if said else []), counted(groups)]
+    said = [row for line in (*well(findings), *told(groups)) for row in screen.wrapped(line)]
+    count = "" if whole else f"; {plural(len(passed), 'check')} passed{' on every host' if missed else ''}"
+    last = screen.wrapped(counted(groups) + count)
+    return [*(lines if len(made) > 1 else []), *legend, "", *said, *([""] if said else []), *last]
 
 
 def _in_order(ids: Iterable[str]) -> list[str]:

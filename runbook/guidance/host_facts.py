@@ -144,7 +144,7 @@ class _Reader:
         if line.get("code") == 0:
             fact.amiss = ""
             return
-        said = f": {line['said']}" if line.get("said") else ""
+        said = f": {why}" if (why := line.get("cause") or line.get("said")) else ""
         failed = "it is unknown whether the last command succeeded" if fact.silent else "a command failed"
         fact.amiss = f"{step}: {failed}{said}"
 

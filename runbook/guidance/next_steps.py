@@ -68,7 +68,11 @@ def not_back(past: Replay, run: str, views: Mapping[str, View], lost: Sequence[s
         later = [NextStep(again, f"once the old data is back on {', '.join(lost)}")]
         later += without(past, again, lost, "if the old data is lost for good: rolls back only the other hosts")
     true = f"this command changed nothing\n{_true(past, views)}"
-    return {"true": true, "means": means, "next": (*later, NextStep(f"runbook status {run}"))}
+    return {
+        "true": true,
+        "means": means,
+        "next": (*later, NextStep(f"runbook status {run}", "shows the state of each host")),
+    }
 
 
 def half_gone(past: Replay, run: str, hosts: Sequence[str]) -> Sentences:

@@ -24,13 +24,21 @@ def outage(past: Replay) -> str:
     """Describe how long this run stopped the control plane, which may have been down before; "" if never."""
     if not past.outages:
         return ""
-    took = duration(past.outage_seconds())
     if past.in_outage and not past.outdated:
         ready = _ready(past)
         down = f"was last seen ready on {', '.join(ready)} only" if ready else "is down"
         return f"the control plane {down}; outage so far {so_far(past)}"
     known = ", as far as this machine knows" if past.in_outage else ""
-    return f"this run stopped the control plane for {took}{known}"
+    times = f" {len(past.outages)} times," if past.outages[1:] else ""
+    return f"this run stopped the control plane{times} for {total(past)}{known}"
+
+
+def total(past: Replay) -> str:
+    """Return the duration of the run's outages. A sum says that it is one, and names the last outage."""
+    took = duration(past.outage_seconds())
+    if not (past.outages[1:] and past.outage_from):
+        return took
+    return f"{took} in all (the last time: {duration(between(past.outage_from, past.outage_to or past.known_until))})"
 
 
 def last_seen(past: Replay) -> str:

@@ -14,7 +14,16 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from runbook.hosts import copy_progress, openssh, remote_command, remote_script, small_files, throughput, traffic
+from runbook.hosts import (
+    copy_progress,
+    failures,
+    openssh,
+    remote_command,
+    remote_script,
+    small_files,
+    throughput,
+    traffic,
+)
 from runbook.hosts import upload as transfer
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link, dial, link_to
@@ -88,7 +97,8 @@ class Fleet:
         def work(link: Link, call: Call) -> Result:
             guarded, errand = self._guarded(link), remote_command.Errand(link, wait, call.stop)
             errand.doubt = "a command may still be running on the host"
-            return errand.run(lambda word: guarded.settle(word, wait), "")
+            result = errand.run(lambda word: guarded.settle(word, wait), "")
+            return failures.explained(link, self._targets[link.address.name], result)
 
         return self._each(hosts, work, lambda _, why: Result(None, err=why))
 
@@ -98,7 +108,8 @@ class Fleet:
         def work(link: Link, call: Call) -> Result:
             guarded, errand = self._guarded(link), remote_command.Errand(link, KEEP, call.stop)
             errand.doubt = "the host may or may not have received the copy of the journal"
-            return errand.run(lambda word: guarded.keep(word, copies[link.address.name]), "")
+            result = errand.run(lambda word: guarded.keep(word, copies[link.address.name]), "")
+            return failures.explained(link, self._targets[link.address.name], result)
 
         return self._each(list(copies), work, lambda _, why: Result(None, err=why))
 
@@ -128,11 +139,14 @@ class Fleet:
             call.tell(name, lambda own=own, action=action: witness.begins(name, own, action))  # type: ignore[misc]
             link.lost = partial(self._tell_lost, call, witness, name, own)
             result = self._one(link, action, own, call)
+            optional = isinstance(action, Command) and action.optional
+            if not call.stop.is_set() and (result.err or not optional):
+                result = failures.explained(link, self._targets[name], result)
             remote_command.log(name, action, result)
             call.tell(name, lambda own=own, action=action, result=result: witness.ended(name, own, action, result))  # type: ignore[misc]
             if result.ok:
                 last = result
-            elif not (isinstance(action, Command) and action.optional):
+            elif not optional:
                 return result
         return last
 

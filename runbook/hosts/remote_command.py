@@ -36,6 +36,8 @@ ENDED = (124, 137, 143)
 """Exit codes of a command that exceeded its time limit and was ended."""
 NO_SHELL = 127
 """The code for commands that never ran, if the program started instead of a shell exited with 0."""
+LOGGED = 20
+"""Lines of a failed command's output in the log."""
 LOST = "the command was killed, or the host restarted, before the exit code was recorded"
 
 Streaming = Callable[[Dialogue], None]
@@ -55,10 +57,10 @@ def ask(link: Link, commands: Sequence[Command]) -> tuple[Result, ...]:
 
 
 def log(host: str, action: Action, result: Result) -> None:
-    """Log a command and its result, if somebody wants that. The output of a good one may be long, and is left out."""
-    if not is_wanted():
+    """Log a command and its result, if somebody wants that; a failed change always, with the end of its output."""
+    if not is_wanted() and (result.ok or (isinstance(action, Command) and not action.changes)):
         return
-    said = {} if result.ok else {"said": result.tail()}
+    said = {} if result.ok else {"said": result.tail(LOGGED, raw=True)}
     logger().debug(
         "command", host=host, command=words(action), code=result.code, seconds=round(result.seconds, 3), **said
     )

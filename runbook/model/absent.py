@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from runbook.base.errors import NextStep, UsageError
+from runbook.base.text import plural
 from runbook.model.command_lines import on_survivors
 from runbook.model.plan import Node, Plan
 
@@ -31,7 +32,8 @@ def most_absent(
     if len(absent) > most:
         rest = [node for node in plan.nodes if node.name not in absent]
         raise UsageError(
-            f"--without {', '.join(absent)}: at most {most} of {len(known)} nodes may be left out, not {len(absent)}",
+            f"--without {', '.join(absent)}: at most {most} of {plural(len(known), 'node')} may be left out, "
+            f"not {len(absent)}",
             reference="too-many-absent",
             true="nothing was changed",
             means="the other nodes would have no quorum, and the nodes left out could form a second cluster",

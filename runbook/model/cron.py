@@ -13,6 +13,8 @@ from datetime import date
 from functools import lru_cache
 from itertools import pairwise
 
+from runbook.base.text import plural
+
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 WEEKDAYS = ("sun", "mon", "tue", "wed", "thu", "fri", "sat")
 _MACROS: Mapping[str, str] = {
@@ -102,7 +104,7 @@ def parse_cron(text: str) -> Cron:
         raise ValueError("contains a time zone; remove it: all times are UTC")
     words = lower.split()
     if len(words) != len(_FIELDS):
-        raise ValueError(f"has {len(words)} fields instead of 5: minute hour day month weekday")
+        raise ValueError(f"has {plural(len(words), 'field')} instead of 5: minute hour day month weekday")
     read = [_read(word, field) for word, field in zip(words, _FIELDS, strict=True)]
     minutes, hours, days, months, weekdays = (numbers for numbers, _ in read)
     cron = Cron(minutes, hours, days, months, weekdays, any_day=read[2][1], any_weekday=read[4][1])

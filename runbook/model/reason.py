@@ -17,6 +17,8 @@ LATE = "no-answer-in-time"
 UNREADABLE = "answer-unreadable"
 """The host's answer cannot be judged."""
 COMMAND_FAILED = "command-failed"
+HOST_FAULT = {"fault": "host"}
+"""The data of a failed command, if its cause is the host: a full disk, for example."""
 HOST_LOCKED = "host-locked"
 """Another run has locked the host. ``data["lock"]`` is the lock's line of JSON, if it could be read."""
 IRREVERSIBLE = "irreversible"

@@ -8,8 +8,9 @@ from enum import StrEnum
 
 from runbook.base.text import duration
 from runbook.base.untrusted import brief, cut
+from runbook.model.host_fault import host_fault
 from runbook.model.host_lock import foreign
-from runbook.model.reason import COMMAND_FAILED, LATE, NO_ANSWER, NOT_DONE, UNREADABLE, Reason
+from runbook.model.reason import COMMAND_FAILED, HOST_FAULT, LATE, NO_ANSWER, NOT_DONE, UNREADABLE, Reason
 from runbook.model.step import Question, Result
 from runbook.model.timeouts import TIMED_OUT
 from runbook.model.transport import LOCKED
@@ -37,8 +38,10 @@ class View:
 
     @property
     def saw(self) -> str:
-        """The reasons as text, each once."""
-        return "; ".join(dict.fromkeys(reason.text for reason in self.reasons if reason.text))
+        """The reasons as text, each once, a failed command's first. A fault of the host explains all the others."""
+        faults = [reason for reason in self.reasons if HOST_FAULT.items() <= reason.data.items()]
+        reasons = faults or sorted(self.reasons, key=lambda reason: reason.code != COMMAND_FAILED)
+        return "; ".join(dict.fromkeys(reason.text for reason in reasons if reason.text))
 
     def reason(self, code: str) -> Reason | None:
         """Return the first reason with this code, or None."""
@@ -102,11 +105,25 @@ def judge(question: Question, result: Result) -> View:
 
 def failure(result: Result) -> View:
     """Return the view of a host on which a changing command has failed, or whose end is not known."""
-    if result.unknown:
-        return View(Verdict.UNKNOWN, (_silence(result, result.tail()),))
     if locked := _locked(result):
         return View(Verdict.NO, (locked,))
-    return View(Verdict.NO, (Reason(COMMAND_FAILED, result.tail() or f"exit code {result.code}"),))
+    if fault := cause(result):
+        return View(Verdict.UNKNOWN if result.unknown else Verdict.NO, (Reason(COMMAND_FAILED, fault, HOST_FAULT),))
+    if result.unknown:
+        return View(Verdict.UNKNOWN, (_silence(result, result.tail()),))
+    return View(Verdict.NO, (Reason(COMMAND_FAILED, complaint(result)),))
+
+
+def cause(result: Result) -> str:
+    """Return why a command failed and what to do, if the host is at fault; else ""."""
+    return "" if result.ok or result.trouble else result.cause or host_fault(result.code, result.err)
+
+
+def complaint(result: Result) -> str:
+    """Return why a command failed, for people: the host's fault, or else the command's own last words."""
+    if result.code == TIMED_OUT and not cause(result):
+        return "; ".join(filter(None, ("a command did not end in time: raise spec.timeouts", result.tail())))
+    return cause(result) or result.tail() or f"exit code {result.code}"
 
 
 def _silence(result: Result, text: str) -> Reason:
@@ -115,7 +132,7 @@ def _silence(result: Result, text: str) -> Reason:
 
 def output(result: Result) -> str:
     """Return the end of a failed command's output, for the journal; another run's lock as a description."""
-    return str(_locked(result) or result.tail())
+    return str(_locked(result) or result.tail(raw=True))
 
 
 def _locked(result: Result) -> Reason | None:

@@ -16,6 +16,7 @@ from typing import ClassVar
 
 from runbook.base.redaction import redact
 from runbook.base.redaction.secret import Secret
+from runbook.base.tool_output import readable
 from runbook.model.generation import FORWARD, Generation, directory, tag
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.reason import Reason
@@ -112,6 +113,8 @@ class Result:
     seconds: float = 0.0
     trouble: Trouble | None = None
     """Why the host could not be reached, or gave no answer, if that is known."""
+    cause: str = ""
+    """Why a changing command failed and what to do, if the host is at fault: a full disk, for example."""
 
     @property
     def ok(self) -> bool:
@@ -123,15 +126,17 @@ class Result:
         """True if it is not known whether the program ran."""
         return self.code is None
 
-    def tail(self, lines: int = 3) -> str:
+    def tail(self, lines: int = 3, *, raw: bool = False) -> str:
         """Return the last lines of the errors, or else of the output; at most a screenful, for messages.
 
-        Secrets are masked first: the cut may remove the name or the beginning by which a secret is known.
+        Secrets are masked first: the cut may remove the name or the beginning by which a secret is known. ``raw``, for
+        logs, keeps the stack traces and log entries of etcd's tools.
         """
         text = self.err.strip() or self.out.strip()
         if len(text) > SEARCHED:  # the line that is cut keeps its beginning, which may name a secret
             text = text[:-SEARCHED].rpartition("\n")[2][:SCREENFUL] + text[-SEARCHED:]
-        shown = " / ".join(redact(text).splitlines()[-lines:])
+        every = redact(text).splitlines()
+        shown = " / ".join((every if raw else readable(every))[-lines:])
         return shown if len(shown) <= SCREENFUL else f"[…]{shown[-SCREENFUL:]}"
 
 

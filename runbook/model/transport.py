@@ -12,7 +12,7 @@ from typing import Protocol
 
 from runbook.model.step import Action, Command, Result
 
-NO_DIRECTORY, STILL_RUNS, SUPERSEDED, LOCKED = 95, 96, 97, 98
+REFUSALS = NO_DIRECTORY, STILL_RUNS, SUPERSEDED, LOCKED = 95, 96, 97, 98
 """Exit codes of the wrapper's refusals, see :meth:`Hosts.act`."""
 LOCK = "/var/lib/etcd-runbook.lock"
 """The only lock on a host: one line of JSON with the run, its holder, and the start time."""

@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base.clock import RealClock
 from runbook.base.errors import NextStep, Refused, RunbookError, closing
-from runbook.base.text import listed
+from runbook.base.layout import Screen
+from runbook.base.text import listed, plural
 from runbook.checks.preflight.connectivity import SILENT
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.checks.preflight.snapshot_integrity import summed_up
@@ -92,8 +93,18 @@ class Verdict:
         return [head, *finding_text.table(self.findings, names, self.missed, whole=whole)]
 
     def last_lines(self) -> list[str]:
-        """Return the commands to type next, for the end of the preview; an error follows the preview with its own."""
-        return [] if self.error else [*closing("", "", self.next), ""]
+        """Return the verdict, the findings and the next command, as far as they fit one screen with the digest.
+
+        If a finding blocks, the error follows the preview with its own.
+        """
+        if self.error:
+            return []
+        screen, groups = Screen.current(), finding_text.grouped(self.findings)
+        warnings = plural(len(groups), "warning") if groups else "no warning"
+        verdict = screen.wrapped(f"PASSED with {warnings}: `runbook run` would accept this plan now.")
+        commands = closing("", "", self.next, screen)
+        room = screen.room - screen.rows([*verdict, *commands, f"digest: {'0' * 64}"])
+        return [*verdict, *finding_text.briefly(self.findings, screen, room), *commands]
 
     def document(self) -> dict[str, Any]:
         """Return the result for programs."""
@@ -152,10 +163,10 @@ def _error(
 
 
 def _refused(plan: Plan, bound: Binding, found: Sequence[Finding]) -> Refused:
-    """Return a short error: the preview already shows the findings."""
-    counted = finding_text.counted(finding_text.in_the_way(found))
+    """Return the error that follows the preview, with the findings that block."""
+    groups = finding_text.in_the_way(found)
     return Refused(
-        f"{counted}; see the beginning of the preview",
+        "\n".join([f"{finding_text.counted(groups)}:", *(f"  {line}" for line in finding_text.told(groups))]),
         reference="checks-failed",
         true="no host is changed",
         means="`runbook run` would refuse this plan now, without changing a host",

@@ -84,7 +84,7 @@ def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Rep
         journal.listener = heard
         progress.start(on.plan, procedure, run.id, journal.lines, on.bound)
         with contextlib.suppress(OSError):  # restore even if the debug log cannot be written
-            debug_log.open_log(run.path / "debug.log")
+            debug_log.open_log(run.path / debug_log.NAME)
         try:
             with _engine(on, procedure, progress) as engine:
                 work(engine, journal)

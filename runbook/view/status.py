@@ -7,10 +7,11 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 from runbook.base.clock import between
-from runbook.base.errors import NextStep, lined
+from runbook.base.errors import NextStep, last_screen
+from runbook.base.layout import LABEL, Screen
 from runbook.base.text import columns, duration, printable, stamp, visible
 from runbook.guidance import explanation, host_facts, run_commands
-from runbook.guidance.outage import so_far
+from runbook.guidance.outage import so_far, total
 from runbook.procedures.registry import by_name
 from runbook.runs.run_state import FOUND, shown_state
 from runbook.view.preview.follow_up import sentence
@@ -126,19 +127,17 @@ def text(document: Mapping[str, Any], past: Replay) -> str:
         *_labelled("note", _none_open(document["all_closed"])),
     ]
     shown = [(label, printable(said)) for label, said in rows]
-    advice = _labelled("next", [visible(line) for line in _advice(document, past)])
-    card = _labelled("by hand", [visible(line) for line in document["by_hand"]])
-    work = document["follow_up"]
-    after = [
-        *_labelled("lost", [printable(aftercare.loss(document["lost"]))] if aftercare.restored(past) else []),
-        *_labelled("to do", [visible(f"{number}. {_work(todo)}") for number, todo in enumerate(work, 1)]),
-        *_labelled("warnings", [printable(aftercare.warning(one)) for one in document["open_warnings"]]),
-    ]
-    return "\n".join(columns([*shown, *after, *advice, *card]))
-
-
-def _work(todo: Mapping[str, str]) -> str:
-    return f"{sentence(todo)}{': ' if todo['command'] else ''}{todo['command']}"
+    lost = _labelled("lost", [printable(aftercare.loss(document["lost"]))] if aftercare.restored(past) else [])
+    warnings = _labelled("warnings", [printable(aftercare.warning(one)) for one in document["open_warnings"]])
+    screen, width = Screen.current(), 2 + min(LABEL, max(len(label) for label, _ in [*shown, *warnings]))
+    lines = [line for label, said in [*shown, *lost] for line in screen.labelled(f"{label} ", said, width)]
+    for number, todo in enumerate(document["follow_up"], 1):
+        lines += screen.labelled("to do" if number == 1 else "", f"{number}. {sentence(todo)}", width)
+        lines += screen.commands([NextStep(todo["command"])], " " * (width + 3))
+    lines += [line for label, said in warnings for line in screen.labelled(label, said, width)]
+    card = ["By hand:", *(f"  {line}" for line in document["by_hand"])] if document["by_hand"] else []
+    verdict = printable(f"{document['run']}: {_state(document, past)}")
+    return visible("\n".join(last_screen(verdict, [*lines, *card], (), _advice(document, past), screen, headed=False)))
 
 
 def _none_open(all_closed: int) -> list[str]:
@@ -181,8 +180,8 @@ def _outage(document: Mapping[str, Any], past: Replay) -> str:
     if not outage:
         return "none"
     if document["superseded"]:
-        return f"{duration(outage)}, as far as this machine knows" if document["outage_running"] else duration(outage)
-    return f"{so_far(past)}, not over yet" if document["outage_running"] else duration(outage)
+        return f"{total(past)}, as far as this machine knows" if document["outage_running"] else total(past)
+    return f"{so_far(past)}, not over yet" if document["outage_running"] else total(past)
 
 
 def _step(document: Mapping[str, Any], past: Replay) -> str:
@@ -221,16 +220,16 @@ def _accepted(manifest: Mapping[str, str]) -> str:
     return f"{manifest['file']} as changed on {manifest['host']}, at {stamp(manifest['at'])}"
 
 
-def _advice(document: Mapping[str, Any], past: Replay) -> list[str]:
+def _advice(document: Mapping[str, Any], past: Replay) -> Sequence[NextStep]:
     """Return the next commands, each with a note."""
     if document["engine"]:
-        return [*document["next"], "(wait: a runbook process is working on this run)"]
-    return lined(run_commands.advice(past, document["run"]))
+        return [NextStep(command, "wait: a runbook process is working on this run") for command in document["next"]]
+    return run_commands.advice(past, document["run"])
 
 
 def runs_table(documents: Sequence[Mapping[str, Any]]) -> str:
     """Return a table with one line per run, in the given order."""
-    rows = [("RUN", "STATE", "STEP", "OUTAGE", "LAST ACTIVITY")]
+    rows = [("RUN", "STATE", "STEP", "OUTAGE IN ALL", "LAST ACTIVITY")]
     for d in documents:
         outage = duration(d["outage_seconds"]) if d["outage_seconds"] else "-"
         state = shown_state(d["state"], d["refused"], d["never_began"], d["superseded"], d["closed"])

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import shlex
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -23,6 +22,7 @@ from runbook.runs.directory import Run, all_runs
 from tests.fake.hosts import FakeHosts, Fuse
 from tests.fake.sessions import SHA256
 from tests.fake.world import World
+from tests.support.errors import next_steps
 from tests.support.events import check_events
 from tests.support.patching import everywhere
 
@@ -51,8 +51,7 @@ class Typed:
     @property
     def next(self) -> list[str]:
         """The commands that it says to type next, with their notes."""
-        text = (self.err or self.out).partition("Type next:")[2]
-        return [re.sub(r" +# ", "   # ", line.strip()) for line in text.splitlines() if line.strip()]
+        return next_steps(self.err or self.out)
 
 
 @dataclass

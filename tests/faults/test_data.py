@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 import time
 from functools import partial
+from pathlib import Path
 
 import pytest
 
@@ -125,8 +127,10 @@ def test_the_data_disk_fills_up(fresh: Fresh) -> None:
     real = row.sh("m2", "command -v etcdutl").strip()
     row.lab.exec("m2", ["sh", "-c", f"cat > {place} && chmod 755 {place}"], FULL.replace("REAL", real), check=True)
     said = row.runbook("run", row.plan, "--yes", code=3)
-    assert "m2" in said.stderr
-    assert "no space left" in said.stderr.lower()
+    assert "Error: m2: /var/lib is full" in said.stderr
+    assert "no space left" not in said.stderr.lower()
+    (log,) = re.findall(r"\S+/debug\.log", said.stderr)
+    assert "no space left" in Path(log).read_text().lower()
     assert not row.sh("m2", f"ls -d {DATA}/.*.rest* 2>/dev/null || :")
     row.untouched()
     row.sh("m2", f"rm /var/lib/filler {place}")

@@ -175,7 +175,7 @@ def test_a_journal_that_was_put_back_from_a_backup(row: Row) -> None:
     assert "journal-incomplete" in stopped.stderr
     assert journal(row, path.parent.name, "m1") == on_host, "no copy is overwritten"
     command = next(line.strip() for line in stopped.stderr.splitlines() if "runbook adopt" in line)
-    words = command.partition("   # ")[0].partition("runbook ")[2].split()
+    words = command.partition("runbook ")[2].split()
     row.runbook(*words)
     row.runbook("resume")
     row.restored()

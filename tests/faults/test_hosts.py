@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 from functools import partial
+from itertools import takewhile
 
 import pytest
 
@@ -209,7 +210,8 @@ def test_the_card_for_going_back_by_hand(row: Row) -> None:
     row.sh("m2", f"mount --bind {old} {old}")
     said = row.runbook("rollback", code=4)
     assert "rollback-stuck" in said.stderr
-    card = [line.strip() for line in said.stderr.partition("By hand:")[2].splitlines()]
+    after = said.stderr.partition("By hand:\n")[2]
+    card = [line.strip() for line in takewhile(lambda line: line.startswith("  "), after.splitlines())]
     assert card[0].endswith(" m2:")
     assert not [line for line in card[1:] if line.endswith((" m1:", " m2:", " m3:"))], "the others are back"
     row.sh("m2", unmount)

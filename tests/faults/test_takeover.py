@@ -8,6 +8,7 @@ import pytest
 
 from tests.faults.kit import Row, begins, reaches
 from tests.lab.kit import BUMP
+from tests.support.errors import next_steps
 
 API_SERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 
@@ -28,7 +29,7 @@ def test_the_laptop_is_lost(row: Row, step: str) -> None:
     second = row.lose_laptop()
     said = second.adopt()
     assert f"{second.lines()[0]['run']}: " in said
-    assert "Type next:     runbook resume" in said
+    assert next_steps(said)[0].verb == "resume"
     parked = [n.name for n in row.lab.nodes if row.lab.exec(n.name, ["test", "-e", API_SERVER]).returncode]
     if parked:  # killed at the begin of the first command, the engine may not have sent it
         assert json.loads(second.runbook("status", "--output", "json").stdout)["outage_running"]

@@ -521,7 +521,7 @@ def test_encrypted_values_need_their_keys_on_every_host(lab: Lab, plan: Plan, tm
     assert told(found) == {("Encryption", "m3", "blocks")}
     assert not any(SECRET in f.saw + f.do for f in found)
     (missing,) = [f for f in found if f.severity is Severity.BLOCKS]
-    assert "aescbc key1 (1 secrets)" in missing.saw
+    assert "aescbc key1 (secrets: 1)" in missing.saw
     bare = survey(lab, plan, checks=checks)
     assert told(bare) == {("Encryption", n.name, "blocks") for n in plan.nodes}
 

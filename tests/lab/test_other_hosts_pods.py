@@ -455,7 +455,7 @@ def test_a_packed_snapshot_on_a_node(desk: Desk) -> None:
     said = init(desk, code=3, snapshot=f"host://m1{name}")
     assert "snapshot-invalid" in said
     assert "(gzip)" in said
-    unpack = next(line for line in said.splitlines() if "gzip -dc" in line).removeprefix("Type next:").strip()
+    unpack = next(line for line in said.splitlines() if "gzip -dc" in line).strip()
     words = shlex.split(unpack)
     desk.lab.exec("m1", ["sh", "-c", words[-1]], check=True)  # as ssh gives the far shell its words
     init(desk, snapshot="host://m1/opt/backup/snapshot.db")

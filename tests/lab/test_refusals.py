@@ -15,6 +15,7 @@ import pytest
 from runbook.guidance import explanation, foreign_lock
 from runbook.lab import Lab
 from tests.lab.kit import BUMP, Desk, mentions
+from tests.support.errors import next_steps
 
 pytestmark = pytest.mark.lab
 
@@ -106,7 +107,7 @@ def test_all_hosts_are_reported_at_once(desk: Desk, good: bytes) -> None:
         assert "m2" in said
         assert "m3" in said
     assert verdict.splitlines()[-1].startswith("digest: ")
-    assert "Type next:     runbook preview --check" in check.stderr
+    assert next_steps(check.stderr)[0].startswith("runbook preview --check")
     assert "m1, m2, m3" in check.stderr
     for host in ("m1", "m2", "m3"):
         assert lab.exec(host, ["test", "-e", "/var/lib/etcd-runbook.lock"]).returncode == 1

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from runbook.base.errors import RunbookError
+from runbook.base.errors import LABELS, NextStep, RunbookError
 
 
 def advice(error: RunbookError) -> tuple[str, list[str]]:
@@ -10,3 +10,17 @@ def advice(error: RunbookError) -> tuple[str, list[str]]:
     assert all((error.message, error.true, error.means, any(step.note for step in error.next)))
     assert "None" not in str(error)
     return error.reference, [step.command for step in error.next]
+
+
+def next_steps(output: str) -> list[NextStep]:
+    """Return the commands that an output says to type next, each with the note above it."""
+    steps, note = [], []
+    for line in filter(None, output.partition(f"{LABELS[-1]}\n")[2].splitlines()):
+        if not line.startswith("  "):
+            break
+        if line.startswith("  # "):
+            note.append(line.removeprefix("  # "))
+        else:
+            steps.append(NextStep(line.strip(), " ".join(note)))
+            note = []
+    return steps

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from runbook.base import untrusted
-from runbook.base.text import listed
+from runbook.base.text import listed, plural
 from runbook.checks.base import Answers
 from runbook.checks.preflight.certificates import OnFiles, all_seen, beside, pki
 from runbook.checks.words import on
@@ -100,4 +100,4 @@ class Chain(OnFiles):
             if wrong[False]:
                 yield self.warns(node.name, listed(wrong[False]), do)
             if checked and not any(wrong.values()):
-                yield self.ok(node.name, f"{checked} certificates are signed by this cluster's CAs")
+                yield self.ok(node.name, f"this cluster's CAs signed {plural(checked, 'certificate')}")

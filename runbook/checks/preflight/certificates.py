@@ -16,7 +16,7 @@ from datetime import UTC, datetime, timedelta
 from urllib.parse import urlsplit
 
 from runbook.base import untrusted
-from runbook.base.text import listed
+from runbook.base.text import listed, plural
 from runbook.checks.base import Answers, Check, heard
 from runbook.checks.preflight.manifests import client_pair, etcd_pods, read_all
 from runbook.checks.scripts import shell
@@ -210,7 +210,9 @@ class Certificates(OnFiles):
             yield self.blocks(node.name, saw, f"check the clock: {on(node, 'timedatectl')}")
         elif cert.not_after - now < SOON:
             days = (cert.not_after - now).days
-            yield self.warns(node.name, f"{file.path} expires in {days} days, on {cert.not_after:%F %T} UTC", renew)
+            yield self.warns(
+                node.name, f"{file.path} expires in {plural(days, 'day')}, on {cert.not_after:%F %T} UTC", renew
+            )
 
     def _names(self, node: Node, file: _File, cert: certificates.Certificate) -> Iterator[Finding]:
         hosts = dict.fromkeys(urlsplit(url).hostname or "" for url in file.urls if url.startswith("https:"))

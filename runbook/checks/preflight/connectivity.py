@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
-from runbook.base.text import listed
+from runbook.base.text import listed, plural
 from runbook.base.untrusted import brief, shown
 from runbook.checks.base import Answers, Check, heard, places
 from runbook.checks.scripts import shell
@@ -64,7 +64,7 @@ def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequen
     """Return the finding about a silent majority, with both ways out. ``absent``: nodes that the run leaves out."""
     missing = [*silent, *absent]
     how = "do not answer, or are left out" if absent else "do not answer"
-    saw = f"{listed(missing)} {how}: {len(missing)} of {len(plan.nodes)} nodes. The others have no quorum"
+    saw = f"{listed(missing)} {how}: {len(missing)} of {plural(len(plan.nodes), 'node')}. The others have no quorum"
     do = f"boot at least {len(missing) - most} of them, then type the same command again"
     left = [node for node in plan.nodes if node.name not in missing]
     if left:

@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from runbook.base.text import listed, size
+from runbook.base.text import listed, plural, size
 from runbook.checks.base import Answers, Check, heard
 from runbook.checks.scripts import shell
 from runbook.checks.words import ask, on, script
@@ -106,7 +106,7 @@ class DiskSpace(Check):
                 yield self.blocks(node.name, saw, do)
             if fs.inodes and fs.free_inodes < INODES:  # btrfs and others report no inodes
                 short = True
-                yield self.blocks(node.name, f"{where}: {fs.free_inodes} inodes free, {INODES} needed", do)
+                yield self.blocks(node.name, f"{where}: {plural(fs.free_inodes, 'inode')} free, {INODES} needed", do)
         if not short:
             rooms = (
                 f"{listed(paths[d])}: {size(fs.free)} free, {size(wanted[d] + reserve(fs.total))} needed"

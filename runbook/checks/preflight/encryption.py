@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from runbook.base.text import listed
+from runbook.base.text import listed, plural
 from runbook.base.untrusted import ParseError
 from runbook.checks.base import Answers, heard
 from runbook.checks.preflight.manifests import files, read_all
@@ -161,7 +161,7 @@ class Encryption(OfContent):
             secrets = sum(e.count for e in content.encrypted if e.kind == "secrets")
             plain = content.kinds.get("secrets", 0) - secrets
             if plain > 0:
-                saw = f"{plain} Secrets in the snapshot are not encrypted, but {path} has no identity provider"
+                saw = f"the snapshot has {plural(plain, 'unencrypted Secret')}, but {path} has no identity provider"
                 do = f"to make them readable, add `identity: {{}}` as the last provider for Secrets in {path}"
                 return self.warns(node.name, saw, do)
         plugins = [p for p in names.providers if p.kind == "kms" and _needed(p, content.encrypted)]
@@ -198,5 +198,5 @@ def _keys(encrypted: Sequence[Encrypted]) -> str:
     """Describe the keys in use, and the objects that they encrypt."""
     keys: dict[tuple[str, str], list[str]] = {}
     for e in encrypted:
-        keys.setdefault((e.provider, e.key), []).append(f"{e.count} {e.kind}")
+        keys.setdefault((e.provider, e.key), []).append(f"{e.kind}: {e.count}")
     return listed(f"{provider} {key} ({listed(what)})" for (provider, key), what in keys.items())

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base import untrusted
-from runbook.base.text import listed
+from runbook.base.text import listed, plural
 from runbook.checks.base import Answers, Check, heard, places
 from runbook.checks.preflight.members import is_down, nodes_listing
 from runbook.checks.preflight.peer_network import api_address
@@ -65,7 +65,7 @@ class Runtime(Check):
                 )
                 yield self.blocks(node.name, saw, do)
             else:
-                yield self.ok(node.name, f"{sum(c.running for c in found)} running containers")
+                yield self.ok(node.name, f"{plural(sum(c.running for c in found), 'running container')}")
 
 
 class KubeletObeys(Check):

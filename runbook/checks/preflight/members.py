@@ -13,7 +13,7 @@ from shlex import quote
 from urllib.parse import urlsplit
 
 from runbook.base import untrusted
-from runbook.base.text import listed
+from runbook.base.text import listed, plural
 from runbook.checks.base import Answers, Check, heard
 from runbook.checks.words import is_node
 from runbook.cluster import clients, etcd, kubernetes
@@ -152,7 +152,7 @@ class Members(Check):
             saw = f"these etcd members are learners, and will be voting members after the restore: {listed(learners)}"
             yield self.warns("", saw, "if you do not want that, remove these members after the restore")
         if members and not strangers:
-            yield self.ok("", f"{len(living)} of {len(members)} members answer; all are in the plan")
+            yield self.ok("", f"{len(living)} of {plural(len(members), 'member')} answered; all are in the plan")
 
 
 def _members(result: Result) -> etcd.MemberList | None:

@@ -15,7 +15,7 @@ from concurrent.futures import Future
 
 from runbook.base import untrusted
 from runbook.base.errors import RunbookError
-from runbook.base.text import listed
+from runbook.base.text import listed, plural
 from runbook.checks.base import Answers, Check, heard
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.words import ask, is_node
@@ -101,7 +101,7 @@ def shown(kinds: Mapping[str, int], most: int = MOST) -> str:
     """List kinds with their counts, the most frequent first."""
     ordered = sorted(kinds.items(), key=lambda kind: (-kind[1], kind[0]))
     counts = [f"{name} {count}" for name, count in ordered[:most]]
-    return listed([*counts, *([f"and {len(ordered) - most} more kinds"] if len(ordered) > most else [])])
+    return listed([*counts, *([f"and {plural(len(ordered) - most, 'more kind')}"] if len(ordered) > most else [])])
 
 
 def names(them: Sequence[str], most: int = 20) -> str:
@@ -174,7 +174,9 @@ class SnapshotContent(OfContent):
                 yield self.warns("", f"{saw}: its member was damaged", "use a snapshot of another member, if you can")
         version = content.storage_version or content.cluster_version
         minor = ".".join((version or "").split(".")[:2])  # etcd stores no patch version
-        summary = f"{content.keys} keys ({shown(content.kinds)}), from etcd {minor or 'of an unknown version'}"
+        summary = (
+            f"{plural(content.keys, 'key')} ({shown(content.kinds)}), from etcd {minor or 'of an unknown version'}"
+        )
         if version:
             yield from self._versions(plan, version, answers)
         theirs = {m.name for m in content.members} | {url for m in content.members for url in m.peer_urls}

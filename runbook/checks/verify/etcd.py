@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from runbook.base.text import plural
 from runbook.checks.base import Answers, heard
 from runbook.checks.scripts import shell
 from runbook.checks.verify.workloads import OnCluster
@@ -53,7 +54,8 @@ class EtcdHealthy(OnCluster):
                 yield self.blocks(node.name, "; ".join(bad), do)
             else:
                 yield self.ok(
-                    node.name, f"{len(n.present)} etcd members in one cluster, with the same data and no alarm"
+                    node.name,
+                    f"{plural(len(n.present), 'etcd member')} in one cluster, with the same data and no alarm",
                 )
 
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 from urllib.parse import quote
 
 from runbook.base import untrusted
-from runbook.base.text import listed
+from runbook.base.text import listed, plural
 from runbook.checks.base import Answers, Check, heard
 from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime
 from runbook.checks.preflight.pod_names import KUBE_SYSTEM
@@ -119,7 +119,7 @@ class NodesReady(OnCluster):
             yield self.blocks("", saw, f"check their kubelets' logs{look}")
         else:
             but = f", except {listed(bound.absent)}: the run continues without it" if bound.absent else ""
-            yield self.ok("", f"{sum(not why for why in nodes.values())} nodes Ready{but}")
+            yield self.ok("", f"{plural(sum(not why for why in nodes.values()), 'node')} Ready{but}")
         if gone:
             saw = f"control planes outside the plan have not reported Ready since the restore: {listed(gone)}"
             delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", plan.nodes[0].paths.kubeconfig))

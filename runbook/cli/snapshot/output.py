@@ -9,7 +9,7 @@ import click
 
 from runbook.backup import arguments
 from runbook.backup.arguments import Source, Where
-from runbook.base.text import as_json, visible
+from runbook.base.text import as_json, plural, visible
 from runbook.cluster.identity import described
 from runbook.snapshots.sidecar import Sidecar
 
@@ -37,7 +37,7 @@ def store_of(word: str, endpoint: str = "", region: str = "") -> Where:
 def sealed(made: Sidecar) -> str:
     """Return the number of keys that the snapshot is encrypted to, as text."""
     keys = len(made.stored.recipients)
-    return f", encrypted to {keys} recipient{'s' * (keys > 1)}" if keys else ", not encrypted"
+    return f", encrypted to {plural(keys, 'recipient')}" if keys else ", not encrypted"
 
 
 def suspicion(made: Sidecar) -> str:

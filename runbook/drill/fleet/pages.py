@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from importlib import resources
 
-from runbook.base.text import columns, duration, printable, stamp, utc
+from runbook.base.text import columns, duration, plural, printable, stamp, utc
 from runbook.drill.evidence.audit import FIGURES
 from runbook.drill.record import Json
 from runbook.view.report.html import environment
@@ -67,7 +67,7 @@ def of_results(fleet: str, verb: str, results: Sequence[Json]) -> Page:
     ]
     passed = sum(not one["exit_code"] for one in results)
     done = "Drilled" if verb == "drill" else "Verified, without a restore,"
-    title = f"{fleet}: {passed} of {len(rows)} clusters passed"
+    title = f"{fleet}: {passed} of {plural(len(rows), 'cluster')} passed"
     return Page(title, passed == len(rows), [f"{done} at {utc(datetime.now(UTC))}."], rows)
 
 
@@ -84,7 +84,7 @@ def of_report(report: Json) -> Page:
         notes.append(f"Renamed statements were ignored: {len(ignored)}, such as {ignored[0]}.")
     limit = duration(report["overdue_seconds"])
     notes.append(f"Read from {report['store']} at {stamp(report['at'])}. A drill is overdue after {limit}.")
-    title = f"{report['fleet'] or 'Fleet'}: {proven} of {len(rows)} clusters are proven restorable"
+    title = f"{report['fleet'] or 'Fleet'}: {proven} of {plural(len(rows), 'cluster')} proven restorable"
     return Page(title, 0 < proven == len(rows), notes, rows)
 
 

@@ -81,10 +81,8 @@ def stop(n: Target, *names: str) -> Command:
     limit, relist = max(n.plan.timeouts.stop, RELIST + 8), RELIST if "etcd" in names else 0
     words = [f"{name}/{PORTS[name]}" if name in PORTS else name for name in names]
     asked = (*_manifests(n), str(int(limit)), str(relist), *words)
-    stopped = "etcd" if "etcd" in names else ", ".join(names)  # the others are only kept from restarting
-    delay = ", plus any --shutdown-delay-duration" if "kube-apiserver" in names and not relist else ""
-    waits = f"{stopped} to stop (this takes half a minute if the kubelet does not help{delay}; "
-    waits += "do not restart the kubelet)"
+    stopped = "etcd" if "etcd" in names else "the pods"  # the others are only kept from restarting
+    waits = f"{stopped} to stop (can take 30 s; do not restart the kubelet)"
     return replace(script(scripts.STOP, *asked, timeout=limit + BOOT + 60 * len(names)), waits=waits)
 
 

@@ -17,6 +17,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.errors import Halted, NextStep
+from runbook.base.text import plural
 from runbook.guidance.host_facts import together
 from runbook.model.transport import LOCK
 from runbook.procedures import registry
@@ -294,7 +295,7 @@ def _differs(other: HostCopy | str, best: HostCopy) -> str:
     same = sum(1 for mine, theirs in zip(best.lines, other.lines, strict=False) if mine == theirs)
     if same < len(other.lines):
         newest = other.lines[-1]["epoch"]
-        return f"its journal differs from line {same + 1} on ({len(other.lines)} lines, epoch {newest})"
+        return f"its journal differs from line {same + 1} on ({plural(len(other.lines), 'line')}, epoch {newest})"
     if other.fault:
         return f"line {len(other.lines) + 1} of its journal is damaged ({other.fault})"
     behind = len(best.lines) - len(other.lines)

@@ -15,6 +15,7 @@ from runbook.base.errors import Halted, NextStep
 from runbook.hosts.host_argument import targets_of
 from runbook.model.command_lines import adoption
 from runbook.model.plan import OwnCheck, Paths, Plan, Ssh
+from runbook.model.states import complaint
 from runbook.model.step import Binding, Phase, Result, Step, Target
 from runbook.model.transport import ANY, NO_DIRECTORY, SUPERSEDED, Claim, RunHosts
 from runbook.model.trouble import Trouble
@@ -182,7 +183,7 @@ def _why(result: Result | None) -> str:
         return "not asked"
     if result.code == NO_DIRECTORY:
         return host_copies.GONE
-    return result.tail() or f"exit code {result.code}"
+    return complaint(result)
 
 
 def _dirs(seen: Mapping[str, Seen | Trouble], run_id: str) -> dict[str, str]:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from runbook.base.errors import Refused
+from runbook.base.text import revisions
 from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.snapshot_url import moment
 from runbook.snapshots.format.object_names import RESTLESS, matches, namespace_of
@@ -52,7 +53,7 @@ class Window:
         if self.first == self.last:
             return f"only revision {self.first}"
         times = f", from about {rfc3339(self.clock[0][1])} to {rfc3339(self.clock[-1][1])}" if self.clock else ""
-        return f"revisions {self.first} to {self.last}{times}"
+        return revisions(self.first, self.last) + times
 
 
 def window_of(keyspace: Keyspace, first: int) -> Window:

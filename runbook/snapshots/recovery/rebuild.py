@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import IO
 
 from runbook.base.errors import Refused
+from runbook.base.text import revisions
 from runbook.model.plan import Recovery
 from runbook.snapshots import changes, scratch
 from runbook.snapshots.format.bolt import Database, NotBolt
@@ -142,8 +143,8 @@ def _uncertain(keyspace: Keyspace, certain: int, last: int, drop: bool, account:
             break
         if change.revision <= last:
             keys[shown(change.key)] = None
-    saw = f"revisions {certain + 1} to {last} may or may not have been acknowledged to clients"
-    saw += f", and will be {'dropped' if drop else 'kept'}; they write {', '.join(reversed(keys))}"
+    saw = f"{revisions(certain + 1, last)} may or may not have been acknowledged to clients"
+    saw += f", and will be {'dropped' if drop else 'kept'}; written there: {', '.join(reversed(keys))}"
     other = "to keep them, remove uncertain=drop from" if drop else "to drop them, add the option uncertain=drop to"
     account.note("uncertain", saw, f"{other} spec.snapshot.from", keys=list(reversed(keys)), kept=not drop)
 

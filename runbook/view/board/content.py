@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base.clock import between
 from runbook.base.errors import RunbookError
-from runbook.base.text import duration, printable, stamp
+from runbook.base.text import duration, listed, printable, stamp
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.guidance import approved_plan, run_commands
 from runbook.guidance.findings import grouped
@@ -150,7 +150,7 @@ def _outage(report: Mapping[str, Any]) -> tuple[str, str]:
         f"{html.clock(o['from'])} to {html.clock(o['to'])} UTC" if o["to"] else f"since {html.clock(o['from'])} UTC"
         for o in outages
     ]
-    return duration(int(seconds) if running else seconds), ", ".join(times) + known
+    return duration(int(seconds) if running else seconds), f"{'in all: ' if outages[1:] else ''}{listed(times)}{known}"
 
 
 def _now(tracker: Tracker, past: Replay, engine: AtWork | None, *, over: bool) -> tuple[str, str]:
@@ -212,7 +212,11 @@ def _findings(lines: Sequence[Line]) -> list[Item]:
             severity = {"ok": Severity.OK, "warns": Severity.WARNS}.get(line.get("severity", ""), Severity.BLOCKS)
             found.setdefault(line.get("step", ""), []).append(Finding(check, host, severity, saw, do))
     groups = grouped(finding for findings in found.values() for finding in findings)
-    return [("open" if g.severity == "warns" else "bad", g.where, _prose(g.saw), _prose(g.do)) for g in groups]
+    kinds = {"warns": "open"}
+    return [
+        (kinds.get(g.severity, "bad"), listed(filter(None, g.hosts)) or "plan", _prose(g.saw), _prose(g.do))
+        for g in groups
+    ]
 
 
 def _counts(lost: Mapping[str, Any], past: Replay) -> bool:

@@ -24,7 +24,7 @@ RUNS = 10
 """Maximum number of journals to read."""
 SIMILAR = 4
 """A rate is used for snapshots up to this factor larger or smaller. Fixed costs dominate the time of a small one."""
-UNKNOWN = "no estimate: no earlier run of this plan on this machine has measured a rate"
+UNKNOWN = "unknown, because this plan has not run on this machine yet"
 
 
 @dataclass(frozen=True)

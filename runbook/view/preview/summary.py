@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from runbook.base.layout import Screen
 from runbook.base.text import columns, listed, printable, visible
 from runbook.model import data_places
 from runbook.model.step import Phase, Target
@@ -45,13 +46,8 @@ def render(
     """Return the short preview; its last line is ``digest: <64 hex>``. Parameters as for the whole preview."""
     whole = collect.gather(plan, bound, procedure)
     verdict = [*checked.lines(whole=False), ""] if checked else []
-    lines = [
-        *verdict,
-        *head(whole, note, checked),
-        "",
-        *_hosts(whole),
-        *_steps(whole),
-        "",
+    screen = Screen.current()
+    notes = [
         f"Time: {estimate}.",
         "During the outage:",
         *(f"  - {line}" for line in OUTAGE_COVERS),
@@ -61,10 +57,19 @@ def render(
         "The old data is kept until `runbook finish`. If a step fails, type `runbook resume` or `runbook rollback`.",
         "--commands shows every command. --scripts also shows every script and read-only command.",
         "",
+    ]
+    lines = [
+        *verdict,
+        *head(whole, note, checked),
+        "",
+        *(row for line in _hosts(whole) for row in screen.wrapped(line)),
+        *_steps(whole, screen),
+        "",
+        *(row for line in notes for row in screen.wrapped(line)),
         *(checked.last_lines() if checked else []),
         f"digest: {collect.digest(whole)}",
     ]
-    if len(lines) > PAGE:  # findings are never left out
+    if len(lines) > PAGE and not screen.columns:  # findings are never left out; wrapped text needs its paragraphs
         lines = [line for line in lines if line]
     return visible("\n".join(lines))
 
@@ -81,18 +86,20 @@ def _hosts(whole: RunOutline) -> list[str]:
     return [*columns([tuple(map(printable, row)) for row in rows], "  "), *missing, *moves]
 
 
-def _steps(whole: RunOutline) -> Iterator[str]:
+def _steps(whole: RunOutline, screen: Screen) -> Iterator[str]:
     rows = [
         (f"{number:2}", s.step.name(), _on(whole, s), s.step.effect() if s.hosts else "nothing", _undo(s))
         for number, s in enumerate(whole.steps, start=1)
     ]
-    heading, *lines = columns([("", "step", "on", "what changes", "undo"), *rows], "  ")
+    heading, *lines = screen.table([("", "step", "on", "what changes", "undo"), *rows], "  ")
     before: Phase | None = None
     for s, line in zip(whole.steps, lines, strict=True):
         if s.step.phase is not before:
             phase = f"  {PHASES[s.step.phase]}"
-            yield from ("", heading, phase) if before is None else (f"{phase}  {BARRIER}",)
-        yield line
+            both = [f"{phase}  {BARRIER}"]
+            barred = both if screen.rows(both) == 1 else [f"  {BARRIER}", phase]
+            yield from ("", *heading, phase) if before is None else barred
+        yield from line
         before = s.step.phase
 
 

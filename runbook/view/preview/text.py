@@ -7,7 +7,8 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 from runbook import __version__
-from runbook.base.text import columns, duration, printable, visible
+from runbook.base.layout import Screen
+from runbook.base.text import columns, duration, plural, printable, visible
 from runbook.model.step import Action, Command, Irreversible, Phase, Probe
 from runbook.model.webhook import EVENTS
 from runbook.view.preview import collect as outlook
@@ -115,17 +116,18 @@ def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
         *(("webhook", _webhook(webhook)) for webhook in plan.notify),
         ("program", f"runbook {__version__}"),
     ]
-    count, absent = f"{len(plan.nodes)} host{'s' if len(plan.nodes) > 1 else ''}", whole.bound.absent
+    count, absent = plural(len(plan.nodes), "host"), whole.bound.absent
     if absent:
         count = f"{len(plan.nodes) - len(absent)} of {count}, without {', '.join(absent)}"
     asked = "No host was contacted, and nothing was changed"
     if checked:
         asked = "The hosts were asked, and nothing was changed" if checked.asked else asked
         asked += f": {checked.counted}"
+    screen = Screen.current()
     return [
-        f"PREVIEW: restore etcd from a snapshot on {count}. {asked}.",
+        *screen.wrapped(f"PREVIEW: restore etcd from a snapshot on {count}. {asked}."),
         "",
-        *columns(rows, "  "),
+        *(line for label, said in rows for line in screen.labelled(f"  {label}", said, 12)),
     ]
 
 

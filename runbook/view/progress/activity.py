@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from runbook.base.clock import between
+from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.text import duration, size, so_far
 from runbook.guidance import explanation, run_commands
 from runbook.hosts.traffic import SILENT, Upload, silence, uploads
@@ -103,15 +104,12 @@ def sending(files: Mapping[str, Upload]) -> str:
     return f"{said}; slowest: {slowest}" if len(files) > 1 else f"{said}, {'on' if one.on_host else 'to'} {slowest}"
 
 
-def if_interrupted(past: Replay, run: str) -> list[str]:
+def if_interrupted(past: Replay, run: str, screen: Screen = UNLIMITED) -> list[str]:
     """Return what Ctrl-C would do now: its effect, then the next commands, each with a note."""
     if past.state in ("planned", "preparing", "outage", "verifying"):  # as the command itself would journal it
         now = {"seq": 0, "epoch": 0, "at": past.known_until.isoformat()}
         halted = {**now, "event": "state", "from": past.state, "to": "halted", "why": "interrupted"}
         past = replay_by(past.roles, [*past.lines, halted])
-    steps = [f"{step.command}{f'   # {step.note}' if step.note else ''}" for step in run_commands.advice(past, run)]
-    return [
-        "Ctrl-C stops this command now; commands already started on the hosts keep running",
-        *explanation.statements(past),
-        *steps[:2],
-    ]
+    effect = ["Ctrl-C stops this command now; commands already started on the hosts keep running"]
+    said = [line for text in (*effect, *explanation.statements(past)) for line in screen.wrapped(text, rest="  ")]
+    return [*said, *screen.commands(run_commands.advice(past, run)[:2])]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
-from runbook.base.text import duration
+from runbook.base.text import duration, plural
 from runbook.guidance.outage import outage
 from runbook.runs.journal import now
 from runbook.runs.run_state import Replay
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from runbook.runs.journal import Line
 
 
-PATIENCE = 15.0
+PATIENCE = 10.0
 """Seconds of silence after which ``Plain`` prints the reason for the wait."""
 
 
@@ -59,7 +59,7 @@ def dropped(count: int) -> dict[str, Any]:
 
 def not_shown(count: int) -> str:
     """Return the message about dropped lines."""
-    return f"{count} lines were dropped here, because nothing read this output in time; the journal has all events"
+    return f"dropped {plural(count, 'line')} here, because nothing read this output in time; the journal has all events"
 
 
 def ending(error: RunbookError | None, past: Replay, seconds: float) -> str:

@@ -16,6 +16,7 @@ from rich.live import Live as RichLive
 from rich.text import Text
 
 from runbook.base.clock import SteadyTime, between
+from runbook.base.layout import Screen
 from runbook.base.text import duration, printable, utc, visible
 from runbook.view.progress.activity import activity, if_interrupted, phase
 from runbook.view.progress.keys import Keys
@@ -168,21 +169,24 @@ class Live:
         if past.in_outage:
             known = ", as far as this machine knows" if past.outdated else ""
             what = phase(board)
+            this = between(past.outages[-1][0], past.known_until if past.superseded_at else now)
             said = [
-                f"OUTAGE {duration(round(past.outage_seconds(now)))}{known}",
+                f"OUTAGE {duration(round(this))}{known}",
                 *([what] if what != "restoring" else []),
             ]
         elif past.outages:
-            said.append(f"the API was down for {duration(past.outage_seconds(now))}")
+            said.append(
+                f"the API was down for {duration(past.outage_seconds(now))}{' in all' if past.outages[1:] else ''}"
+            )
         return " · ".join([*said, *([doing] if (doing := printable(activity(board, now))) else [])])
 
     def _below(self, board: Tracker, width: int, room: int) -> list[Text]:
         """Return the effect of Ctrl-C, or a hint at the key that shows it."""
         if not self.helps:
             return [Text(HINT, style="dim", no_wrap=True, overflow="ellipsis")] if self.listens and room > 8 else []
-        texts = [visible(text) for text in if_interrupted(board.past, self.run)]
-        said = [line for text in texts for line in _wrapped(text, width, room, "  ", "cyan")]
-        return said[: max(1, room)]
+        screen = Screen(width)
+        lines = if_interrupted(board.past, self.run, screen)
+        return [Text(visible(line), style="cyan", overflow="fold") for line in screen.shortened(lines, room, "…")]
 
     def _time(self, row: Row) -> str:
         if row.began is None:
@@ -194,8 +198,8 @@ class Live:
         began = f"+{timer(between(self.began, self.time.now()))} "
         style = next((style for sign, style in SIGNS.items() if text.lstrip().startswith(sign)), "")
         with self._drawing, contextlib.suppress(Exception):
-            for line in _wrapped(began + text, self.console.size.width, 99, " " * (len(began) + 2), style):
-                self.console.print(line)
+            for line in Screen(self.console.size.width).wrapped(began + text, rest=" " * (len(began) + 2)):
+                self.console.print(Text(line, style=style), soft_wrap=True)
 
 
 def _wrapped(text: str, width: int, most: int, indent: str = "", style: str = "") -> list[Text]:

@@ -9,6 +9,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, TextIO
 
 from runbook.base.clock import SteadyTime, between
+from runbook.base.layout import Screen
 from runbook.base.text import duration, listed, printable, utc
 from runbook.model.states import FINISHED
 from runbook.runs.run_state import Replay
@@ -122,7 +123,7 @@ class Plain:
             doing = printable(activity(self.board, now))
             if row is None or not doing:
                 return
-            since = f"{duration(round(between(row.began, now)))} so far" if row.began else "not started"
+            since = duration(round(between(row.began, now))) if row.began else "not started"
             self._say(f"{self.board.label(row)} … {since}, {doing}")
 
     def look(self, now: datetime) -> None:
@@ -149,5 +150,6 @@ class Plain:
             down = f" [API down {timer(between(past.outage_from, now))}]"
         self.spoke = now
         with contextlib.suppress(OSError, ValueError):
-            self.stream.write(f"+{timer(between(self.began, now))}{down} {text}\n")
+            lines = Screen.current().wrapped(text, f"+{timer(between(self.began, now))}{down} ", " " * 9)
+            self.stream.write("".join(f"{line}\n" for line in lines))
             self.stream.flush()

@@ -93,7 +93,7 @@ def objections(row: Row, saw: Mapping[str, str]) -> list[str]:
         for host, said in saw.items():
             kind, _, why = str(said).partition(": ")
             if kind == verdict:
-                new = why.removesuffix(row.said.get(host, "")).rstrip("; ")
+                new = why.replace(row.said.get(host, ""), "", 1).strip("; ")
                 reasons += [] if why and not new else [(host, new or "not done")]
         lines += [f"  {mark} {sentence}" for sentence in together(reasons)]
     return lines

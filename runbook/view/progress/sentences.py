@@ -76,8 +76,7 @@ def of_findings(found: Sequence[Finding], *, brief: bool) -> list[str]:
         return []
     groups = [g for g in grouped(found) if g.severity == "warns" or not brief]
     return [f"  {line}" for line in well(found)] + [
-        f"  ! {g.where}: {g.saw}{f' → {g.do}' if g.do else ''}" if g.severity == "warns" else f"  ✗ {g.where}: {g.saw}"
-        for g in groups
+        f"  ! {g.said}{f' → {g.do}' if g.do else ''}" if g.severity == "warns" else f"  ✗ {g.said}" for g in groups
     ]
 
 

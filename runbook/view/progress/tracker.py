@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from runbook.base.clock import between
-from runbook.base.text import duration, printable
+from runbook.base.text import clipped, duration, listed, printable
+from runbook.checks.runner import awaited
 from runbook.guidance import explanation
 from runbook.guidance.host_facts import together
 from runbook.model.finding import Finding, Severity
@@ -33,6 +34,8 @@ if TYPE_CHECKING:
 
 _SLOW = 10.0
 """Seconds from which on a single command gets a message."""
+PHRASE, ANSWER = 80, 60
+"""Maximum characters of the reason for a wait, and of a host's answer in it, which else names the condition."""
 
 
 class Tracker:
@@ -57,8 +60,10 @@ class Tracker:
         self.lines: list[Line] = []
         self.open: dict[str, Line] = {}
         """The ``begin`` lines of running commands, by host."""
-        self.lacking: dict[str, str] = {}
-        """The last unmet condition on each host: the reason for a wait."""
+        self.lacking: dict[str, tuple[str, str]] = {}
+        """The last unmet condition on each host, and what was seen instead: the reason for a wait."""
+        self.met: set[tuple[str, str]] = set()
+        """The hosts and conditions of the current step that are met."""
         self.lost: dict[str, datetime] = {}
         """Hosts that stopped answering during a command, and since when."""
         self.joining = ""
@@ -128,23 +133,32 @@ class Tracker:
             if question.ask == command:
                 view = judge(question, result)
                 self.lacking.pop(host, None)
-                if view.verdict is not Verdict.YES:
-                    self.lacking[host] = view.saw or f"waiting until: {question.says}"
+                if view.verdict is Verdict.YES:
+                    self.met.add((host, question.says))
+                else:
+                    self.met.discard((host, question.says))
+                    self.lacking[host] = question.says, view.saw
+                    return
 
     def waiting_for(self) -> str:
-        """Return the reason for the wait: a running command, an unmet condition, or the expected result."""
+        """Return the reason for the wait in one short phrase: a command, a check, or the first unmet condition."""
         row = self.current()
         if row and self.open:
-            return "; ".join(together((host, waits(row, begin) or row.work) for host, begin in self.open.items()))
-        if row and row.step.checks and (fetched := coming()):
-            return fetched
+            return _first({host: f": {waits(row, begin) or row.work}" for host, begin in self.open.items()})
+        if row and row.step.checks:
+            return clipped(coming() or awaited() or "the results of the checks", PHRASE)
         if self.lacking:
-            return "; ".join(together(self.lacking.items()))
+            return _first(
+                {
+                    host: f": {saw}" if 0 < len(saw) <= ANSWER else f" until: {says}"
+                    for host, (says, saw) in self.lacking.items()
+                }
+            )
         if row is None:
             return ""
         open_ = [n for n in row.targets if row.marks.get(n.name) not in (Mark.DONE, Mark.ABSENT)] or list(row.targets)
-        probes = dict.fromkeys((row.step.undone(n) if row.state == "UNDOING" else row.step.done(n)).says for n in open_)
-        return f"{', '.join(n.name for n in open_)} until: {' / '.join(p for p in probes if p) or 'the checks pass'}"
+        unmet = {n.name: [q.says for q in row.asks(n).questions if (n.name, q.says) not in self.met] for n in open_}
+        return _first({host: f" until: {says[0]}" for host, says in unmet.items() if says})
 
     def label(self, row: Row) -> str:
         """Return the step's number and the number of steps."""
@@ -219,9 +233,12 @@ class Tracker:
             if code != 0 and not line.get("optional"):
                 row.marks[host] = Mark.UNKNOWN if code is None else Mark.NO
         action = _short(begun.get("action", "")) if begun else "a command"
-        said = f": {line['said']}" if line.get("said") else ""
+        why = str(line.get("cause") or line.get("said", ""))
+        said = f": {why}" if why else ""
         if code != 0 and row:
-            row.said[host] = str(line.get("said", ""))
+            row.said[host] = why
+        if line.get("cause"):
+            return [f"  {'!' if line.get('optional') else '?' if code is None else '✗'} {host}{said}"]
         if code is None:
             return [f"  ? {host}: result unknown{said} ({action})"]
         if line.get("optional"):
@@ -235,7 +252,7 @@ class Tracker:
         row = self.rows.get(line["step"])
         if row is None:
             return [f"{line['step']}: {line['from']} → {line['to']}"]
-        row.state, self.lacking, self.joining = line["to"], {}, line.get("joining", "")
+        row.state, self.lacking, self.met, self.joining = line["to"], {}, set(), line.get("joining", "")
         saw: Mapping[str, str] = line.get("saw") or {}
         self._mark(row, saw, line.get("joining", ""))
         if row.state in ("ACTING", "UNDOING"):
@@ -353,6 +370,21 @@ class Tracker:
         plain = ("seq", "at", "epoch", "event", *MECHANICS)
         said = line.get("text") or ", ".join(f"{k}: {v}" for k, v in line.items() if k not in plain)
         return [f"{line['event']}: {said}"]
+
+
+def _first(reasons: Mapping[str, str]) -> str:
+    """Return the first host's reason for a wait, after the hosts that share it. Other hosts are only named."""
+    if not reasons:
+        return ""
+    first = next(iter(reasons.values()))
+    same, others = ([host for host, reason in reasons.items() if (reason == first) is kind] for kind in (True, False))
+    also = f"; also for {_some(others)}" if others else ""
+    return clipped(printable(_some(same) + first), PHRASE - len(also)) + also
+
+
+def _some(hosts: Sequence[str]) -> str:
+    many = hosts[1:] and len(listed(hosts)) > PHRASE // 3
+    return f"{hosts[0]} and {len(hosts) - 1} more" if many else listed(hosts)
 
 
 def _indented(sentence: str) -> str:

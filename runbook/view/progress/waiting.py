@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import TextIO
 
+from runbook.base.layout import Screen
 from runbook.base.terminal import is_terminal
 from runbook.base.text import printable
 from runbook.snapshots.format.reader import coming
@@ -38,9 +39,7 @@ def told(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[None
 
 
 def busy(stream: TextIO, doing: str) -> contextlib.AbstractContextManager[None]:
-    """Like :func:`told`. A terminal is never silent: without other news, it shows ``doing`` and the seconds so far."""
-    if not is_terminal(stream):
-        return told(stream)
+    """Like :func:`told`, but never silent: without other news, it shows ``doing`` and the seconds so far."""
     began = time.monotonic()
     return told(stream, lambda: _reading() or f"{doing}, {time.monotonic() - began:.0f} s")
 
@@ -48,7 +47,8 @@ def busy(stream: TextIO, doing: str) -> contextlib.AbstractContextManager[None]:
 def say(stream: TextIO, text: str) -> None:
     """Print one line that stays, even during such messages. Write errors are ignored."""
     with contextlib.suppress(OSError, ValueError):
-        stream.write(f"{CLEAR if is_terminal(stream) else ''}{printable(text)}\n")
+        lines = Screen.current().wrapped(printable(text), rest="  ")
+        stream.write((CLEAR if is_terminal(stream) else "") + "".join(f"{line}\n" for line in lines))
         stream.flush()
 
 
@@ -66,7 +66,7 @@ def _tell(stream: TextIO, over: threading.Event, says: Callable[[], str]) -> Non
         while True:
             text = printable(says())
             if drawn:
-                stream.write(f"{CLEAR}{text}")
+                stream.write(f"{CLEAR}{Screen.current().cut(text)}")  # a second row could not be cleared
             elif text and time.monotonic() - spoke >= EVERY:
                 spoke = time.monotonic()
                 stream.write(f"{text}\n")

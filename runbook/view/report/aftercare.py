@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Iterator, Mapping
 from shlex import quote
 from typing import TYPE_CHECKING, Any
@@ -29,7 +28,7 @@ if TYPE_CHECKING:
 
 LASTING = {reference(check.id()) for check in (Members, Peers)}
 """Checks for members outside the plan. Their advice also holds after the restore."""
-WIDTH, INDENT = 100, 15
+INDENT = 15
 """Of the text at the end of a command; the indent is that of ``What it means:``."""
 
 
@@ -110,7 +109,7 @@ def warnings(past: Replay) -> list[dict[str, str]]:
 
 def warning(found: Mapping[str, str]) -> str:
     """Return one of :func:`warnings` as text, without advice that was for before the restore."""
-    said = f"{found['on'] or 'plan'}: {found['saw']}"
+    said = f"{found['on']}: {found['saw']}" if found["on"] else found["saw"]
     if found["seen"] == "before":
         lasts = f"; do: {found['do']}" if found["reference"] in LASTING else ""
         return f"{said} (seen before the restore){lasts}"
@@ -141,8 +140,7 @@ def text(past: Replay, plan: Plan | None) -> list[str]:
 
 
 def _wrapped(label: str, said: str) -> list[str]:
-    first, others = f"{label:{INDENT}}", " " * (INDENT + 3 * said[:1].isdigit())
-    return textwrap.wrap(said, WIDTH, initial_indent=first, subsequent_indent=others, break_on_hyphens=False)
+    return Screen.current().labelled(label, said)
 
 
 def _kept(found: Mapping[str, Any], past: Replay, plan: Plan | None) -> str:

@@ -56,9 +56,10 @@ def test_a_note_stands_above_its_whole_command():
         "  # continues the run, once m3",
         "  # answers",
         f"  {steps[0].command}",
+        "",
         "  ls a\\nreboot",
     ]
-    assert NARROW.rows(NARROW.commands(steps)) == 5
+    assert NARROW.rows(NARROW.commands(steps)) == 6
 
 
 def test_a_pipe_is_not_wrapped():

@@ -31,8 +31,8 @@ def test_a_checked_preview_fits_on_a_page(desk: Desk) -> None:
 @pytest.mark.slow
 def test_a_refusal_is_short_and_has_the_way_out(desk: Desk) -> None:
     for found in (FULL, *dead("m3")):
-        assert lines(desk, [found], "run", "--yes", code=3) <= 8
-        assert lines(desk, [*USUAL, found], "run", "--yes", code=3) <= 9, "all warnings share one line"
+        assert lines(desk, [found], "run", "--yes", code=3) <= 11
+        assert lines(desk, [*USUAL, found], "run", "--yes", code=3) <= 12, "all warnings share one line"
     assert ways_out(desk, "--without m3", "m3") == ways_out(desk, "survivors.yaml", "m2", "m3") == "3 of 3"
 
 

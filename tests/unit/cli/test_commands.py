@@ -18,6 +18,7 @@ from runbook.base.errors import LABELS
 from runbook.guidance import explanation, foreign_lock, host_facts, next_steps, preconditions, run_commands
 from runbook.hosts import connecting
 from runbook.model.finding import Finding, Severity
+from runbook.model.host_fault import MAKE_ROOM
 from runbook.model.step import Binding
 from runbook.model.transport import LOCK
 from runbook.procedures.replay import replay_run
@@ -25,6 +26,7 @@ from runbook.runs import directory as runs
 from runbook.runs.signing import MECHANICS, Key
 from tests.fake.desk import Desk, Typed
 from tests.fake.hosts import Fuse
+from tests.support.errors import next_steps as next_commands
 from tests.support.golden import golden
 from tests.support.journal_chain import chained
 from tests.support.patching import everywhere
@@ -193,7 +195,7 @@ def test_a_run_that_failed_while_preparing_says_that_it_tidied_up(desk: Desk) ->
     typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
     golden(lines_with(typed.err, LABELS[0]))
     assert "m3: " in typed.err
-    assert "no space left" in typed.err
+    assert MAKE_ROOM in typed.err
 
 
 # preview --check.
@@ -210,13 +212,13 @@ def test_the_verdict_comes_first(desk: Desk) -> None:
     assert lines[-1].startswith("digest: ")
     golden(lines_with(typed.out, "PREVIEW: "), typed.err.splitlines()[0])
     verdict = typed.out.partition("PREVIEW: ")[0]
-    assert re.search(r"\n1 [a-z ]+ \(m1, m2\), 1 \w+ \(plan\)\n", verdict)
+    assert re.search(r"\n1 [a-z ]+ \(m1, m2\), 1 \w+; ", verdict)
     assert [line.partition("   # ")[0] for line in typed.next] == [f"runbook preview --check {desk.quoted}"]
 
 
 def test_a_check_that_finds_nothing_says_what_to_type(desk: Desk) -> None:
     lines = desk.type("preview", str(desk.plan_path), "--check").out.splitlines()
-    assert f"Type next:     runbook run {desk.quoted}" in lines
+    assert Typed(0, "\n".join(lines), "").next == [f"runbook run {desk.quoted}"]
 
 
 def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(desk: Desk) -> None:
@@ -576,7 +578,9 @@ def test_what_to_type_after_success_says_what_it_does(desk: Desk) -> None:
     typed = desk.type("run", str(desk.plan_path), "--yes")
     run = runs.all_runs()[0].id
     assert typed.out.splitlines()[0].startswith(f"{run}: complete")
-    assert {f"runbook finish {run}", f"runbook rollback {run} --discard-writes"} <= set(re.split(r"\s{2,}", typed.out))
+    assert {f"runbook finish {run}", f"runbook rollback {run} --discard-writes"} <= {
+        step.command for step in next_commands(typed.out)
+    }
     steady_golden(typed.out.partition(LABELS[-1])[2])
 
 

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import gzip
-import re
 from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
-from runbook.base.errors import NOTE
 from runbook.cli.main import cli
 from runbook.model.plan import Place
 from runbook.snapshots.stores.base import Entry, StoreTrouble
 from runbook.snapshots.stores.files import Files
+from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with
@@ -53,8 +52,8 @@ def test_what_is_typed_next_reaches_the_same_store(
     everywhere(monkeypatch, "runbook.backup.arguments.open_store", opened)
     options = ["--endpoint", "https://minio.internal:9000", "--region", "eu"]
     done = CliRunner().invoke(cli, ["snapshot", *words, *options])
-    (typed,) = re.findall(r"Type next: +(.*)", done.stderr)
-    assert typed.partition(NOTE)[0].strip() == f"runbook snapshot list s3://bucket/x {' '.join(options)}"
+    (typed,) = next_steps(done.stderr)
+    assert typed.command == f"runbook snapshot list s3://bucket/x {' '.join(options)}"
 
 
 @pytest.mark.parametrize(("packed", "code"), [(False, 0), (True, 3)])

@@ -141,7 +141,7 @@ def test_it_is_private_and_has_a_name_by_itself(desk: Desk) -> None:
     assert typed.out.startswith(f"{made.name}: ")
     assert all(name.startswith(f"{made.name.removesuffix('.tar.zst')}/") for name in unpacked(made))
     next_ = f"tar --zstd -xOf {made.name} {made.name.removesuffix('.tar.zst')}/README.txt"
-    assert f" {next_}   # " in typed.out.splitlines()[-1]
+    assert typed.out.splitlines()[-1] == f"  {next_}"
     assert left_over(desk) == [made.name]
 
 

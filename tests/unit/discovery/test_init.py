@@ -17,7 +17,6 @@ import pytest
 import yaml
 from click.testing import CliRunner
 
-from runbook.base.errors import NOTE
 from runbook.cli.main import cli
 from runbook.discovery.plan_writer import render
 from runbook.hosts.upload import SourceTrouble
@@ -26,6 +25,7 @@ from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
 from tests.support.discovered_hosts import Machine, Machines, cluster
+from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB
 from tests.support.patching import everywhere
@@ -147,8 +147,8 @@ def test_the_plan_goes_to_a_file_once(desk: Desk) -> None:
     desk.asked = []
     again = desk.init(*ALL, "-o", "plan.yaml", code=2)
     golden(again.stderr)
-    assert "Type next:     runbook init --host root@10.0.1.10 --host" in again.stderr
-    assert "-o plan.yaml --force   # " in again.stderr
+    assert next_steps(again.stderr)[0].startswith("runbook init --host root@10.0.1.10 --host")
+    assert any("-o plan.yaml --force   # " in step for step in next_steps(again.stderr))
     assert (desk.asked, desk.out.read_text()) == ([], before)
     desk.init(*ALL, "-o", "plan.yaml", "--force")
     assert planfile.load(desk.out).snapshot.source != "file://" + str(desk.home / "etcd.db")
@@ -166,7 +166,7 @@ def test_a_file_that_comes_meanwhile_is_not_written_over(desk: Desk, monkeypatch
     done = desk.init(*ALL, "-o", "plan.yaml", code=2)
     golden(done.stderr)
     assert "kind: EtcdRestore" in done.stdout, "the hosts may not answer a second time"
-    assert "-o plan-2.yaml   # " in done.stderr
+    assert any("-o plan-2.yaml   # " in step for step in next_steps(done.stderr))
     assert desk.out.read_text() == "another's"
 
 
@@ -189,7 +189,7 @@ def test_a_directory_that_may_not_be_written_is_told_before_a_host_is_asked(
     monkeypatch.setattr("os.access", lambda path, mode: Path(path) != desk.home and access(path, mode))
     told = desk.init(*ALL, "-o", "plan.yaml", code=2).stderr
     golden(told)
-    assert f"Type next:     ls -ld {desk.home}; df -h {desk.home}" in told
+    assert next_steps(told)[0].command == f"ls -ld {desk.home}; df -h {desk.home}"
     assert "-o FILE" in told
     assert desk.asked == []
 
@@ -226,7 +226,7 @@ def test_a_dead_host_may_be_left_out(desk: Desk) -> None:
     for m in desk.machines:
         m.living = ("m1", "m2")
     done = desk.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml")
-    assert "Type next:     runbook preview --check plan.yaml --without m3" in done.stdout
+    assert next_steps(done.stdout)[0].command == "runbook preview --check plan.yaml --without m3"
     assert "runbook run plan.yaml --without m3" in done.stdout
     assert "warning: m3 (10.0.1.12) " in done.stderr
     golden(done.stderr)
@@ -280,7 +280,7 @@ def test_a_snapshot_that_is_not_on_that_host(desk: Desk, stat: str, folder: str)
     golden(done.stderr)
     assert ": host://m2/opt/backup/etcd.db" in done.stderr
     login = f"-i {desk.key} -o UserKnownHostsFile={desk.known}"
-    assert f"Type next:     ssh {login} root@10.0.1.10 ls -l {folder}   " in done.stderr
+    assert next_steps(done.stderr)[0].command == f"ssh {login} root@10.0.1.10 ls -l {folder}"
     assert "--snapshot host://m2/opt/backup/etcd.db -o plan.yaml" in done.stderr
     assert not desk.out.exists()
 
@@ -407,7 +407,7 @@ def test_what_hosts_say_and_no_plan_can_hold(desk: Desk) -> None:
     assert "spec.nodes[1].name" in done.stderr
     assert not desk.out.exists()
     known = f"--identity-file {desk.key} --known-hosts-file {desk.known} -o plan.yaml --force"
-    assert f"Type next:     runbook init {' '.join(ALL)} {known}   # " in done.stderr
+    assert next_steps(done.stderr)[0].startswith(f"runbook init {' '.join(ALL)} {known}   # ")
 
 
 @pytest.mark.parametrize("change", [("host: 10.0.1.11", "host: 10.0.1.99"), ("10.0.1.11:2380", "10.0.1.99:2380")])
@@ -424,13 +424,13 @@ def test_a_plan_that_differs_from_the_answers_is_not_written(
 def test_a_manifest_that_lies_aside_is_put_back_by_the_next_command(desk: Desk) -> None:
     aside = base64.b64encode((desk.machines[0].files.pop("etcd.yaml") or "").encode()).decode()
     desk.machines[0].more = ["stray /root/aside/etcd.yaml", f"stray-text {aside}"]
-    told = desk.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml").stdout.partition("Type next:")[2]
-    first = told.splitlines()[0]
+    told = desk.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml").stdout
+    first = next_steps(told)[0]
     assert " root@10.0.1.10 " in first
     assert (
         "/root/aside/etcd.yaml /etc/kubernetes/manifests/.etcd.yaml.part /etc/kubernetes/manifests/etcd.yaml" in first
     )
-    assert told.index(first) < told.index("runbook preview --check plan.yaml")
+    assert told.index(first.command) < told.index("runbook preview --check plan.yaml")
 
 
 @pytest.mark.parametrize(
@@ -495,7 +495,7 @@ def test_bad_usage_ends_with_what_it_means_and_what_to_type(desk: Desk, args: li
     words = [w.replace("{home}", str(desk.home)) for w in args]
     told = CliRunner().invoke(cli, ["init", *words, *files]).stderr
     golden(told.partition("Type next:")[0])
-    typed = told.partition("\nType next:     ")[2].splitlines()[0].partition(NOTE)[0].rstrip()
+    typed = next_steps(told)[0].command
     assert typed == next_.format(home=desk.home, all=" ".join(ALL))
 
 

@@ -15,6 +15,7 @@ from runbook.engine.executor import FRESH, Executor, KnownNotDone
 from runbook.guidance import host_facts
 from runbook.guidance.host_facts import told_by
 from runbook.model.finding import Finding, Severity
+from runbook.model.host_fault import MAKE_ROOM
 from runbook.model.step import Result, Step, Target
 from runbook.model.transport import LOCK, Copy, Witness
 from runbook.procedures.replay import replay
@@ -106,7 +107,8 @@ def test_a_failed_preparation_is_undone() -> None:
     before = life.tree()
     life.session("forward")
     error = told(life, Refused, 3)
-    assert "no space left on device" in str(error)
+    assert error.message.startswith("m3: ")
+    assert MAKE_ROOM in error.message
     assert life.tree() == before
     assert replay(life.lines).state == "rolled-back"
     assert replay(life.lines).closed

@@ -34,6 +34,7 @@ from runbook.restore.adopt.host_copies import PLAN, SETTINGS, AdoptRequest, Clai
 from runbook.runs import directory as runs
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import JOURNAL
+from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
 from tests.support.patching import everywhere
@@ -699,7 +700,7 @@ def test_what_to_type_next_has_all_that_was_typed(
     def next_(*more: str, code: int = 2) -> list[str]:
         done = typed(*given, *more)
         assert done.exit_code == code, done.output
-        return [" ".join(line.split()) for line in done.stderr.partition("Type next:")[2].splitlines()]
+        return [" ".join(line.split()) for line in next_steps(done.stderr)]
 
     place.silent = set(HOSTS)
     (step,) = next_(code=4)

@@ -10,6 +10,7 @@ import pytest
 
 from runbook.model.finding import Finding, Severity
 from tests.fake.desk import Desk
+from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with
@@ -102,7 +103,7 @@ def test_the_checks_ask_only_those_that_take_part(desk: Desk) -> None:
     everywhere(desk.patch, "runbook.checks.runner.inspect", inspect)
     lines = desk.type("preview", str(desk.plan_path), "--check", "--without", "m3").out.splitlines()
     assert asked == ["m1", "m2"]
-    assert f"Type next:     runbook run {desk.quoted} --without m3" in lines
+    assert next_steps("\n".join(lines)) == [f"runbook run {desk.quoted} --without m3"]
 
 
 def test_what_is_in_the_way_is_looked_at_again_without_the_node(desk: Desk) -> None:

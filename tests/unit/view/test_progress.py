@@ -184,7 +184,7 @@ def test_a_long_silence_is_broken_by_what_is_waited_for() -> None:
         view.tick(began + timedelta(seconds=10))
         assert len(out.getvalue()) == said
         view.tick(began + timedelta(seconds=42))
-        assert re.search(r"\[ 9/15\] … 42 s .* m2: ", out.getvalue())
+        assert re.search(r"\[ 9/15\] … 42 s, .* m2: ", out.getvalue())
         view(line("end", step="SwapData", host="m2", key="k.0", code=0))
         view.tick(began + timedelta(seconds=60))
         golden(unclocked(out.getvalue()[said:]))
@@ -215,7 +215,7 @@ def test_a_wait_says_what_is_lacking() -> None:
         view.answered("m3", ss.ask, Result(None, err="no answer within 10s; check it"))
         view.answered("m9", ss.ask, Result(0, ""))
         said = ended(view, out, began, 42)
-        assert re.search(r"42 s .* m2: .* 2379; m3: no answer within 10s; check it", said)
+        assert re.search(r"42 s, .* m2: .* 2379; .* m3\n", said)
         view.answered("m2", ss.ask, Result(0, "LISTEN 0 4096 *:2379 *:*"))
         view.answered("m3", ss.ask, Result(0, ""))
         golden(unclocked(said + ended(view, out, began, 84)))
@@ -236,7 +236,7 @@ def test_a_stop_says_why_it_waits() -> None:
         for node in plan(3).nodes:
             action = words(StopApiServers().do(Target(plan(3), Binding(RUN), node))[-1])
             view(line("begin", step="StopApiServers", host=node.name, key="StopApiServers.do.1.9.1", action=action))
-        gone = "kube-apiserver, kube-controller-manager, kube-scheduler "
+        gone = StopApiServers().do(Target(plan(3), Binding(RUN), node))[-1].waits
         said = ended(view, out, began, 42)
         assert f" m1, m2, m3: {gone}" in said
         view(line("end", step="StopApiServers", host="m1", key="k.0", code=0))
@@ -333,7 +333,7 @@ def test_equal_findings_are_one_line_and_a_refusal_is_called_so() -> None:
     ]
     text = plain(lines)
     assert text.count("swap is on") == 1
-    assert "✓ plan: 9 keys" in text
+    assert "✓ 9 keys" in text
     assert "! m1, m2, m3: swap is on → swapoff -a" in text
     steady_golden(text.splitlines()[-1])
     assert "rolling-back" not in text, "only checks ran"
@@ -457,7 +457,7 @@ def test_the_first_checks_wait_for_a_snapshot_that_comes_over(monkeypatch: pytes
         began = datetime.now(UTC)
         view(step("ACTING", step=PROCEDURE.steps[0].id(), at=began.isoformat()))
         view.tick(began + timedelta(seconds=20))
-        assert re.search(r"\[ 1/15\] … 20 s .* the snapshot on m1: 120 of 500 MiB\n", out.getvalue())
+        assert re.search(r"\[ 1/15\] … 20 s, .* the snapshot on m1: 120 of 500 MiB\n", out.getvalue())
         view(step("DONE", step=PROCEDURE.steps[0].id(), at=began.isoformat()))
         view(step("ACTING", at=began.isoformat()))
         view.tick(began + timedelta(seconds=60))

@@ -1,0 +1,40 @@
+"""The output of a failed program, without what only its developers can read. Pure.
+
+etcd's tools log through zap, as JSON or as columns with tabs, and add Go's stack traces. Their reason for a failure is
+one short line among these.
+"""
+
+from __future__ import annotations
+
+import re
+
+_LEVEL = "debug|info|warn|error|d?panic|fatal"
+_COLUMNS = re.compile(rf"\S+\t(?P<level>{_LEVEL})\t(?:\S+\t)*?\S+\.go:\d+\t(?P<msg>[^\t]*)")
+_JSON = re.compile(rf'\{{"level":"(?P<level>{_LEVEL})".*?"msg":"(?P<msg>(?:[^"\\]|\\.)*)"')
+_ERROR = re.compile(r'"error": ?"((?:[^"\\]|\\.)*)"')
+_FRAME = re.compile(r"\s+\S+\.(?:go|s):\d+(?: .*)?")
+_GOROUTINE = re.compile(r"goroutine \d+ .*\]:")
+
+
+def readable(lines: list[str]) -> list[str]:
+    """Return the lines without stack traces and routine log entries, and other entries as ``message: error``.
+
+    If nothing else is left, return the routine entries: they show how far the program got.
+    """
+    frames = {at for at, line in enumerate(lines) if _FRAME.fullmatch(line)}
+    kept = [
+        _entry(line)
+        for at, line in enumerate(lines)
+        if line.strip() and not {at, at + 1} & frames and not _GOROUTINE.fullmatch(line)  # a function precedes its file
+    ]
+    return [text for text, routine in kept if not routine] or [text for text, _ in kept]
+
+
+def _entry(line: str) -> tuple[str, bool]:
+    """Return the line's text, and whether it is a routine log entry."""
+    found = _COLUMNS.match(line) or _JSON.match(line)
+    if not found:
+        return line, False
+    error = _ERROR.search(line)
+    text = f"{found['msg']}: {error[1]}" if error else found["msg"]
+    return text.replace('\\"', '"'), found["level"] in ("debug", "info")

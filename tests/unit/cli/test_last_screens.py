@@ -1,0 +1,144 @@
+"""What is still visible when a command has ended: the verdict, its cause, and the next command."""
+
+from __future__ import annotations
+
+import re
+import tempfile
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.base.layout import Screen
+from runbook.model.finding import Finding, Severity
+from runbook.model.host_fault import MAKE_ROOM
+from runbook.runs.directory import all_runs
+from runbook.view.preview import consent
+from tests.bench.cockpit import FULL, USUAL, dead
+from tests.fake.desk import Desk
+from tests.fake.hosts import FakeHosts
+from tests.screens import Terminal
+from tests.support import healthy_cluster
+from tests.support.golden import golden
+from tests.support.patching import everywhere
+from tests.unit.discovery.triage import test_decision
+from tests.unit.view.test_question import CASES
+
+pytestmark = pytest.mark.slow
+PROGRAMS = ("runbook ", "kubectl ", "ssh ", "etcdctl ")
+LONG = "the kubelet does not answer on its own port, and its log has no line since the last start of the host"
+MANY = [Finding(f"Check{n}", "m2", Severity.WARNS, f"{n}: {LONG}", "read the kubelet's log") for n in range(12)]
+
+
+class Responder:
+    """A desk with a terminal of one size."""
+
+    def __init__(self, desk: Desk, size: tuple[int, int]) -> None:
+        self.desk, self.size = desk, size
+
+    def sees(self, *words: str, code: int = 0) -> str:
+        """Type a command, and return the last screen. The progress is left out: it has its own screens."""
+        typed = self.desk.type(*words, code=code)
+        return self.shown(typed.out + "".join(typed.err.partition("Error: ")[1:]) + "$")
+
+    def shown(self, text: str) -> str:
+        """Return the last screen after this text, and compare it with its record."""
+        text = text.replace(str(self.desk.home), "/home/ops")
+        too_long = [line.strip() for line in text.splitlines() if len(line) > self.size[0]]
+        assert not [line for line in too_long if " " in line and not line.startswith(PROGRAMS)], "prose wraps"
+        terminal = Terminal(*self.size)
+        terminal.write(text)
+        golden("\n".join(terminal.lines))
+        return "\n".join(terminal.lines)
+
+
+@pytest.fixture(params=[(80, 24), (120, 40)], ids="{0[0]}x{0[1]}".format)
+def you(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Responder]:
+    """Paths and durations always have the same length, so that the text always wraps at the same words."""
+    with tempfile.TemporaryDirectory(dir="/tmp") as home, monkeypatch.context() as patch:
+        desk = Desk(Path(home), patch)
+        desk.plan_path.rename(Path(home) / "plan.yaml")
+        patch.chdir(home)
+        patch.setenv("COLUMNS", str(request.param[0]))
+        patch.setenv("LINES", str(request.param[1]))
+        everywhere(patch, "runbook.base.text.duration", lambda _: "42 s")
+        yield Responder(desk, request.param)
+
+
+@pytest.mark.parametrize("more", [[], MANY], ids=["usual", "many-warnings"])
+def test_a_preview_that_passed(you, more):
+    lost = Finding("WhatIsLost", "", Severity.WARNS, "386 objects are gone afterwards", "use a newer snapshot")
+    you.desk.findings["preflight"] = [*more, *(f for f in USUAL if f.check != lost.check), lost]
+    screen = you.sees("preview", "--check", "plan.yaml")
+    assert "PASSED" in screen
+    assert f"! {lost.saw}\n" in screen
+    assert re.search(r"\n  runbook run plan.yaml\ndigest: [0-9a-f]{64}\n\$$", screen)
+
+
+@pytest.mark.parametrize("more", [[], [replace(f, severity=Severity.BLOCKS) for f in MANY]], ids=["one", "many"])
+def test_a_preview_that_was_refused(you, more):
+    you.desk.findings["preflight"] = [*USUAL, FULL, *more]
+    screen = you.sees("preview", "--check", "plan.yaml", code=3)
+    assert f"Error: {1 + len(more)} " in screen
+    assert f"✗ m3: {FULL.saw}\n" in screen
+    assert screen.endswith("\n  runbook preview --check plan.yaml\n$")
+
+
+def test_a_run_refused_for_a_dead_host(you):
+    you.desk.findings["preflight"] = dead("m3")
+    screen = you.sees("run", "plan.yaml", "--yes", code=3)
+    assert re.search(r"^Error: .*✗ m3: ", screen, re.MULTILINE)
+    assert screen.endswith(" --without m3\n$")
+
+
+def test_a_full_disk(you):
+    you.desk.world.etcdutl_fails = "m3"
+    screen = you.sees("run", "plan.yaml", "--yes", code=3)
+    assert screen.startswith("Error: m3: ")
+    assert MAKE_ROOM in " ".join(screen.split())
+    assert "no space left" not in screen
+    assert "/debug.log" in screen
+
+
+def test_the_result(you):
+    you.desk.findings["verify"] = MANY[:6]
+    screen = you.sees("run", "plan.yaml", "--yes")
+    run = all_runs()[0].id
+    assert f"{run}: complete" in screen
+    assert f"\n  runbook finish {run}\n" in screen
+    assert screen.endswith(f"\n  runbook rollback {run} --discard-writes\n$")
+
+
+def test_a_halt_in_the_outage_and_its_status(you):
+    act = FakeHosts.act
+
+    def power_fails(hosts, actions, key, witness):
+        if key.startswith("SwapData."):
+            you.desk.world.hosts["m3"].reachable = False
+        return act(hosts, actions, key, witness)
+
+    you.desk.patch.setattr(FakeHosts, "act", power_fails)
+    for words, code in ((("run", "plan.yaml", "--yes"), 4), (("status",), 0)):
+        screen = you.sees(*words, code=code)
+        run = all_runs()[0].id
+        assert re.search(r"halted.*?m3: ", screen, re.DOTALL)
+        assert re.search(rf"\n  # .*m3.*\n  runbook resume {run}\n", screen)
+        assert f"\n  runbook resume {run} --without m3\n" in screen
+
+
+def test_the_question(you):
+    plan = healthy_cluster.PLAN
+    source = replace(plan.snapshot, source="file:///srv/etcd.db", path=Path("/srv/etcd.db"))
+    plan = replace(plan, snapshot=source, file=Path("plan.yaml"))
+    question = consent.render(plan, healthy_cluster.BOUND, "", healthy_cluster.findings(CASES["accident"]))
+    screen = you.shown(f"{question}\n\nType {plan.name} to continue: ")
+    assert "390" in screen
+    assert "runbook snapshot diff " in screen
+
+
+def test_triage(you):
+    made = test_decision.report(test_decision.cluster("expired up silent", alarms=("NOSPACE",)))
+    screen = you.shown(f"{made.text(Screen.current())}\n$")
+    assert " ".join(made.ways[0].why.split()[:3]) in screen
+    assert next(step.command for step in made.ways[0].steps if step.command) in screen.replace("\n", "")
