@@ -164,7 +164,7 @@ def _changes(real: Content, damaged: Content, log: bytes) -> Iterator[str]:
         if old is None or new is None:
             yield "keys from before the compaction, gone or back"  # above it, check_history has found the gap
         elif (old.key, old.value, old.lease) != (new.key, new.value, new.lease):
-            logged = old.version and old.value in log and old != oldest
+            logged = old.version and old.key in log and old.value in log and old != oldest
             yield "" if logged else "a value" if old.value != new.value else "the name or lease of a key"
         elif old != new:
             yield "the version or creation of a key"  # no request has these numbers
