@@ -61,7 +61,7 @@ def last_screen(
 ) -> list[str]:
     """Format the end of a command, so that the verdict, with its cause, and the next command are on the last screen.
 
-    ``details`` and ``summary`` are formatted lines. If all of it is too tall, the verdict is repeated after the
+    ``details`` and ``summary`` are formatted lines. If the text is too tall, the verdict is repeated after the
     details. The summary follows it if there is room, and the least likely commands make room for the verdict.
     Without ``headed``, the text begins with the details, which then contain the verdict.
     """

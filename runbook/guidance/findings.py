@@ -37,7 +37,7 @@ class Group:
 
     @property
     def said(self) -> str:
-        """What was seen, after the hosts. A finding about the whole plan has none."""
+        """The observation, after the hosts. A finding about the whole plan has none."""
         return _on(self.hosts, self.saw)
 
     @property

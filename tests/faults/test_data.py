@@ -127,7 +127,7 @@ def test_the_data_disk_fills_up(fresh: Fresh) -> None:
     real = row.sh("m2", "command -v etcdutl").strip()
     row.lab.exec("m2", ["sh", "-c", f"cat > {place} && chmod 755 {place}"], FULL.replace("REAL", real), check=True)
     said = row.runbook("run", row.plan, "--yes", code=3)
-    assert "Error: m2: /var/lib is full" in said.stderr
+    assert "Error: m2: the root file system is full" in said.stderr
     assert "no space left" not in said.stderr.lower()
     (log,) = re.findall(r"\S+/debug\.log", said.stderr)
     assert "no space left" in Path(log).read_text().lower()

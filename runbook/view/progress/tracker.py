@@ -61,7 +61,7 @@ class Tracker:
         self.open: dict[str, Line] = {}
         """The ``begin`` lines of running commands, by host."""
         self.lacking: dict[str, tuple[str, str]] = {}
-        """The last unmet condition on each host, and what was seen instead: the reason for a wait."""
+        """The last unmet condition on each host, and the answer instead: the reason for a wait."""
         self.met: set[tuple[str, str]] = set()
         """The hosts and conditions of the current step that are met."""
         self.lost: dict[str, datetime] = {}
