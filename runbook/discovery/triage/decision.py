@@ -310,6 +310,7 @@ def _snapshot(c: Cluster) -> Way:
         )
     loses = "every change since the snapshot"
     newest = max((m.revision for m in c.members if m.data is Data.INTACT), default=0)
+    newest = max(newest, c.salvage.revision if c.salvage else 0)
     if c.snapshot.revision and newest >= c.snapshot.revision:
         loses += f": it has revision {c.snapshot.revision}, and the members have {newest}"
     return Way(Kind.SNAPSHOT, True, why, "it is the last resort", loses, RESTORE_OUTAGE, c.snapshot.url)
