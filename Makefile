@@ -31,7 +31,7 @@ lint: setup ## formatting, types, and the layers between packages
 	if command -v shellcheck > /dev/null; then shellcheck .ci/run $$(find runbook tests -name '*.sh'); \
 	else echo "shellcheck is missing: the shell scripts were not checked"; fi
 	$(BIN)/mypy
-	$(BIN)/pytest -q -m "" tests/unit/test_words.py tests/unit/test_layout.py
+	$(BIN)/pytest -q -m "" tests/unit/test_layout.py
 	$(BIN)/lint-imports --no-cache > $(VENV)/imports.txt || { cat $(VENV)/imports.txt; exit 1; }
 
 test-unit: setup ## the fast unit tests (under a minute); the same as pytest -n auto

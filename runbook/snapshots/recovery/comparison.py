@@ -47,6 +47,8 @@ def ends_as_the_log(keyspace: Keyspace, entries: Entries) -> bool:
     applied = keyspace.applied
     if entries.last < applied and keyspace.database.last_revision() < keyspace.database.compacted():
         raise NotBolt(f"lacks its last revision {keyspace.revision}, and the log ends too early to explain that")
+    if applied > entries.last:
+        _is_past_the_log(keyspace, entries)
     if not entries.first <= applied <= entries.last:
         return False
     last = next(_revisions(keyspace), [])
@@ -62,6 +64,24 @@ def ends_as_the_log(keyspace: Keyspace, entries: Entries) -> bool:
         if keyspace.would_write(kind, body):
             raise NotBolt(f"ends at revision {keyspace.revision}, and lacks the write of log entry {index}")
     return False
+
+
+def _is_past_the_log(keyspace: Keyspace, entries: Entries) -> None:
+    """Check that a database which claims later entries than the log has does not end within it. Raises NotBolt."""
+    newest, at, writers = list(itertools.islice(_revisions(keyspace), ALIGNED)), entries.last + 1, []
+    for changes in newest:
+        if not (at := _writer(entries, at - 1, changes)):
+            return
+        writers.append(at)
+    later = [(index, *pb.request(data)) for index, data in entries.between(max(writers, default=0), entries.last)]
+    if keyspace.alarms or any(kind == pb.ALARM for _, kind, _ in later):
+        return
+    # Deletions alone prove nothing: the log does not name the keys of a revoke or of a range.
+    if all(change.deletes for changes in newest for change in changes) and keyspace.revision > 1:
+        return
+    for index, kind, body in later:
+        if keyspace.would_write(kind, body):
+            raise NotBolt(f"ends at revision {keyspace.revision}, and lacks the write of log entry {index}")
 
 
 def is_not_ahead_of_its_index(keyspace: Keyspace, entries: Entries) -> None:

@@ -203,7 +203,8 @@ def test_a_failed_preparation_leaves_no_trace_wherever_the_engine_dies() -> None
     untouched = Life(plan(wal=True)).tree()
     whole = failing()
     ended = whole.session("forward")
-    assert ended.startswith(f"Refused: {RestoreAside.title()}")
+    assert ended.startswith("Refused: m2: ")
+    assert RestoreAside.short in ended
     assert whole.error
     assert whole.error.code == 3
     assert whole.tree() == untouched

@@ -315,7 +315,7 @@ def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> N
 def test_a_server_in_a_kubeconfig_may_be_anything() -> None:
     check = next(c for c in all_checks("preflight") if c.id() == "ApiAddress")
     for url in URLS:
-        found = list(check.judge(plan(3), Binding("x"), {"m1": (Result(0, url),)}))
+        found = list(check.judge(plan(3), Binding("x"), {"m1": (Result(0, url), Result(1))}))
         assert len(found) == 1
 
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from runbook.base.shell import Script
-from runbook.model.plan import OwnCheck, Plan, Ssh, Tools, Verify, Worker
+from runbook.model.plan import OwnCheck, Plan, Recovery, Snapshot, Ssh, Tools, Verify, Worker
 from runbook.model.procedure import Procedure
 from runbook.model.step import Binding, Command, Step
 from runbook.procedures.kubeadm import steps as kubeadm
@@ -43,6 +43,9 @@ def changed(value: Any) -> Iterator[tuple[str, Any]]:
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         for field in dataclasses.fields(value):
             if isinstance(value, Plan) and field.name in ("file", "text"):
+                continue
+            if isinstance(value, Snapshot) and (typed := {"recovery": Recovery("m1"), "base": value}.get(field.name)):
+                yield f".{field.name}", replace(value, **{field.name: typed})
                 continue
             for path, other in changed(getattr(value, field.name)):
                 yield f".{field.name}{path}", replace(value, **{field.name: other})

@@ -86,7 +86,8 @@ def test_a_wrong_value_below_the_compaction_is_outvoted_also_by_a_stopped_member
         c = judged(members, "killed up up", m2=True, m3=True)
         assert (decide(c)[0].id, [m.name for m in to_replace(c)]) == (Kind.REPLACE, ["m3"])
         shutil.rmtree(members[0].data)
-        assert [way.id for way in decide(judged(members, "killed up up", m2=True)) if way.open] == [Kind.INVESTIGATE]
+        c = judged(members, "killed up up", m2=True)  # without a third database, the log shows which one is wrong
+        assert (decide(c)[0].id, [m.data for m in c.members[1:]]) == (Kind.SURVIVOR, [Data.INTACT, Data.DAMAGED])
 
 
 def test_a_cluster_is_empty_only_if_it_never_had_kubeadms_config_map() -> None:
