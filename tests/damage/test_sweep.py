@@ -13,7 +13,7 @@ from tests.damage.corpus import corpora
 from tests.damage.judge import Outcome
 from tests.damage.sweep import chosen, sweep
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.sweep  # each run has other disks, so it may find a new fault at any time
 
 
 @pytest.fixture

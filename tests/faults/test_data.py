@@ -327,7 +327,7 @@ def test_the_old_directory_was_removed(row: Row) -> None:
     before = seen()
     said = row.runbook("rollback", code=4)
     assert f"m2: the old data that was at {place} is gone: put it back there" in said.stderr
-    assert mentions(said.stderr, "By hand:", "m2:")
+    assert "m2:" in said.stderr.partition("By hand:\n")[2].splitlines()[0]
     assert f"mv -T /WHERE/IT/IS/member {place}" in said.stderr
     assert seen() == before
     row.sh("m2", f"mv /root/old-member {place}")
