@@ -19,7 +19,7 @@ from runbook.snapshots.format.integrity import inspect_source
 from tests.faults.conftest import Fresh
 from tests.faults.kit import Row, reaches
 from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, mentions
+from tests.lab.kit import BUMP
 from tests.lab.proofkit import HASHES, clause_of, objection
 
 DATA = "/var/lib/etcd"

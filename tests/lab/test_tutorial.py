@@ -15,7 +15,11 @@ from tests.scrambled import FLAG
 from tests.tutorial import page, picture, wording
 from tests.tutorial.shell import Shell
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(FLAG in os.environ, reason="compares wording with a page")]
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.long,
+    pytest.mark.skipif(FLAG in os.environ, reason="compares wording with a page"),
+]
 PAGE, PICTURE = FOLDER / "tutorial.md", FOLDER / "live-view.svg"
 HOME = "/tmp/tutorial"
 
