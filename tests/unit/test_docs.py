@@ -39,7 +39,7 @@ def lines(text: str) -> Iterator[str]:
     """The lines that a code block tells to type, with their continuations."""
     for block in CODE.findall(text):
         for line in block.replace("\\\n", " ").splitlines():
-            if line.strip().startswith(("$ ", "# ")):
+            if line.strip().startswith("$ ") or line.startswith("# "):  # an indented # is a note in runbook's output
                 yield line.strip()[2:]
 
 
