@@ -38,9 +38,6 @@ def compare(desk, programs):
     desk.lab.in_operator(lambda: fill(desk.lab, 122_000, 100))
     desk.lab.in_operator(lambda: fill(desk.lab, 5000, 1))
     plan = desk.write_plan(snapshot={"from": "member://freshest?force=true"})
-    for node in desk.lab.nodes:
-        stop = "systemctl stop kubelet; crictl ps -q --name '^etcd$' | xargs -r crictl stop --timeout 0"
-        desk.lab.exec(node.name, ["sh", "-c", stop + "; sync"])
     found = {name: [] for name in programs}
     for _ in range(ROUNDS):
         for name, directory in programs.items():
