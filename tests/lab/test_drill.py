@@ -25,7 +25,6 @@ from runbook.lab import Lab, toolchain
 from runbook.lab.guest.jsonhttp import Client
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
-from tests.lab.test_schedule_alerts import promtool as promtool
 from tests.support.drills import Drills, source
 from tests.unit.drill.conftest import drills as drills
 
@@ -168,36 +167,3 @@ def test_the_api_server_is_copied_from_its_container(desk: Desk) -> None:
     theirs = 'sha256sum "$(dirname "$(grep -lx kube-apiserver /proc/[0-9]*/comm)")/exe"'
     assert hashlib.sha256(out.read_bytes()).hexdigest() in lab.exec("m1", ["sh", "-c", theirs]).stdout
     assert os.access(out, os.X_OK)
-
-
-def test_when_the_alerts_fire(drills: Drills, promtool: Path) -> None:
-    plan = drills.plan(targets={"rto": "60s"}, schedule={"cron": "0 * * * *", "overdue": "2h"})
-    rules = yaml.safe_load(drills.type("drill", "schedule", plan, "--only", "rules"))["spec"]
-    timer, job = (
-        'runbook_drill_%s{cluster="prod"}',
-        'kube_cronjob_status_%s{namespace="runbook",cronjob="etcd-drill-prod"}',
-    )
-    good = {timer % "last_success_timestamp_seconds": 12000, timer % "last_run_success": 1, timer % "rpo_seconds": 9999}
-    cases: list[tuple[dict[str, int], list[str]]] = [
-        (good | {timer % "rto_seconds": 59}, []),
-        (good | {timer % "rto_seconds": 61}, ["MissedRTO"]),
-        (good | {timer % "last_run_success": 0}, ["Failed"]),
-        (good | {timer % "last_success_timestamp_seconds": 60}, ["Overdue"]),
-        ({}, ["Overdue"]),
-        ({job % "last_successful_time": 11000, job % "last_schedule_time": 10800}, []),
-        ({job % "last_successful_time": 7400, job % "last_schedule_time": 10800}, ["Failed"]),
-    ]
-    firing = {"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "4h"}
-    tests = [
-        {
-            "interval": "1m",
-            "input_series": [{"series": name, "values": f"{value}x240"} for name, value in given.items()],
-            "promql_expr_test": [
-                {**firing, "exp_samples": [{"labels": f'{{alertname="EtcdDrill{n}"}}', "value": 1} for n in names]}
-            ],
-        }
-        for given, names in cases
-    ]
-    (drills.home / "rules.yaml").write_text(yaml.safe_dump(rules))
-    (drills.home / "test.yaml").write_text(yaml.safe_dump({"rule_files": ["rules.yaml"], "tests": tests}))
-    subprocess.run([promtool, "test", "rules", "test.yaml"], cwd=drills.home, check=True)

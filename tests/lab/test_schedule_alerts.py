@@ -17,6 +17,8 @@ import yaml
 from runbook.lab.programs import cache_dir, locked, on_path
 from runbook.lab.toolchain import Apt
 from tests.support.backup_plan import backup, rules
+from tests.support.drills import Drills
+from tests.unit.drill.conftest import drills as drills
 
 pytestmark = pytest.mark.lab
 H = 60  # in minutes, as every time and every step below
@@ -70,6 +72,11 @@ CASES = [
         "a run that failed, and the next one",
         {SUCCESS: series((0, 24 * H)), f"runbook_snapshot_last_run_success{TIMER}": series((1, 60), (0, 60), (1, 60))},
         {59: {}, 61: {"EtcdSnapshotFailed": ""}, 121: {}},
+    ),
+    Case(
+        "a snapshot of an empty cluster, and a good one",
+        {SUCCESS: series((0, 24 * H)), f"runbook_snapshot_suspect{TIMER}": series((0, 60), (1, 60), (0, 60))},
+        {59: {}, 61: {"EtcdSnapshotSuspect": ""}, 121: {}},
     ),
     Case(
         "half as large, for a day",
@@ -138,7 +145,7 @@ def test_when_an_alert_speaks(case: Case, promtool: Path, tmp_path: Path) -> Non
     for minute, speaking in case.speaks.items():
         for name, rule in every.items():
             labels = rule["labels"]
-            if name in ("EtcdSnapshotFailed", "EtcdSnapshotShrunk"):
+            if name in ("EtcdSnapshotFailed", "EtcdSnapshotShrunk", "EtcdSnapshotSuspect"):
                 labels = labels | {"instance": "ops1:9100"}
             told = {"exp_labels": labels, "exp_annotations": filled(rule["annotations"], speaking.get(name, ""))}
             expected = [told] if name in speaking else []
@@ -150,3 +157,44 @@ def test_when_an_alert_speaks(case: Case, promtool: Path, tmp_path: Path) -> Non
     )
     done = subprocess.run([promtool, "test", "rules", "test.yaml"], cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_each_alert_speaks_in_some_case(tmp_path: Path) -> None:
+    every = {rule["alert"] for group in rules(backup(tmp_path))["spec"]["groups"] for rule in group["rules"]}
+    assert {name for case in CASES for speaking in case.speaks.values() for name in speaking} == every
+
+
+def test_when_the_alerts_of_a_drill_speak(drills: Drills, promtool: Path) -> None:
+    plan = drills.plan(targets={"rto": "60s", "rpo": "3h"}, schedule={"cron": "0 * * * *", "overdue": "2h"})
+    rules = yaml.safe_load(drills.type("drill", "schedule", plan, "--only", "rules"))["spec"]
+    timer, job = (
+        'runbook_drill_%s{cluster="prod"}',
+        'kube_cronjob_status_%s{namespace="runbook",cronjob="etcd-drill-prod"}',
+    )
+    good = {timer % "last_success_timestamp_seconds": 12000, timer % "last_run_success": 1, timer % "rpo_seconds": 9999}
+    cases: list[tuple[dict[str, int], list[str]]] = [
+        (good | {timer % "rto_seconds": 59}, []),
+        (good | {timer % "rto_seconds": 61}, ["MissedRTO"]),
+        (good | {timer % "rpo_seconds": 10801}, ["MissedRPO"]),
+        (good | {timer % "last_run_success": 0}, ["Failed"]),
+        (good | {timer % "last_success_timestamp_seconds": 60}, ["Overdue"]),
+        ({}, ["Overdue"]),
+        ({job % "last_successful_time": 11000, job % "last_schedule_time": 10800}, []),
+        ({job % "last_successful_time": 7400, job % "last_schedule_time": 10800}, ["Failed"]),
+    ]
+    every = {rule["alert"] for group in rules["groups"] for rule in group["rules"]}
+    assert {f"EtcdDrill{name}" for _, names in cases for name in names} == every
+    firing = {"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "4h"}
+    tests = [
+        {
+            "interval": "1m",
+            "input_series": [{"series": name, "values": f"{value}x240"} for name, value in given.items()],
+            "promql_expr_test": [
+                {**firing, "exp_samples": [{"labels": f'{{alertname="EtcdDrill{n}"}}', "value": 1} for n in names]}
+            ],
+        }
+        for given, names in cases
+    ]
+    (drills.home / "rules.yaml").write_text(yaml.safe_dump(rules))
+    (drills.home / "test.yaml").write_text(yaml.safe_dump({"rule_files": ["rules.yaml"], "tests": tests}))
+    subprocess.run([promtool, "test", "rules", "test.yaml"], cwd=drills.home, check=True)

@@ -1,0 +1,86 @@
+"""Each command that a rendered pod or unit runs is parsed by the real command line, and must mean what it should."""
+
+import re
+import shlex
+from pathlib import Path
+
+import click
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from runbook.cli.main import cli
+from tests.support.backup_plan import backup, cronjob, units
+from tests.support.fleets import EXAMPLE
+from tests.unit.drill.conftest import drills as drills
+from tests.unit.drill.test_schedule import POD
+
+FROM_KUBERNETES = {"spec.nodeName": "m2", "status.hostIP": "10.0.1.11"}
+
+
+def parsed(words):
+    """The command's name, and the values of all that was given. The command does not run."""
+    seen = []
+
+    def note(ctx, *_, **values):
+        default = click.core.ParameterSource.DEFAULT
+        given = [str(value) for name, value in values.items() if ctx.get_parameter_source(name) is not default]
+        seen.append((ctx.command.name, *sorted(given)))
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(click.Context, "invoke", note)
+        done = CliRunner().invoke(cli, words, prog_name="runbook")
+    assert done.exit_code == 0, done.output
+    return seen[-1]
+
+
+def of_pod(documents):
+    """The commands of runbook in the CronJob's pod, in their order. A variable that the pod lacks is a KeyError."""
+    (job,) = (one["spec"]["jobTemplate"]["spec"] for one in documents if one["kind"] == "CronJob")
+    pod, found = job["template"]["spec"], []
+    for container in (*pod.get("initContainers", ()), *pod["containers"]):
+        env = {"JOB_COMPLETION_INDEX": "7"} if job.get("completionMode") == "Indexed" else {}
+        for one in container.get("env", ()):
+            env[one["name"]] = one.get("value") or FROM_KUBERNETES[one["valueFrom"]["fieldRef"]["fieldPath"]]
+        lines = [container["command"] + container.get("args", [])]
+        if lines[0][0] == "sh":
+            lines = [shlex.split(line, comments=True) for line in lines[0][-1].splitlines()]
+        for words in lines:
+            if words[:1] == ["runbook"]:
+                found.append(parsed([expanded(word, env) for word in words[1:]]))
+    return found
+
+
+def expanded(word, env):
+    return re.sub(r"\$\(?(\w+)\)?", lambda name: env[name[1]], word)
+
+
+def of_units(text):
+    return [parsed(shlex.split(line)[1:]) for line in re.findall(r"^ExecStart=(.*)", text, re.MULTILINE)]
+
+
+def test_the_backup_cronjob(tmp_path):
+    plan, file = "/etc/runbook/backup.yaml", "/work/snapshot.db"
+    assert of_pod(cronjob(backup(tmp_path))) == [
+        ("verify", file),
+        ("push", "/etc/kubernetes/pki", plan, file, "3.6.5", "m2"),
+        ("prune", plan, "True"),
+    ]
+
+
+def test_the_drill_cronjob(drills):
+    rendered = drills.type("drill", "schedule", drills.plan(**POD))
+    assert of_pod(yaml.safe_load_all(rendered)) == [("run", "/etc/runbook/plan/drill.yaml")]
+
+
+@pytest.mark.parametrize(("options", "verb"), [((), "drill"), (("--verify",), "verify")])
+def test_the_job_of_a_fleet(drills, options, verb):
+    rendered = drills.type("fleet", "schedule", EXAMPLE, *options)
+    assert of_pod(yaml.safe_load_all(rendered)) == [(verb, "/etc/runbook/plan/fleet.yaml", "7")]
+
+
+def test_the_services(drills):
+    plan = backup(drills.home, follow={"every": "5s"})
+    rendered = "".join(units(plan, Path("/bin/runbook")).values())
+    assert of_units(rendered) == [("save", str(plan.file)), ("follow", str(plan.file))]
+    assert of_units(drills.type("drill", "schedule", drills.plan(), "--systemd")) == [("run", str(drills.plan()))]
