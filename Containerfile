@@ -21,5 +21,7 @@ COPY --chmod=0755 ${ETCD_3_6}/etcd ${ETCD_3_6}/etcdctl ${ETCD_3_6}/etcdutl /opt/
 COPY --chmod=0755 ${ETCD_3_7}/etcd ${ETCD_3_7}/etcdctl ${ETCD_3_7}/etcdutl /opt/etcd/3.7/
 COPY --from=build /opt/runbook /opt/runbook
 ENV PATH=/opt/runbook/bin:/opt/etcd/${ETCD}:$PATH
+# Programs that are added later may need the user's name: ssh-keygen does not start without it.
+RUN echo 'runbook:x:65532:65532::/nonexistent:/usr/sbin/nologin' >> /etc/passwd
 USER 65532:65532
 ENTRYPOINT ["runbook"]

@@ -126,7 +126,7 @@ DRILL: Mapping[str, tuple[str, str]] = {
         "Take a new snapshot, and find out what cut this one short.",
     ),
     "ssh-keygen-missing": (
-        "OpenSSH's ssh-keygen verifies the signatures.",
-        "Install the OpenSSH client, version 8.2 or newer.",
+        "OpenSSH's ssh-keygen verifies the signatures of evidence.",
+        "Install the OpenSSH client, version 8.2 or newer. It works only for a user who is in /etc/passwd.",
     ),
 }

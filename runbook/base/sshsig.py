@@ -1,6 +1,7 @@
 """Signatures in OpenSSH's format (PROTOCOL.sshsig).
 
-Signing needs no other program, so it works in a minimal image. `ssh-keygen` verifies, and reads the allowed signers.
+Signing, and verifying with a known key, need no other program, so they work in a minimal image. Only `ssh-keygen`
+reads a file of allowed signers.
 """
 
 from __future__ import annotations
@@ -9,15 +10,17 @@ import base64
 import hashlib
 import subprocess
 import tempfile
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias
 
 from runbook.base.errors import Unavailable
 
 if TYPE_CHECKING:
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 Key: TypeAlias = "Ed25519PrivateKey"
+PublicKey: TypeAlias = "Ed25519PublicKey"
 _MAGIC, _VERSION, _ALGORITHM = b"SSHSIG", (1).to_bytes(4, "big"), b"ssh-ed25519"
 
 
@@ -38,20 +41,36 @@ def parts(signature: bytes, namespace: str) -> tuple[bytes, bytes]:
     return (public, raw) if signature == _file(public, raw, namespace) else (b"", b"")
 
 
+def public_keys(texts: Sequence[str]) -> list[PublicKey]:
+    """Return those of a plan's SSH public keys that runbook can have signed with."""
+    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
+    from cryptography.hazmat.primitives.serialization import load_ssh_public_key
+
+    keys = (load_ssh_public_key(text.encode()) for text in texts if text.startswith("ssh-ed25519 "))
+    return [key for key in keys if isinstance(key, Ed25519PublicKey)]
+
+
+def verifies(key: PublicKey, raw: bytes, data: bytes, namespace: str) -> bool:
+    """Return True if this key made the raw signature of the data."""
+    from cryptography.exceptions import InvalidSignature
+
+    try:
+        key.verify(raw, message(data, namespace))
+    except InvalidSignature:
+        return False
+    return True
+
+
 def signer(data: bytes, signature: bytes, allowed: bytes, namespace: str) -> str:
     """Return the principal in this allowed-signers text who signed the data, or "". Raises Unavailable."""
     blob = _unarmored(signature)
     # OpenSSH ignores text after the signature, and accepts the version 0.
     if signature != _armored(blob) or not blob.startswith(_MAGIC + _VERSION):
         return ""
-    with tempfile.TemporaryDirectory() as folder:
-        Path(folder, "signature").write_bytes(signature)
-        Path(folder, "allowed").write_bytes(allowed)
-        both = ("-f", f"{folder}/allowed", "-s", f"{folder}/signature")
-        for principal in _keygen(b"", "find-principals", *both).stdout.decode(errors="replace").splitlines():
-            if _keygen(data, "verify", *both, "-n", namespace, "-I", principal).returncode == 0:
-                return principal
-    return ""
+    principal, _ = _verified(data, signature, allowed, namespace)
+    if not principal:
+        _check_keygen()
+    return principal
 
 
 def fingerprint(key: Key) -> str:
@@ -59,14 +78,37 @@ def fingerprint(key: Key) -> str:
     return "SHA256:" + base64.b64encode(hashlib.sha256(_public(key)).digest()).decode().rstrip("=")
 
 
+def _verified(data: bytes, signature: bytes, allowed: bytes, namespace: str) -> tuple[str, bytes]:
+    """Return the principal or "", and ssh-keygen's last errors."""
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "signature").write_bytes(signature)
+        Path(folder, "allowed").write_bytes(allowed)
+        both = ("-f", f"{folder}/allowed", "-s", f"{folder}/signature")
+        done = _keygen(b"", "find-principals", *both)
+        for principal in done.stdout.decode(errors="replace").splitlines():
+            done = _keygen(data, "verify", *both, "-n", namespace, "-I", principal)
+            if done.returncode == 0:
+                return principal, b""
+    return "", done.stderr
+
+
+def _check_keygen() -> None:
+    """Raise Unavailable if ssh-keygen refuses a good signature. Its exit code does not tell a forgery from a fault."""
+    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+    key = Ed25519PrivateKey.generate()
+    allowed = b"probe %s %s\n" % (_ALGORITHM, base64.b64encode(_public(key)))
+    principal, errors = _verified(b"", sign(b"", key, "probe"), allowed, "probe")
+    if not principal:
+        why = errors.decode(errors="replace").strip().partition("\n")[0] or "it gives no reason"
+        raise Unavailable(f"ssh-keygen cannot verify any signature here: {why}", reference="ssh-keygen-missing")
+
+
 def _keygen(data: bytes, *words: str) -> subprocess.CompletedProcess[bytes]:
     try:
-        done = subprocess.run(["ssh-keygen", "-Y", *words], input=data, capture_output=True, timeout=60, check=False)
+        return subprocess.run(["ssh-keygen", "-Y", *words], input=data, capture_output=True, timeout=60, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
         raise Unavailable(f"cannot run ssh-keygen: {error}", reference="ssh-keygen-missing") from error
-    if b"usage: ssh-keygen" in done.stderr:
-        raise Unavailable("ssh-keygen is too old to verify signatures", reference="ssh-keygen-missing")
-    return done
 
 
 def _public(key: Key) -> bytes:

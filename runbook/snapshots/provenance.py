@@ -29,8 +29,8 @@ def signed(sidecar: Sidecar, key: sshsig.Key) -> Sidecar:
 
 
 def is_signed(sidecar: Sidecar | None, keys: Sequence[str]) -> bool:
-    """Return True if one of these SSH public keys signed the sidecar. Raises Unavailable without ssh-keygen."""
+    """Return True if one of these SSH public keys signed the sidecar."""
     if sidecar is None:
         return False
-    allowed = "".join(f"backup {key}\n" for key in keys).encode()
-    return bool(sshsig.signer(payload(sidecar), sidecar.signature.encode(errors="replace"), allowed, NAMESPACE))
+    _, raw = sshsig.parts(sidecar.signature.encode(errors="replace"), NAMESPACE)
+    return any(sshsig.verifies(key, raw, payload(sidecar), NAMESPACE) for key in sshsig.public_keys(keys))

@@ -10,11 +10,10 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
 from runbook.base.errors import UsageError
-from runbook.base.sshsig import Key, fingerprint, message, parts, signer
+from runbook.base.sshsig import Key, fingerprint, parts, signer, verifies
 from runbook.lab.pki import ssh_key
 from runbook.runs.directory import holder, state_dir
 from runbook.snapshots.signing_key import load_key
@@ -58,11 +57,7 @@ def signed_by(data: bytes, signature: bytes, allowed: bytes, accepted: dict[byte
     """
     public, raw = parts(signature, NAMESPACE)
     if public in accepted:
-        try:
-            Ed25519PublicKey.from_public_bytes(public).verify(raw, message(data, NAMESPACE))
-        except InvalidSignature:
-            return ""
-        return accepted[public]
+        return accepted[public] if verifies(Ed25519PublicKey.from_public_bytes(public), raw, data, NAMESPACE) else ""
     principal = signer(data, signature, allowed, NAMESPACE)
     if principal and public:
         accepted[public] = principal

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import IO, Any
 
+from runbook.base import sshsig
 from runbook.base.errors import Refused
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import BEFORE_DELETE
@@ -126,7 +127,7 @@ class StoredLog:
 
     def _load(self, index: int, entries: Entries) -> str:
         """Add the entries after ``index``. Return what is wrong with the first bad segment, or ""."""
-        sidecar, keys = self.base.sidecar, segment.public_keys(self.signed_by)
+        sidecar, keys = self.base.sidecar, sshsig.public_keys(self.signed_by)
         previous, self.end, good = sidecar.sha256, int(sidecar.taken.timestamp()), 0
         try:
             for found in self._segments():

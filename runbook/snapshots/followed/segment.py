@@ -16,9 +16,6 @@ from typing import Any
 
 import pyrage
 import zstandard
-from cryptography.exceptions import InvalidSignature
-from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
-from cryptography.hazmat.primitives.serialization import load_ssh_public_key
 
 from runbook.base import sshsig, untrusted
 from runbook.snapshots.sealing import Sealed, Unsealable
@@ -68,13 +65,9 @@ class Segment:
         """Return the file."""
         return [self.header.line, b"\n", self.signature.hex().encode(), b"\n", self.body]
 
-    def is_signed(self, keys: Sequence[Ed25519PublicKey]) -> bool:
-        """Return True if one of the keys has signed. ssh-keygen would take a minute for a log of six hours."""
-        for key in keys:
-            with contextlib.suppress(InvalidSignature):
-                key.verify(self.signature, sshsig.message(self.header.line, NAMESPACE))
-                return True
-        return False
+    def is_signed(self, keys: Sequence[sshsig.PublicKey]) -> bool:
+        """Return True if one of the keys has signed."""
+        return any(sshsig.verifies(key, self.signature, self.header.line, NAMESPACE) for key in keys)
 
     def entries(self, identities: Sequence[Any]) -> Iterator[bytes]:
         """Yield the data of each entry. Raises Unsealable."""
@@ -126,9 +119,3 @@ def newest_header(store: Store, names: Sequence[str]) -> Header | None:
         with contextlib.suppress(Unsealable):
             return read(store, name).header
     return None
-
-
-def public_keys(texts: Sequence[str]) -> list[Ed25519PublicKey]:
-    """Return those of a plan's SSH public keys that runbook can have signed with."""
-    keys = (load_ssh_public_key(text.encode()) for text in texts if text.startswith("ssh-ed25519 "))
-    return [key for key in keys if isinstance(key, Ed25519PublicKey)]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import json
-import shutil
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -21,7 +20,7 @@ from tests.support.backup_plan import NODES, backup
 from tests.support.drills import Drills
 from tests.support.store import SAMPLE
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="needs ssh-keygen")]
+pytestmark = pytest.mark.slow
 
 
 def restore(**snapshot: object) -> Plan:
