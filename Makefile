@@ -21,7 +21,7 @@ demo: setup ## an accident and its repair on a lab; without root, the commands t
 
 test: setup tools ## what CI runs: lint, and all tests but the longest
 	if command -v go > /dev/null; then $(BIN)/python -m runbook.lab.etcdbuild 3.6; fi & etcd=$$!; \
-	$(BIN)/python -m tests.stores.building; \
+	$(BIN)/python -m tests.stores.building s3 && \
 	wait $$etcd
 	sh tests/all.sh $(BIN)
 
@@ -130,7 +130,7 @@ $(READY): pyproject.toml requirements-dev.txt tests/setup.sh
 tools: setup ## download the programs that the lab runs
 	$(BIN)/python -m runbook.lab.toolchain
 
-stores: setup ## build the object stores that the tests start (S3 and GCS need Go, Azure needs npm)
+stores: setup ## install the object stores that the tests start (S3 needs micromamba, GCS Go, Azure npm)
 	$(BIN)/python -m tests.stores.building
 
 kube-apiserver: setup ## install the kube-apiserver that drills and their tests use (needs micromamba)

@@ -10,7 +10,7 @@ import json
 import os
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -20,6 +20,7 @@ import yaml
 
 from runbook.lab import Lab
 from tests.lab.test_snapshot_save import Keeper
+from tests.stores.conftest import BUCKETS
 from tests.stores.servers import KINDS
 
 pytestmark = pytest.mark.lab
@@ -57,7 +58,7 @@ def place(kind: str, desk: Shipper) -> Iterator[dict[str, str]]:
 
 def served(kind: str, desk: Shipper) -> Iterator[dict[str, str]]:
     """One in a bucket of a real server."""
-    KINDS[kind](desk.home)  # here, and not there: what cannot be had is a reason to skip
+    KINDS[kind](desk.home)  # installs its program, which the lab's network cannot download
     argv = [sys.executable, "-m", "tests.stores.servers", kind, str(desk.home / "server")]
     server = desk.lab.popen_operator(argv, stdout=subprocess.PIPE)
     try:
@@ -81,25 +82,8 @@ def shipper(lab: Lab, tmp_path: Path) -> Shipper:
     return Shipper(lab, tmp_path)
 
 
-@pytest.fixture
-def having(request: pytest.FixtureRequest) -> Callable[[str], None]:
-    """Skips where the server of that kind cannot be had here, and says what is missing."""
-
-    def look(kind: str) -> None:
-        from runbook.lab.errors import Missing
-
-        if kind in KINDS:
-            try:
-                KINDS[kind](Path("/nonexistent"))
-            except Missing as missing:
-                pytest.skip(str(missing))
-
-    return look
-
-
-@pytest.mark.parametrize("kind", ["file", "host", "s3", "az", "gs"])
-def test_saved_listed_and_restored(shipper: Shipper, having: Callable[[str], None], kind: str) -> None:
-    having(kind)
+@pytest.mark.parametrize("kind", ["file", "host", *BUCKETS])
+def test_saved_listed_and_restored(shipper: Shipper, kind: str) -> None:
     desk = shipper
     with place(kind, desk) as store:
         desk.write_backup(store=store)

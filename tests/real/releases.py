@@ -2,17 +2,11 @@
 
 from __future__ import annotations
 
-import json
-import platform
-import subprocess
-import sys
-import tempfile
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from runbook.lab.errors import Missing
-from runbook.lab.programs import on_path
+from tests import condaforge
 
 PACKAGE_OF = {
     "kubeadm": "kubernetes-node",
@@ -22,8 +16,6 @@ PACKAGE_OF = {
     "kube-scheduler": "kubernetes-server",
     "kubectl": "kubernetes-client",
 }
-LONGEST = 1800
-"""Seconds for the download of 130 MB."""
 
 
 @dataclass(frozen=True)
@@ -72,33 +64,7 @@ def install(version: str, programs: Sequence[str], folder: Path, *, otherwise: s
 
     `otherwise` says what to do on a machine that cannot use conda-forge's build.
     """
-    if (sys.platform, platform.machine()) != ("linux", "x86_64"):
-        raise Missing(f"Kubernetes {version} is pinned for Linux on x86-64 only: {otherwise}")
-    micromamba = on_path("micromamba")
-    if micromamba is None:
-        raise Missing(
-            f"Kubernetes {version} comes from conda-forge, and there is no micromamba on PATH: "
-            f"install micromamba (a single program), or {otherwise}"
-        )
-    release, packages = RELEASES[version], sorted({PACKAGE_OF[name] for name in programs})
-    print(f"real: installing Kubernetes {version} from conda-forge", file=sys.stderr, flush=True)
-    with tempfile.TemporaryDirectory(dir=folder) as scratch:
-        prefix = Path(scratch, "environment")
-        argv = [str(micromamba), "create", "--yes", "--quiet", "--no-deps", "--override-channels", "-c", "conda-forge"]
-        argv += ["--root-prefix", f"{scratch}/root", "--prefix", str(prefix)]
-        _run([*argv, *(f"{package}={version}={release.build}" for package in packages)])
-        for package in packages:
-            record = json.loads((prefix / f"conda-meta/{package}-{version}-{release.build}.json").read_text())
-            if record["sha256"] != release.sha256[package]:
-                raise Missing(f"{package} {version} has the SHA-256 {record['sha256']}, not {release.sha256[package]}")
-        for name in programs:
-            (prefix / "bin" / name).replace(folder / name)
-
-
-def _run(argv: list[str]) -> None:
-    try:
-        done = subprocess.run(argv, capture_output=True, text=True, timeout=LONGEST, check=False)
-    except subprocess.TimeoutExpired:
-        raise Missing(f"`micromamba create` did not end within {LONGEST // 60} minutes") from None
-    if done.returncode != 0:
-        raise Missing(f"`micromamba create` failed: {' / '.join(done.stderr.strip().splitlines()[-3:])}")
+    release = RELEASES[version]
+    names = sorted({PACKAGE_OF[name] for name in programs})
+    packages = [condaforge.Package(name, version, release.build, release.sha256[name]) for name in names]
+    condaforge.install(f"Kubernetes {version}", packages, programs, folder, otherwise=otherwise)

@@ -1,7 +1,7 @@
-"""The programs of the object stores that the tests start, built or unpacked once into the project's cache.
+"""The programs of the object stores that the tests start, installed once into the project's cache.
 
-``python -m tests.stores.building`` (``make stores``) makes what can be made here, says what cannot and why, and exits
-with 1 where something is missing. Nothing is installed. ``gosource/`` and ``npmsource/`` pin everything by checksum.
+``python -m tests.stores.building [NAME …]`` installs the named programs, or all of them (``make stores``), and exits
+with 1 if one cannot be had. Nothing outside the cache changes. ``gosource/`` and ``npmsource/`` pin by checksum.
 """
 
 from __future__ import annotations
@@ -15,26 +15,32 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from runbook.lab.errors import Missing
 from runbook.lab.programs import cache_dir, locked, on_path
+from tests import condaforge
 
 HERE = Path(__file__).parent
 GO = {
-    "versitygw": "github.com/versity/versitygw/cmd/versitygw",
     "fake-gcs-server": "github.com/fsouza/fake-gcs-server",
     "age": "filippo.io/age/cmd/age",
 }
-MOTO = "moto[s3,server]==5.1.*"
-"""An S3 server in Python, for where there is no Go; in an environment of its own, for it is 340 MB."""
+MINIO = condaforge.Package(
+    "minio-server",
+    "2025.01.20.14.49.07",
+    "hbcca054_1",
+    "64ec235861580506d91aea596e7459afe2587322567246a35b247318606db43b",
+)
 LONGEST = 1800
 """Seconds for one program; two minutes on two cores, where nothing of Go's own cache is there."""
 
 
 def go_program(name: str) -> Path:
     """One of the programs that are built with Go. Raises Missing."""
-    return _made("go-" + name, [HERE / "gosource/go.mod", HERE / "gosource/go.sum"], lambda to: _go(name, to)) / name
+    pins = (HERE / "gosource/go.mod").read_bytes() + (HERE / "gosource/go.sum").read_bytes()
+    return _made("go-" + name, pins, lambda to: _go(name, to)) / name
 
 
 def azurite() -> list[str]:
@@ -43,21 +49,24 @@ def azurite() -> list[str]:
     if not node or not npm:
         raise Missing("Azurite needs Node.js, and there is no node and npm on PATH (Debian: apt-get install npm)")
     source = HERE / "npmsource"
-    tree = _made("azurite", [source / "package-lock.json"], lambda to: _npm(npm, source, to))
+    tree = _made("azurite", (source / "package-lock.json").read_bytes(), lambda to: _npm(npm, source, to))
     return [str(node), str(tree / "node_modules/azurite/dist/src/blob/main.js")]
 
 
-def moto() -> list[str]:
-    """The command that runs moto's server. Raises Missing."""
-    tree = _made("moto", [Path(__file__)], _moto)
-    return [str(tree / "bin/python"), "-m", "moto.server"]
+def minio() -> Path:
+    """The S3 server: conda-forge's build, or the program that RUNBOOK_TEST_MINIO names. Raises Missing."""
+    if own := os.environ.get("RUNBOOK_TEST_MINIO"):
+        return Path(own)
+    otherwise = "set RUNBOOK_TEST_MINIO to a minio program"
+    install = partial(condaforge.install, "MinIO", [MINIO], ["minio"], otherwise=otherwise)
+    return _made("minio", MINIO.sha256.encode(), install) / "minio"
 
 
-def _made(name: str, pins: list[Path], make: Callable[[Path], None]) -> Path:
+def _made(name: str, pins: bytes, make: Callable[[Path], None]) -> Path:
     """The directory below the cache, made where it is not there yet, or was made of other sources."""
     cache = cache_dir() / "stores"
     home = cache / name
-    wanted = hashlib.sha256(b"".join(path.read_bytes() for path in pins)).hexdigest()
+    wanted = hashlib.sha256(pins).hexdigest()
     stamp = home / ".stamp.json"
     with locked(cache):
         if stamp.exists() and json.loads(stamp.read_text()) == {"pins": wanted}:
@@ -91,11 +100,6 @@ def _npm(npm: Path, source: Path, to: Path) -> None:
     _run([str(npm), "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--omit=dev"], to, dict(os.environ))
 
 
-def _moto(to: Path) -> None:
-    _run([sys.executable, "-m", "venv", str(to)], to, dict(os.environ))
-    _run([str(to / "bin/pip"), "install", "-q", "--disable-pip-version-check", MOTO], to, dict(os.environ))
-
-
 def _run(argv: list[str], cwd: Path, env: dict[str, str]) -> None:
     try:
         done = subprocess.run(argv, cwd=cwd, env=env, capture_output=True, text=True, timeout=LONGEST, check=False)
@@ -106,30 +110,28 @@ def _run(argv: list[str], cwd: Path, env: dict[str, str]) -> None:
         raise Missing(f"`{' '.join(argv[:3])} …` failed: {last}")
 
 
-def s3_program() -> list[str]:
-    """The S3 server: versitygw, or where there is no Go moto's. Raises Missing."""
-    return [str(go_program("versitygw"))] if on_path("go") else moto()
+PROGRAMS: dict[str, Callable[[], object]] = {
+    "s3": minio,
+    "az": azurite,
+    "gs": lambda: go_program("fake-gcs-server"),
+}
 
 
-def main() -> int:
-    """Make everything, and say what is where and how long it took."""
+def main(names: list[str]) -> int:
+    """Install the programs, and say what is where and how long it took."""
+    if not set(names) <= set(PROGRAMS):
+        print(f"usage: python -m tests.stores.building [{'|'.join(PROGRAMS)} …]", file=sys.stderr)
+        return 2
     lacking = 0
-    wanted: dict[str, Callable[[], object]] = {
-        "S3": s3_program,
-        "Azure": azurite,
-        "GCS": lambda: go_program("fake-gcs-server"),
-    }
-    if "--all" in sys.argv:
-        wanted["age, for the bench"] = lambda: go_program("age")
-    for name, make in wanted.items():
+    for name in names or PROGRAMS:
         begun = time.monotonic()
         try:
-            print(f"{name}: {make()} ({time.monotonic() - begun:.0f} s)")
+            print(f"{name}: {PROGRAMS[name]()} ({time.monotonic() - begun:.0f} s)")
         except Missing as missing:
             lacking += 1
-            print(f"{name}: missing, and its tests are skipped: {missing}", file=sys.stderr)
+            print(f"{name}: FAILED: {missing}", file=sys.stderr)
     return 1 if lacking else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1:]))

@@ -1,4 +1,4 @@
-"""Each kind of store, started once for all tests; where its server cannot be had, its tests are skipped and say why."""
+"""Each kind of store, started once for all tests; where its server cannot be had, its tests fail and say why."""
 
 from __future__ import annotations
 
@@ -18,7 +18,15 @@ from runbook.snapshots.stores import objects
 from runbook.snapshots.stores.base import Store
 from runbook.snapshots.stores.files import Files
 from runbook.snapshots.stores.objects import Objects
-from tests.stores.servers import KINDS, Server, running
+from tests.stores.servers import KINDS, Server, closed_port, running
+
+
+def case(kind: str, *values: object) -> object:
+    """A test's parameters for a kind of store. The servers for Azure and GCS take minutes to install."""
+    return pytest.param(kind, *values, marks=[pytest.mark.long] if kind in ("az", "gs") else [])
+
+
+BUCKETS = [case(kind) for kind in KINDS]
 
 
 @dataclass
@@ -80,23 +88,22 @@ def access(server: Server, monkeypatch: pytest.MonkeyPatch, home: Path) -> None:
             monkeypatch.delenv(name)
     monkeypatch.setenv("AWS_CONFIG_FILE", str(home / "aws-config"))
     monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(home / "aws-credentials"))
-    monkeypatch.setenv("AWS_METADATA_ENDPOINT", "http://127.0.0.1:9")  # this machine is nobody's instance
-    for name, value in server.env.items():
+    for name, value in (server.env | server.no_metadata).items():
         monkeypatch.setenv(name, value)
 
 
 def site_of(kind: str, servers: dict[str, Server | str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Site:
-    """A site of that kind; skips."""
+    """A site of that kind."""
     server = None if kind == "file" else servers[kind]
     if isinstance(server, str):
-        pytest.skip(server)
+        pytest.fail(server, pytrace=False)
     if server:
         access(server, monkeypatch, tmp_path)
     (tmp_path / "store").mkdir()
     return Site(kind, server, tmp_path / "store", f"deep/{secrets.token_hex(4)}")
 
 
-@pytest.fixture(params=["file", *KINDS])
+@pytest.fixture(params=["file", *BUCKETS])
 def site(
     request: pytest.FixtureRequest,
     servers: dict[str, Server | str],
@@ -107,7 +114,7 @@ def site(
     return site_of(request.param, servers, monkeypatch, tmp_path)
 
 
-@pytest.fixture(params=list(KINDS))
+@pytest.fixture(params=BUCKETS)
 def bucket(
     request: pytest.FixtureRequest,
     servers: dict[str, Server | str],
@@ -130,16 +137,20 @@ def azure(servers: dict[str, Server | str], monkeypatch: pytest.MonkeyPatch, tmp
     return site_of("az", servers, monkeypatch, tmp_path)
 
 
-@pytest.fixture(params=list(KINDS))
+@pytest.fixture(params=BUCKETS)
 def own(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Site]:
     """A server of this test's own, to be killed."""
-    try:
-        with running(request.param, tmp_path) as server:
-            access(server, monkeypatch, tmp_path)
-            yield Site(request.param, server, tmp_path, "deep/own")
-            server.freeze(False)
-    except Missing as missing:
-        pytest.skip(str(missing))
+    with running(request.param, tmp_path) as server:
+        access(server, monkeypatch, tmp_path)
+        yield Site(request.param, server, tmp_path, "deep/own")
+        server.freeze(False)
+
+
+@pytest.fixture
+def nobody() -> Iterator[str]:
+    """An endpoint that refuses every connection."""
+    with closed_port() as port:
+        yield f"http://127.0.0.1:{port}"
 
 
 @pytest.fixture

@@ -14,6 +14,7 @@ import shlex
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -37,10 +38,6 @@ class Server(ABC):
 
     scheme: str
     env: dict[str, str]
-    proves_keys = True
-    """Whether it looks at who asks."""
-    keeps = True
-    """Whether what it has outlives its process."""
 
     def __init__(self, room: Path) -> None:
         self.room, self.port = room, free_port()
@@ -53,6 +50,14 @@ class Server(ABC):
     @property
     def endpoint(self) -> str:
         return f"http://127.0.0.1:{self.port}"
+
+    @property
+    def no_metadata(self) -> dict[str, str]:
+        """Variables that keep every client from a cloud's metadata service: switched off, or sent to this server."""
+        here = f"127.0.0.1:{self.port}"
+        urls = ("AWS_METADATA_ENDPOINT", "AWS_EC2_METADATA_SERVICE_ENDPOINT", "AZURE_MSI_ENDPOINT")
+        hosts = {"GCE_METADATA_HOST": here, "GCE_METADATA_IP": here}
+        return {"AWS_EC2_METADATA_DISABLED": "true", **dict.fromkeys(urls, f"http://{here}"), **hosts}
 
     def place(self, prefix: str = "", bucket: str = BUCKET) -> Place:
         """A place in it, as a plan says it."""
@@ -121,26 +126,41 @@ class Server(ABC):
 
 
 class S3(Server):
-    """versitygw on a directory; moto where there is no Go."""
+    """MinIO on a directory."""
 
     scheme = "s3"
+    kms_key = "key-of-the-tests"
+    trust: ssl.SSLContext | None = None
+    """The CA of ``certs/public.crt``, with which it speaks TLS."""
 
     def __init__(self, room: Path) -> None:
         super().__init__(room)
-        self.program = building.s3_program()
+        self.program = building.minio()
         self.keys = ("AKIDRUNBOOKTEST", "secret-of-the-tests-0123456789")
         self.env = {"AWS_ACCESS_KEY_ID": self.keys[0], "AWS_SECRET_ACCESS_KEY": self.keys[1]}
-        self.proves_keys = self.keeps = "versitygw" in self.program[0]
 
     def commands(self) -> list[list[str]]:
-        if not self.proves_keys:
-            return [[*self.program, "-H", "127.0.0.1", "-p", str(self.port)]]
         (self.room / "s3").mkdir(exist_ok=True)
-        own = ["--port", f"127.0.0.1:{self.port}", "--keep-alive", "--quiet"]
-        return [[*self.program, *own, "posix", str(self.room / "s3")]]
+        own = ["--address", f"127.0.0.1:{self.port}", "--certs-dir", str(self.room / "certs"), "--quiet"]
+        return [[str(self.program), "server", *own, str(self.room / "s3")]]
 
     def settings(self) -> dict[str, str]:
-        return {"ROOT_ACCESS_KEY": self.keys[0], "ROOT_SECRET_KEY": self.keys[1]}
+        return {
+            "MINIO_ROOT_USER": self.keys[0],
+            "MINIO_ROOT_PASSWORD": self.keys[1],
+            "MINIO_SITE_REGION": "us-east-1",
+            "MINIO_KMS_SECRET_KEY": f"{self.kms_key}:{'A' * 43}=",
+            "MINIO_UPDATE": "off",  # it would ask its maker for a newer version
+            "MINIO_BROWSER": "off",
+            "MINIO_CI_CD": "on",  # or it reserves gigabytes of memory
+        }
+
+    def _answers(self) -> bool:
+        """It listens, and refuses requests, before it is ready."""
+        with contextlib.suppress(OSError, http.client.HTTPException, signing.Refused):
+            signing.s3(self.port, self.keys, "GET", "/", trust=self.trust)
+            return True
+        return False
 
     def make_bucket(self, name: str = BUCKET) -> None:
         signing.s3(self.port, self.keys, "PUT", f"/{name}")
@@ -191,7 +211,6 @@ class GCS(Server):
     """fake-gcs-server, with the part of the XML interface that it lacks in front of it."""
 
     scheme = "gs"
-    proves_keys = False
 
     def __init__(self, room: Path) -> None:
         super().__init__(room)
@@ -232,6 +251,14 @@ def free_port() -> int:
 
 
 @contextmanager
+def closed_port() -> Iterator[int]:
+    """A port of our own that refuses every connection."""
+    with socket.socket() as one:
+        one.bind(("127.0.0.1", 0))
+        yield int(one.getsockname()[1])
+
+
+@contextmanager
 def running(scheme: str, room: Path) -> Iterator[Server]:
     """A server with an empty bucket, ended at the end. Raises Missing where it cannot be had here."""
     server = KINDS[scheme](room)
@@ -255,7 +282,7 @@ def main() -> None:
     room.mkdir(exist_ok=True)
     try:
         with running(scheme, room) as server:
-            for name, value in server.env.items():
+            for name, value in (server.env | server.no_metadata).items():
                 print(f"export {name}={shlex.quote(value)}")
             print(f"# store: {{url: {server.place('prod-eu1').url}, endpoint: {server.endpoint}}}", flush=True)
             with contextlib.suppress(KeyboardInterrupt):

@@ -6,8 +6,10 @@ import base64
 import hashlib
 import hmac
 import http.client
+import ssl
 from collections.abc import Mapping
 from datetime import UTC, datetime
+from functools import partial
 from urllib.parse import quote
 
 
@@ -15,9 +17,18 @@ class Refused(Exception):
     """The server did not do it."""
 
 
-def asked(port: int, method: str, path: str, query: str, headers: Mapping[str, str], body: bytes = b"") -> bytes:
+def asked(
+    port: int,
+    method: str,
+    path: str,
+    query: str,
+    headers: Mapping[str, str],
+    body: bytes = b"",
+    trust: ssl.SSLContext | None = None,
+) -> bytes:
     """Raises Refused, with what it said."""
-    link = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+    connect = partial(http.client.HTTPSConnection, context=trust) if trust else http.client.HTTPConnection
+    link = connect("127.0.0.1", port, timeout=60)
     try:
         link.request(method, path + (f"?{query}" if query else ""), body, dict(headers))
         answer = link.getresponse()
@@ -29,7 +40,15 @@ def asked(port: int, method: str, path: str, query: str, headers: Mapping[str, s
     return said
 
 
-def s3(port: int, keys: tuple[str, str], method: str, path: str, query: str = "", body: bytes = b"") -> bytes:
+def s3(
+    port: int,
+    keys: tuple[str, str],
+    method: str,
+    path: str,
+    query: str = "",
+    body: bytes = b"",
+    trust: ssl.SSLContext | None = None,
+) -> bytes:
     """Signed as AWS has it (version 4); ``path`` as it is, ``query`` sorted and encoded."""
     now = datetime.now(UTC).strftime("%Y%m%dT%H%M%SZ")
     path, scope = quote(path), f"{now[:8]}/us-east-1/s3/aws4_request"
@@ -43,7 +62,7 @@ def s3(port: int, keys: tuple[str, str], method: str, path: str, query: str = ""
         key = hmac.digest(key, step.encode(), "sha256")
     proof = hmac.new(key, text.encode(), "sha256").hexdigest()
     told = f"AWS4-HMAC-SHA256 Credential={keys[0]}/{scope}, SignedHeaders={named}, Signature={proof}"
-    return asked(port, method, path, query, headers | {"Authorization": told}, body)
+    return asked(port, method, path, query, headers | {"Authorization": told}, body, trust)
 
 
 def azure(

@@ -32,7 +32,7 @@ def pod(job: Json, index: int, home: Path, secret: dict[str, str]) -> tuple[int,
     return code, next((rule["action"] for rule in rules if code in rule["onExitCodes"]["values"]), None)
 
 
-def test_every_index_and_then_the_report(aws: Site, drills: Drills) -> None:
+def test_every_index_and_then_the_report(aws: Site, drills: Drills, nobody: str) -> None:
     assert aws.server
     for name, data, hours in (("good", DATA, 1), ("bad", DATA[:-1] + b"?", 1), ("old", DATA, 3)):
         store = aws.open(f"/{name}")
@@ -42,7 +42,7 @@ def test_every_index_and_then_the_report(aws: Site, drills: Drills) -> None:
     clusters: list[Json] = [
         {"name": n, "store": {"url": aws.place(f"/{n}").url}} for n in ("good", "bad", "old", "down")
     ]
-    clusters[-1]["store"]["endpoint"] = "http://127.0.0.1:9"
+    clusters[-1]["store"]["endpoint"] = nobody
     place, signed = aws.place("/evidence"), Signed(drills.home / "keys")
     file = inventory(
         drills.home,
@@ -58,7 +58,9 @@ def test_every_index_and_then_the_report(aws: Site, drills: Drills) -> None:
     for name, text in config["data"].items():
         (drills.home / "plan" / name).write_text(text.replace("/etc/runbook", str(drills.home)))
     job = cronjob["spec"]["jobTemplate"]["spec"]
-    ended = [pod(job, index, drills.home, aws.server.env) for index in range(job["completions"])]
+    ended = [
+        pod(job, index, drills.home, aws.server.env | aws.server.no_metadata) for index in range(job["completions"])
+    ]
     assert ended == [(0, None), (3, "FailIndex"), (7, "FailIndex"), (8, "Count")]
     options = ("--endpoint", place.endpoint, "--region", place.region, "--allowed-signers", signed.allowed)
     rows = drills.json("fleet", "report", place.url, *options)["clusters"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import ssl
 import subprocess
 import time
 from dataclasses import replace
@@ -15,7 +16,7 @@ from runbook.snapshots.stores.objects import Objects
 from tests.patience import patient
 from tests.stores.conftest import Site
 from tests.stores.kit import NAME, everything, pieces, told
-from tests.stores.servers import BUCKET, S3, Azure, free_port
+from tests.stores.servers import BUCKET, S3, Azure, closed_port
 from tests.stores.signing import azure_token
 from tests.stores.wire import wire
 from tests.support.golden import golden
@@ -38,8 +39,6 @@ def test_a_bucket_that_is_not_there(bucket: Site) -> None:
 )
 def test_a_wrong_key(aws: Site, monkeypatch: pytest.MonkeyPatch, name: str, value: str) -> None:
     assert aws.server
-    if not aws.server.proves_keys:
-        pytest.skip("moto, which is here instead of versitygw because there is no Go, does not look at keys")
     monkeypatch.setenv(name, value)
     for work in everything(aws.open()).values():
         assert value not in told(work, "wrong-credentials")
@@ -52,6 +51,7 @@ def test_a_wrong_key(aws: Site, monkeypatch: pytest.MonkeyPatch, name: str, valu
         ("AZURE_STORAGE_SAS_TOKEN", "sv=2023-11-03&sp=rwl&sr=c&se=2040-01-01T00:00:00Z&sig=bm90IHRoaXMgc2ln"),
     ],
 )
+@pytest.mark.long
 def test_a_wrong_key_of_azure(azure: Site, monkeypatch: pytest.MonkeyPatch, name: str, value: str) -> None:
     monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_KEY")
     monkeypatch.setenv(name, value)
@@ -59,6 +59,7 @@ def test_a_wrong_key_of_azure(azure: Site, monkeypatch: pytest.MonkeyPatch, name
         assert value[-12:] not in told(work, "wrong-credentials", "denied")
 
 
+@pytest.mark.long
 def test_a_key_that_is_none(azure: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AZURE_STORAGE_ACCOUNT_KEY", "this is no base64!")
     text = told(azure.open)
@@ -68,6 +69,7 @@ def test_a_key_that_is_none(azure: Site, monkeypatch: pytest.MonkeyPatch) -> Non
     golden(told(azure.open).replace(azure.place().url, "<URL>"))
 
 
+@pytest.mark.long
 def test_who_may_not(azure: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     """A token that allows to list and to read, and nothing else."""
     assert isinstance(azure.server, Azure)
@@ -116,8 +118,6 @@ def test_keys_of_a_profile(aws: Site, monkeypatch: pytest.MonkeyPatch, tmp_path:
 
 def test_the_bucket_is_elsewhere(aws: Site) -> None:
     assert aws.server
-    if not aws.server.proves_keys:
-        pytest.skip("moto takes any region")
     for work in everything(Objects(replace(aws.place(), region="eu-central-1"))).values():
         assert "(AuthorizationHeaderMalformed)" in told(work, "wrong-region")
 
@@ -141,30 +141,27 @@ def test_encryption_is_asked_for(aws: Site, size: int) -> None:
     """As the request on the wire says."""
     assert aws.server
     with wire(aws.server.port) as one:
-        key = "arn:aws:kms:us-east-1:1:key/k"
+        key = f"arn:aws:kms:{S3.kms_key}"
         place = replace(aws.place(), endpoint=f"http://127.0.0.1:{one.port}", server_side="aws:kms", kms_key=key)
         Objects(place).write(NAME, pieces(size))
         assert b"x-amz-server-side-encryption: aws:kms\r\n" in one.sent
-        assert b"x-amz-server-side-encryption-aws-kms-key-id: arn:aws:kms:us-east-1:1:key/k\r\n" in one.sent
+        assert f"x-amz-server-side-encryption-aws-kms-key-id: {key}\r\n".encode() in one.sent
         one.sent.clear()
         Objects(replace(place, server_side="AES256", kms_key="")).write("b.db", pieces(size))
         assert b"x-amz-server-side-encryption: AES256\r\n" in one.sent
 
 
 def test_nobody_listens(bucket: Site, soon: None, monkeypatch: pytest.MonkeyPatch) -> None:
-    place = replace(bucket.place(), endpoint=bucket.place().endpoint.replace(str(bucket.server.port), str(free_port())))  # type: ignore[union-attr]
-    works = everything(Objects(place))
-    for what in ("list", "read", "write much"):
-        begun, work = time.monotonic(), works[what]
-        golden(told(work, "unreachable").replace(place.url, "<URL>"))
-        assert time.monotonic() - begun < patient(10)
+    with closed_port() as port:
+        place = replace(bucket.place(), endpoint=bucket.place().endpoint.replace(str(bucket.server.port), str(port)))
+        works = everything(Objects(place))
+        for what in ("list", "read", "write much"):
+            golden(told(works[what], "unreachable").replace(place.url, "<URL>"))
 
 
 def test_a_certificate_of_ones_own(aws: Site, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, soon: None) -> None:
     """Its authority is named by AWS_CA_BUNDLE, as for AWS' own tools; without it, nothing is sent."""
     assert aws.server
-    if not aws.server.proves_keys:
-        pytest.skip("moto is not started with TLS")
     authority = ["-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial"]
     new = ["-newkey", "rsa:2048", "-nodes", "-keyout"]
     (tmp_path / "names").write_text("subjectAltName=IP:127.0.0.1\n")
@@ -176,10 +173,12 @@ def test_a_certificate_of_ones_own(aws: Site, monkeypatch: pytest.MonkeyPatch, t
         subprocess.run(["openssl", *argv], cwd=tmp_path, check=True, capture_output=True)
     server = S3(tmp_path)
     (tmp_path / "s3" / BUCKET).mkdir(parents=True)
-    [argv] = server.commands()
-    at = argv.index("posix")
-    tls = [*argv[:at], "--cert", str(tmp_path / "cert.pem"), "--key", str(tmp_path / "key.pem"), *argv[at:]]
-    process = subprocess.Popen(tls, env={**os.environ, **server.settings()}, stdout=subprocess.DEVNULL)
+    (tmp_path / "certs").mkdir()
+    (tmp_path / "cert.pem").rename(tmp_path / "certs/public.crt")
+    (tmp_path / "key.pem").rename(tmp_path / "certs/private.key")
+    server.trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    server.trust.load_verify_locations(tmp_path / "ca.pem")
+    server.start()
     try:
         place = Place(f"s3://{BUCKET}/p", endpoint=f"https://127.0.0.1:{server.port}")
         golden(told(Objects(place).entries, "unreachable"))
@@ -190,5 +189,4 @@ def test_a_certificate_of_ones_own(aws: Site, monkeypatch: pytest.MonkeyPatch, t
         monkeypatch.setenv("AWS_CA_BUNDLE", "/nowhere.pem")
         assert "/nowhere.pem (AWS_CA_BUNDLE)" in told(lambda: Objects(place))
     finally:
-        process.kill()
-        process.wait(30)
+        server.kill()

@@ -21,7 +21,7 @@ from runbook.snapshots.stores import patience
 from runbook.snapshots.stores.base import AlreadyThere, NotThere, StoreTrouble
 from runbook.snapshots.stores.objects import Objects
 from tests.patience import patient
-from tests.stores.conftest import Site, access
+from tests.stores.conftest import Site, access, case
 from tests.stores.kit import NAME, pieces, told
 from tests.stores.servers import KINDS, Server
 from tests.stores.signing import Refused
@@ -30,7 +30,7 @@ from tests.support.golden import golden
 
 pytestmark = pytest.mark.stores
 ENDS = pytest.mark.parametrize(
-    ("own", "how"), [*((kind, "killed") for kind in KINDS), ("s3", "frozen")], indirect=["own"]
+    ("own", "how"), [*(case(kind, "killed") for kind in KINDS), ("s3", "frozen")], indirect=["own"]
 )
 
 
@@ -151,12 +151,11 @@ def test_a_server_that_is_back_in_time_is_waited_for(own: Site) -> None:
     """An upload and a read go on where they were."""
     server, store = own.server, own.open()
     assert server
-    if not server.keeps:
-        pytest.skip("moto, which is here instead of versitygw because there is no Go, has it all in memory")
     data = [os.urandom(1 << 20) for _ in range(60)]
 
     def away() -> None:
-        server.stop()
+        # MinIO, stopped in order, refuses the parts in flight with 499, which the library does not send again.
+        server.kill() if own.kind == "s3" else server.stop()
         threading.Timer(1.5, server.start).start()
 
     def source() -> Iterator[bytes]:

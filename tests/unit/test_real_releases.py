@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from runbook.lab.errors import Missing
+from tests import condaforge
 from tests.real import releases
 
 RELEASE = releases.RELEASES[releases.DEFAULT]
@@ -29,7 +30,7 @@ def install(folder, monkeypatch, sha256):
     micromamba = folder.with_name("micromamba")
     micromamba.write_text(MICROMAMBA.format(sha256=sha256))
     micromamba.chmod(0o755)
-    monkeypatch.setattr(releases, "on_path", lambda _: micromamba)
+    monkeypatch.setattr(condaforge, "on_path", lambda _: micromamba)
     releases.install(releases.DEFAULT, ["kubectl"], folder, otherwise="build it")
 
 
@@ -45,6 +46,6 @@ def test_a_package_with_another_checksum_is_refused(folder, monkeypatch):
 
 
 def test_without_micromamba_both_ways_on_are_named(folder, monkeypatch):
-    monkeypatch.setattr(releases, "on_path", lambda _: None)
+    monkeypatch.setattr(condaforge, "on_path", lambda _: None)
     with pytest.raises(Missing, match=r"micromamba.*build it"):
         releases.install(releases.DEFAULT, ["kubectl"], folder, otherwise="build it")

@@ -6,5 +6,4 @@ package gosource
 import (
 	_ "filippo.io/age/cmd/age"
 	_ "github.com/fsouza/fake-gcs-server"
-	_ "github.com/versity/versitygw/cmd/versitygw"
 )

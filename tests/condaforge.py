@@ -1,0 +1,64 @@
+"""Install programs from conda-forge with micromamba. Each package is pinned by version, build and checksum."""
+
+from __future__ import annotations
+
+import json
+import platform
+import subprocess
+import sys
+import tempfile
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from runbook.lab.errors import Missing
+from runbook.lab.programs import on_path
+
+LONGEST = 1800
+"""Seconds for a download of up to 130 MB."""
+
+
+@dataclass(frozen=True)
+class Package:
+    """A package for linux-64."""
+
+    name: str
+    version: str
+    build: str
+    sha256: str
+
+
+def install(what: str, packages: Sequence[Package], programs: Sequence[str], folder: Path, *, otherwise: str) -> None:
+    """Put these programs of the packages into the folder, and leave nothing else. Raises Missing.
+
+    Dependencies are not installed. `otherwise` says what to do on a machine that cannot use conda-forge's build.
+    """
+    if (sys.platform, platform.machine()) != ("linux", "x86_64"):
+        raise Missing(f"{what} is pinned for Linux on x86-64 only: {otherwise}")
+    micromamba = on_path("micromamba")
+    if micromamba is None:
+        raise Missing(
+            f"{what} comes from conda-forge, and there is no micromamba on PATH: "
+            f"install micromamba (a single program), or {otherwise}"
+        )
+    print(f"installing {what} from conda-forge", file=sys.stderr, flush=True)
+    with tempfile.TemporaryDirectory(dir=folder) as scratch:
+        prefix = Path(scratch, "environment")
+        argv = [str(micromamba), "create", "--yes", "--quiet", "--no-deps", "--override-channels", "-c", "conda-forge"]
+        argv += ["--root-prefix", f"{scratch}/root", "--prefix", str(prefix)]
+        _run([*argv, *(f"{one.name}={one.version}={one.build}" for one in packages)])
+        for one in packages:
+            record = json.loads((prefix / f"conda-meta/{one.name}-{one.version}-{one.build}.json").read_text())
+            if record["sha256"] != one.sha256:
+                raise Missing(f"{one.name} {one.version} has the SHA-256 {record['sha256']}, not {one.sha256}")
+        for name in programs:
+            (prefix / "bin" / name).replace(folder / name)
+
+
+def _run(argv: list[str]) -> None:
+    try:
+        done = subprocess.run(argv, capture_output=True, text=True, timeout=LONGEST, check=False)
+    except subprocess.TimeoutExpired:
+        raise Missing(f"`micromamba create` did not end within {LONGEST // 60} minutes") from None
+    if done.returncode != 0:
+        raise Missing(f"`micromamba create` failed: {' / '.join(done.stderr.strip().splitlines()[-3:])}")
