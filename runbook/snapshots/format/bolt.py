@@ -32,7 +32,7 @@ _WHOLE = 16
 each value are read."""
 _PAGE_SIZES = frozenset(2**n for n in range(9, 17))
 _Bounds = tuple[bytes, bytes | None]
-"""The lowest key that a page may have, and the first one that belongs to a later page."""
+"""A page's first key, or b"" for a root, and the first key that belongs to a later page."""
 
 
 class NotBolt(ValueError):
@@ -139,6 +139,7 @@ class Database:
 
         Yields nothing if the bucket does not exist. Only a few pages are in memory at a time, regardless of the file
         size. As in bbolt's ``tx_check.go``, the keys must be in order, and within the bounds that their parents give.
+        A page's first key is the one in its parent, because each commit copies it there (``node.spill``).
 
         Raises:
             NotBolt: the tree is damaged or contains a cycle.
@@ -176,7 +177,7 @@ class Database:
             keys.append(data[at : at + size])
             at += size
         ends = [*keys[1:], bounds[1]]
-        if keys[0] < bounds[0] or any(end is not None and key >= end for key, end in zip(keys, ends, strict=True)):
+        if bounds[0] not in (b"", keys[0]) or any(end is not None and key >= end for key, end in zip(keys, ends, strict=True)):
             raise _out_of_order(page)
         return [(below, (key, end)) for (_, _, below), key, end in zip(elements, keys, ends, strict=True)]
 
@@ -227,7 +228,7 @@ class Database:
                 raise _misplaced(page)
             following = at + pos
             key = data[following:start] if data else self._within(page, page.offset + following, size)
-            if key < lowest or (above is not None and key >= above):
+            if key < lowest or (above is not None and key >= above) or (at == HEADER.size and lowest not in (b"", key)):
                 raise _out_of_order(page)
             above, wanted = key, value if value < head else head
             content = data[start : start + wanted] if data else self._read(page.offset + start, wanted)

@@ -22,6 +22,7 @@ from runbook.snapshots.recovery.keyspace import Change, Keyspace
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.wal import requests as pb
 from runbook.snapshots.wal.entries import Entries
+from runbook.snapshots.wal.records import numbers
 from runbook.snapshots.wal.summary import Log, Tail
 
 ALIGNED = 3
@@ -82,6 +83,20 @@ def _is_past_the_log(keyspace: Keyspace, entries: Entries) -> None:
     for index, kind, body in later:
         if keyspace.would_write(kind, body):
             raise NotBolt(f"ends at revision {keyspace.revision}, and lacks the write of log entry {index}")
+
+
+def explains_its_last_revision(keyspace: Keyspace, entries: Entries) -> None:
+    """Check, before any replay, that the log has the compaction which removed the last revision. Raises NotBolt.
+
+    Below a compaction, any revision may be missing. So a tree that ends there passes every other check, also if it is
+    only a part of the true one.
+    """
+    compacted = keyspace.database.compacted()
+    if keyspace.database.last_revision() >= compacted or not entries.first - 1 <= keyspace.applied <= entries.last:
+        return
+    requests = _backwards(entries, keyspace.applied)
+    if not any(kind == pb.COMPACT and numbers(body, 1)[0] == compacted for _, kind, body in requests):
+        raise NotBolt(f"lacks its last revision {keyspace.revision}, and the log has no compaction that removed it")
 
 
 def is_not_ahead_of_its_index(keyspace: Keyspace, entries: Entries) -> None:

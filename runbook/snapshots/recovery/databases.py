@@ -152,6 +152,7 @@ class _Vote:
                 comparison.has_the_logged_values(keyspace, entries)
                 comparison.has_its_leases(keyspace)
                 if not fits:
+                    comparison.explains_its_last_revision(keyspace, entries)
                     comparison.is_not_ahead_of_its_index(keyspace, entries)
                 if log and not log.restored:
                     comparison.equals_the_whole_log(keyspace, entries)

@@ -87,6 +87,14 @@ def test_a_page_with_keys_of_another_part_of_the_tree_is_found():
         verified(bytes(data))
 
 
+def test_a_first_key_that_its_parent_does_not_have_is_found():
+    data = bytearray(written([put(main, b"/%d" % main) for main in range(2, 11)], 20, 20))
+    assert verified(bytes(data))
+    data[data.index(revision(5)) + 16] = 1
+    with pytest.raises(NotBolt):
+        verified(bytes(data))
+
+
 @pytest.mark.parametrize("count", [0, 1, 2])
 def test_a_page_that_claims_fewer_entries_is_found_also_below_the_compaction(count):
     data = bytearray(written([put(main, b"/%d" % main) for main in range(2, 11)], 20, 20))
