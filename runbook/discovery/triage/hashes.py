@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from runbook.cluster.etcd import HashKV
 from runbook.discovery.triage.facts import Cluster, Data
-from runbook.snapshots.recovery.comparison import Fingerprint
+from runbook.snapshots.recovery.fingerprint import Fingerprint
 
 
 def of_disks(cluster: Cluster, prints: Mapping[str, Fingerprint]) -> Cluster:

@@ -99,6 +99,10 @@ class Database:
         found = (self.value(b"meta", name, 8) or b"" for name in (b"scheduledCompactRev", b"finishedCompactRev"))
         return int.from_bytes(max(found), "big")
 
+    def finished_compaction(self) -> int:
+        """Return the revision of the last compaction that is complete; 0 if there was none. Raises NotBolt."""
+        return int.from_bytes(self.value(b"meta", b"finishedCompactRev", 8) or b"", "big")
+
     def revision(self) -> int:
         """Return the revision at which etcd would start. A compaction may have removed its entry. Raises NotBolt."""
         return max(1, self.last_revision(), self.compacted())
@@ -177,7 +181,9 @@ class Database:
             keys.append(data[at : at + size])
             at += size
         ends = [*keys[1:], bounds[1]]
-        if bounds[0] not in (b"", keys[0]) or any(end is not None and key >= end for key, end in zip(keys, ends, strict=True)):
+        if bounds[0] not in (b"", keys[0]) or any(
+            end is not None and key >= end for key, end in zip(keys, ends, strict=True)
+        ):
             raise _out_of_order(page)
         return [(below, (key, end)) for (_, _, below), key, end in zip(elements, keys, ends, strict=True)]
 
@@ -192,15 +198,17 @@ class Database:
         used[first:last] = b"\1" * (min(last, len(used)) - first)
 
     def _whole(self, number: int) -> tuple[_Page, bytes]:
-        """Return a page and its content, read in one go. The content is b"" unless the page is a one-page leaf."""
+        """Return a page and its content, read in one go. The content is b"" unless the page is a short leaf."""
         page_size = self.meta.page_size
         if not 2 <= number < self.meta.pages:
             return self._page(number), b""
         data = self._read(number * page_size, page_size)
         claims, flags, count, overflow = HEADER.unpack_from(data)
-        if claims != number or overflow or flags != LEAF_PAGE:
+        if claims != number or overflow >= _WHOLE or number + overflow >= self.meta.pages or flags != LEAF_PAGE:
             return self._page(number), b""
-        return _Page(number * page_size, flags, count, (number + 1) * page_size), data
+        if overflow:
+            data += self._read((number + 1) * page_size, overflow * page_size)
+        return _Page(number * page_size, flags, count, number * page_size + len(data)), data
 
     def _table(self, page: _Page, data: bytes) -> bytes:
         """Return the elements of a page: everything between its header and its first key."""

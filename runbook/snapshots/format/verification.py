@@ -11,8 +11,9 @@ rules: only another member's database, or the log, can show it (``runbook.snapsh
 
 from __future__ import annotations
 
+import functools
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.protobuf import varint
@@ -25,14 +26,17 @@ _LEASE = re.compile(rb"\x30" + _NUMBER)
 _VERSION = re.compile(rb"\d\.\d{1,2}\.\d{1,3}")
 
 
-def verified_changes(database: Database) -> Iterator[tuple[bytes, bool, int, int, int]]:
+def verified_changes(
+    database: Database, each: Callable[[int, bytes, bytes, bytes], None] | None = None
+) -> Iterator[tuple[bytes, bool, int, int, int]]:
     """Yield each entry of the bucket ``key``, newest first: its key, whether it deletes, its lease, offset and size.
 
+    ``each`` is called with an entry's revision, name, content and key.
     Raises NotBolt at the first fault. The database is verified only when the iterator is exhausted.
     """
     _verify_small_buckets(database)
     compacted = database.compacted()
-    finished = int.from_bytes(database.value(b"meta", b"finishedCompactRev", 8) or b"", "big")
+    finished = database.finished_compaction()
     _verify_compaction(database, finished)
     sequence = Revisions(compacted)
     awaited: dict[bytes, tuple[int, int] | None] = {}
@@ -53,6 +57,8 @@ def verified_changes(database: Database) -> Iterator[tuple[bytes, bool, int, int
             if key in below:
                 raise NotBolt(f"has an entry at revision {revision} that a compaction has removed")
             below.add(key)
+        if each:
+            each(revision, name, stored, key)
         yield key, deletes, lease, offset, size
     sequence.end()
     if sequence.missing:
@@ -104,12 +110,17 @@ def _parsed(stored: bytes, revision: int, deletes: bool) -> tuple[bytes, int, in
         if deletes and end == len(stored):
             return key, 0, 0, 0
         if not deletes and (found := _AFTER_KEY.match(stored, end)):
-            created, changed, version, size = (varint(number, 0)[0] for number in found.groups(b"\0"))
+            created, changed, version, size = map(_number, found.groups(b"\0"))
             end = found.end() + size
             lease = _LEASE.fullmatch(stored, end) if end < len(stored) else None
             if changed == revision >= created and version and (lease or end == len(stored)):
-                return key, created, version, varint(lease[1], 0)[0] if lease else 0
+                return key, created, version, _number(lease[1]) if lease else 0
     raise NotBolt(f"has an entry at revision {revision} that etcd did not write")
+
+
+@functools.lru_cache(maxsize=1024)
+def _number(encoded: bytes) -> int:
+    return varint(encoded, 0)[0]
 
 
 def _varint(data: bytes, at: int) -> tuple[int, int]:

@@ -1,18 +1,15 @@
-"""Compare a member's database with its log, and with the databases of other members.
+"""Compare a member's database with its log.
 
 A database that is whole in itself may still be wrong: a page may have its earlier content, or a value a changed bit.
-The log has checksums, and the members' keyspaces are equal byte for byte, so both can show that.
+The log has checksums, so it can show that. So can another member's database (``fingerprint``).
 """
 
 from __future__ import annotations
 
 import contextlib
 import itertools
-from array import array
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
-
-import google_crc32c
+from dataclasses import replace
 
 from runbook.base.errors import Refused
 from runbook.snapshots import scratch
@@ -27,8 +24,6 @@ from runbook.snapshots.wal.summary import Log, Tail
 
 ALIGNED = 3
 """Older puts that the log must have, to prove that it reaches back beyond a put that it lacks."""
-SHORT_LEASE = 10
-"""Seconds. etcd stores at least one and a half election timeouts for a lease, whatever the log asks for."""
 
 
 def has_a_logged_term(database: Database, log: Log | None) -> None:
@@ -39,13 +34,16 @@ def has_a_logged_term(database: Database, log: Log | None) -> None:
         raise NotBolt(f"claims term {database.term()}, but its log ends in term {log.last_term}")
 
 
-def ends_as_the_log(keyspace: Keyspace, entries: Entries) -> bool:
+def ends_as_the_log(keyspace: Keyspace, entries: Entries, *, grown: bool = False) -> bool:
     """Check a database, before any replay, at its own index. Raises NotBolt; False means that the log does not say.
 
     The entries between the one that wrote the last revision and the database's index have written nothing. So they
-    must write nothing now either, for the database is still in the state that they met.
+    must write nothing now either, for the database is still in the state that they met. ``grown``: a running etcd
+    has written to the database since the log was read.
     """
     applied = keyspace.applied
+    if grown and applied > entries.last:
+        return False
     if entries.last < applied and keyspace.database.last_revision() < keyspace.database.compacted():
         raise NotBolt(f"lacks its last revision {keyspace.revision}, and the log ends too early to explain that")
     if applied > entries.last:
@@ -78,11 +76,19 @@ def _is_past_the_log(keyspace: Keyspace, entries: Entries) -> None:
     if keyspace.alarms or any(kind == pb.ALARM for _, kind, _ in later):
         return
     # Deletions alone prove nothing: the log does not name the keys of a revoke or of a range.
-    if all(change.deletes for changes in newest for change in changes) and keyspace.revision > 1:
+    # Nor do values that a client writes again and again.
+    if keyspace.revision > 1 and all(c.deletes or _is_repeated(keyspace, c) for changes in newest for c in changes):
         return
     for index, kind, body in later:
         if keyspace.would_write(kind, body):
             raise NotBolt(f"ends at revision {keyspace.revision}, and lacks the write of log entry {index}")
+
+
+def _is_repeated(keyspace: Keyspace, change: Change) -> bool:
+    """Return True if the key had this value at an earlier revision."""
+    own = change.parsed()
+    earlier = (one for one in keyspace.newest_first() if one.name < change.name and one.key == change.key)
+    return own.version > 1 and any(one.parsed().value == own.value for one in earlier)
 
 
 def explains_its_last_revision(keyspace: Keyspace, entries: Entries) -> None:
@@ -162,7 +168,7 @@ def equals_the_whole_log(keyspace: Keyspace, entries: Entries) -> None:
         for _, data in entries.between(0, keyspace.applied):
             logged.apply(data)
         horizon = keyspace.database.compacted()
-        ours, theirs = (replace(fingerprint(one, horizon), leases=0) for one in (keyspace, logged))
+        ours, theirs = (replace(one.fingerprint(horizon), leases=0) for one in (keyspace, logged))
         # With another revision, etcd may have been started on a database from elsewhere.
         if ours.revision == theirs.revision and ours.agrees(theirs) is False:
             raise NotBolt("has other data than its log, which has every write since the cluster began")
@@ -201,43 +207,3 @@ def _is_result(change: Change, kind: int, request: pb.Message) -> bool:
     stored = change.parsed()
     same_value = request.get(pb.KEEP_VALUE) or request.get(pb.VALUE, b"") == stored.value
     return bool(same_value and (request.get(pb.KEEP_LEASE) or request.get(pb.LEASE, 0) == stored.lease))
-
-
-@dataclass(frozen=True)
-class Fingerprint:
-    """Checksums of a keyspace: one for what a compaction at ``horizon`` leaves, and one for each later revision."""
-
-    horizon: int
-    applied: int
-    revision: int
-    settled: int
-    revisions: array[int]
-    leases: int
-
-    def agrees(self, other: Fingerprint) -> bool | None:
-        """Compare up to the lower revision. None means that one has compacted what the other one has."""
-        if self.applied == other.applied and (self.revision, self.leases) != (other.revision, other.leases):
-            return False
-        if self.horizon != other.horizon or self.horizon > min(self.revision, other.revision):
-            return None
-        shared = min(len(self.revisions), len(other.revisions))
-        return self.settled == other.settled and self.revisions[:shared] == other.revisions[:shared]
-
-
-def fingerprint(keyspace: Keyspace, horizon: int) -> Fingerprint:
-    """Return the checksums of a keyspace. Members compact at different moments, so they agree on a ``horizon``."""
-    horizon = max(horizon, keyspace.database.compacted())
-    settled, revisions, latest = 0, array("I"), 0
-    for change, _ in keyspace.compacted(horizon, keyspace.revision):
-        revision = change.revision
-        if revision > horizon:
-            if revision != latest:
-                revisions.append(0)
-            latest = revision
-            revisions[-1] = google_crc32c.extend(google_crc32c.extend(revisions[-1], change.name), change.stored)
-        # Not all versions of etcd keep a deletion at the compacted revision, or the empty entry of a bump.
-        elif change.stored and not change.deletes:
-            settled = google_crc32c.extend(google_crc32c.extend(settled, change.name), change.stored)
-    revisions.reverse()
-    leases = hash(frozenset((lease, max(ttl, SHORT_LEASE)) for lease, ttl in keyspace.leases().items()))
-    return Fingerprint(horizon, keyspace.applied, keyspace.revision, settled, revisions, leases)

@@ -15,6 +15,7 @@ from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.recovery import comparison
 from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.disks import Disk, in_parallel
+from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import Replay, Replayed, granted, opened, readable, replay
 from runbook.snapshots.wal.entries import Entries
@@ -32,7 +33,7 @@ class _Copy:
     fetched: bool = False
     fault: str = ""
     damaged: bool = False
-    fingerprint: comparison.Fingerprint | None = None
+    fingerprint: Fingerprint | None = None
     logged: bool = False
     """Whether its values were compared with the log."""
 
@@ -133,19 +134,20 @@ class _Vote:
             copy.logged = with_values or len(self.copies) == 1
             keyspace = self._load(copy, again=with_values and len(self.copies) > 1).keyspace
             if len(self.copies) > 1 and not copy.fingerprint:
-                copy.fingerprint = comparison.fingerprint(keyspace, self._horizon)
+                copy.fingerprint = keyspace.fingerprint(self._horizon)
 
     def _load(self, copy: _Copy, landmarks: tuple[tuple[int, int], ...] = (), *, again: bool = False) -> Replayed:
         if self._loaded and self._loaded[0] is copy and not landmarks and not again:
             return self._loaded[1]
         self.close()
         with readable():
-            keyspace = Keyspace(opened(copy.file), self._held.enter_context(scratch.room(0)))
+            horizon = self._horizon if len(self.copies) > 1 and not copy.fingerprint else None
+            keyspace = Keyspace(opened(copy.file), self._held.enter_context(scratch.room(0)), horizon)
             comparison.has_a_logged_term(keyspace.database, copy.disk.log)
             entries, log = self.winner.entries, self.winner.log
             if not log or keyspace.database.term() > log.last_term:  # the log is of a leader that was deposed
                 entries = self._held.enter_context(contextlib.closing(Entries()))
-            fits = comparison.ends_as_the_log(keyspace, entries)
+            fits = comparison.ends_as_the_log(keyspace, entries, grown=copy.disk.has_grown(keyspace.applied))
             if not (fits or copy.disk.log or copy.disk is self.winner):
                 raise Unreadable("nothing shows that its database belongs to this log")
             if copy.logged:

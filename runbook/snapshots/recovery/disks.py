@@ -33,6 +33,7 @@ from runbook.snapshots.format.reader import beside
 from runbook.snapshots.format.verification import verified_changes
 from runbook.snapshots.recovery import comparison
 from runbook.snapshots.recovery.candidate import Candidate
+from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import opened, readable
 from runbook.snapshots.wal import records, remote_reader
@@ -72,7 +73,7 @@ class Verdict:
     state: State
     fault: str = ""
     why: str = ""
-    fingerprint: comparison.Fingerprint | None = None
+    fingerprint: Fingerprint | None = None
 
 
 class Disk(ABC):
@@ -112,6 +113,10 @@ class Disk(ABC):
     def candidate(self) -> Candidate:
         """Return what was read, for the election."""
         return Candidate(self.name, self.log, self.entries, self.position, self.why, self.shortened)
+
+    def has_grown(self, applied: int) -> bool:
+        """Return True if a copy that ends at this entry shows that a running etcd went on since the first look."""
+        return self.changing or 0 < self.applied < applied
 
     def read_position(self) -> None:
         """Read how far the database is."""
@@ -199,7 +204,7 @@ class Disk(ABC):
             return Verdict(State.DAMAGED, "database-behind-snap-file", why)
         return Verdict(State.VERIFIED, fingerprint=fingerprint)
 
-    def _verified_database(self, horizon: int | None) -> tuple[int, comparison.Fingerprint | None]:
+    def _verified_database(self, horizon: int | None) -> tuple[int, Fingerprint | None]:
         """Return the index of its last entry, and its fingerprint. Raises Refused for damage."""
         with scratch.room(0) as copy, scratch.room(0) as spool, readable():
             self.copy_database(copy)
@@ -208,11 +213,11 @@ class Disk(ABC):
             if database.asks_for_a_login():  # then the log does not show which requests were refused
                 collections.deque(verified_changes(database), 0)
                 return database.applied(), None
-            keyspace = Keyspace(database, spool)
+            keyspace = Keyspace(database, spool, horizon)
             if self.log and database.term() <= self.log.last_term:
-                comparison.ends_as_the_log(keyspace, self.entries)
+                comparison.ends_as_the_log(keyspace, self.entries, grown=self.has_grown(keyspace.applied))
                 comparison.has_the_logged_values(keyspace, self.entries)
-            return database.applied(), None if horizon is None else comparison.fingerprint(keyspace, horizon)
+            return database.applied(), None if horizon is None else keyspace.fingerprint(horizon)
 
     def _read(self, names: Sequence[str]) -> Log:
         self.entries.truncate(0)

@@ -19,10 +19,13 @@ from runbook.base.errors import Refused
 from runbook.snapshots.format.bolt import Database
 from runbook.snapshots.format.protobuf import varint
 from runbook.snapshots.format.verification import verified_changes
+from runbook.snapshots.recovery.fingerprint import Checksums, Fingerprint
 from runbook.snapshots.wal import requests as pb
 from runbook.snapshots.wal.records import MOST, sparse
 
 _LONGEST_TTL = 9_000_000_000
+_SHORT_TTL = 10
+"""etcd stores at least one and a half election timeouts for a lease, whatever the log asks for."""
 _RELATIONS = dict(enumerate((operator.eq, operator.gt, operator.lt, operator.ne)))
 _CHANGING = (pb.PUT, pb.DELETE, pb.TXN, pb.COMPACT, pb.GRANT, pb.REVOKE)
 _LEASE_AT_END = re.compile(rb"\x30[\x80-\xff]*[\x00-\x7f]\Z")
@@ -77,10 +80,11 @@ class Keyspace:
 
     ``compactions`` has pairs: the revision when a compaction was applied, and the revision that it compacted. ``ttls``
     has the seconds of every lease that was ever seen. ``confirmed`` is the highest revision that a client or a member
-    has also seen: a sign that the log and the database belong together.
+    has also seen: a sign that the log and the database belong together. With the ``horizon`` of a later
+    :meth:`fingerprint`, the database is read only once.
     """
 
-    def __init__(self, database: Database, spool: IO[bytes]) -> None:
+    def __init__(self, database: Database, spool: IO[bytes], horizon: int | None = None) -> None:
         self.database, self._spool = database, spool
         self.applied, self.revision = database.applied(), database.revision()
         self.compactions = [(0, database.compacted())]
@@ -95,16 +99,29 @@ class Keyspace:
         """Offset and size of each key's entry in the database; or -1 and its number in the spool."""
         self._ends = array("Q", [0])
         self._written = self.confirmed = 0
+        self._checksums = None
+        if horizon is not None and horizon <= self.revision:
+            self._checksums = Checksums(max(horizon, database.compacted()), database.finished_compaction())
         self._load()
         if database.asks_for_a_login():
             raise _no_auth()
 
     def newest_first(self) -> Iterator[Change]:
         """Yield all changes, without applying the log's compactions."""
-        for number in reversed(range(len(self._ends) - 1)):
-            yield self._spooled(number)
+        yield from self._applied()
         for name, stored, _, _ in self.database.newest_first(b"key", MOST):
             yield Change(name, stored)
+
+    def fingerprint(self, horizon: int) -> Fingerprint:
+        """Return the checksums. Members compact at different moments, so they agree on a ``horizon``."""
+        horizon = max(horizon, self.database.compacted())
+        stored = self._checksums if self._checksums and self._checksums.horizon == horizon else None
+        rest = Checksums(horizon)
+        for change in self._applied() if stored else self.newest_first():
+            rest.add(change.revision, *change, change.key)
+        revisions = (rest.revisions + stored.revisions if stored else rest.revisions)[::-1]
+        leases = hash(frozenset((lease, max(ttl, _SHORT_TTL)) for lease, ttl in self.leases().items()))
+        return Fingerprint(horizon, self.applied, self.revision, (stored or rest).settled, revisions, leases)
 
     def compacted(self, to: int, last: int) -> Iterator[tuple[Change, bool]]:
         """Yield the changes up to ``last`` that a compaction leaves, and whether each is the newest of its key."""
@@ -184,7 +201,8 @@ class Keyspace:
 
     def _load(self) -> None:
         deleted = set()
-        for key, deletes, lease, offset, size in verified_changes(self.database):
+        each = self._checksums.add if self._checksums else None
+        for key, deletes, lease, offset, size in verified_changes(self.database, each):
             if key in self._live or key in deleted:
                 continue
             if deletes:
@@ -259,6 +277,10 @@ class Keyspace:
         name = _REVISION.pack(self.revision + 1, b"_", self._written) + mark
         self._written += 1
         self._ends.append(self._ends[-1] + self._spool.write(bytes([len(name)]) + name + stored))
+
+    def _applied(self) -> Iterator[Change]:
+        """Yield the changes from the log, newest first."""
+        return map(self._spooled, reversed(range(len(self._ends) - 1)))
 
     def _spooled(self, number: int) -> Change:
         self._spool.flush()

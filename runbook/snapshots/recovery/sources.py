@@ -22,7 +22,10 @@ def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> Accoun
     member, account = how.member or FRESHEST, Account()
     chosen = choose(disks, member, account)
     winner = next(disk for disk in disks if disk.name == chosen.winner)
-    history = [disk for disk in disks if chosen.standing[disk.name] is Standing.SAME]
+    # An etcd that was started on a database without its log answers reads, and drops writes.
+    history = [
+        disk for disk in disks if chosen.standing[disk.name] is Standing.SAME and disk.entries.last >= disk.applied
+    ]
     if not (how.until or how.force) and any(in_parallel(history, lambda disk: disk.has_quorum())):
         raise Refused("the cluster has quorum, and serves this data already", reference="restore-needless")
     election_notes.note(chosen, disks, member, account)

@@ -26,7 +26,7 @@ from runbook.discovery.triage.exits import Cause, failure
 from runbook.discovery.triage.facts import API, ETCD, PODS, Data, Listed
 from runbook.model.plan import Plan, Snapshot
 from runbook.model.step import Result
-from runbook.snapshots.recovery.comparison import Fingerprint
+from runbook.snapshots.recovery.fingerprint import Fingerprint
 from tests.unit.discovery.triage.test_decision import cluster
 
 NODE = cluster("up").members[0].node

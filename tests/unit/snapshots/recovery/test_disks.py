@@ -292,3 +292,74 @@ def test_a_damaged_term_does_not_hide_the_log(members: list[Member]) -> None:
     assert refusal(members[:1]) == "member-data-unreadable"
     recover(members)
     assert built(members) == ALL
+
+
+@pytest.mark.parametrize("same_value", [True, False])
+def test_a_member_that_goes_on_after_its_log_was_read_is_not_damaged(same_value: bool) -> None:
+    with cluster(1, "3.5", "--backend-batch-limit=1") as (member,):
+        for number in range(6):
+            member.put(f"/k/{number % 3}", "v" if same_value else f"{number}")
+        member.put("/other")
+        with disks_of([member]) as (disk,):
+            disk.read_log()
+            for number in range(3):
+                member.put(f"/k/{number}", "v" if same_value else f"{number + 3}")
+            member.snapshot()  # commits the database
+            assert disk.verify().state == "verified"
+
+
+@pytest.mark.parametrize("series", ["3.5", "3.6", "3.7"])
+def test_a_restored_member_that_has_no_write_yet_is_not_refused(series: str) -> None:
+    with cluster(1, series) as (member,):
+        member.put("/early")
+        member.kill()
+        recover([member])
+        with member.restored("--bump-revision=1000", "--mark-compacted") as restored:
+            restored.snapshot()
+            restored.kill()
+            assert recover([restored]).revision == 1002
+
+
+def test_a_member_that_was_started_without_its_log_is_no_reason_to_refuse(monkeypatch) -> None:
+    monkeypatch.setattr(CopiedDisk, "has_quorum", lambda _: True)
+    with cluster(1) as (member,):
+        for key in (*(f"/k/{number}" for number in range(20)), "/early"):
+            member.put(key)
+        member.snapshot()
+        member.kill()
+        assert refusal([member]) == "restore-needless"
+        shutil.rmtree(member.data / "member/wal")
+        member.start([member])
+        member.wait()
+        member.kill()
+        assert (recover([member]).revision, built([member])) == (22, {"/early"})
+
+
+def test_a_log_that_was_being_written_is_read_again(members: list[Member]) -> None:
+    with disks_of(members[1:2]) as (disk,):
+        disk.read_log()
+        whole, real, reads = disk.log, disk._wal, itertools.count()
+
+        def half_written(name):
+            data = b"".join(itertools.islice(real(name), 1))
+            at = whole.end.offset - 100
+            yield data if next(reads) else data[:at] + b"?" + data[at + 1 :]
+
+        disk._wal = half_written
+        disk.read_log()
+        assert (next(reads), disk.log.last_index, disk.verify().state) == (2, whole.last_index, "verified")
+
+
+def test_members_that_round_a_short_lease_up_agree() -> None:
+    """One database has the lease with etcd's least time to live, and the other one gets it from the log."""
+    with cluster(3, "3.5", "--election-timeout=1500", "--backend-batch-interval=1h") as members:
+        for member in members:
+            member.snapshot()
+        members[0].call("lease/grant", TTL=1)
+        members[0].put("/early")
+        for member in members:
+            member.wait()
+        members[0].snapshot()
+        for member in members:
+            member.kill()
+        assert noted(recover(members[:2]))["verified"]["confirmed_by"]

@@ -64,7 +64,9 @@ DAMAGE = {
     "the same, in a later term": {"keys": {6: b"", 7: b"", 8: b""}, "index": 9, "term": 3},
     "an old root page, whose tree is now a leaf from before a restore": {
         "keys": dict.fromkeys(range(3, 9), b""),
-        **{"index": -8, "scheduled": 1000, "finished": 1000},
+        "index": -8,
+        "scheduled": 1000,
+        "finished": 1000,
     },
     "a compaction beyond the last revision": {"scheduled": 1 << 40},
     "a compaction that finished beyond its schedule": {"finished": 1 << 40},
