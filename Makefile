@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test lint test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
 	test-lab-3.7 etcd-3.7 kubernetes-types \
-	coverage mutation sweep damage acks bench real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
+	coverage mutation sweep damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
@@ -105,6 +105,10 @@ KUBERNETES_OPTION = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 
 real: setup tools ## run the scenarios on a real kubeadm cluster (needs root, micromamba and Go); S=plain runs one
 	$(BIN)/python -m tests.real run $(KUBERNETES_OPTION) $(S)
+
+# Debian has etcd 3.5 built, and 3.6 would take minutes to compile.
+test-real: setup ## one pass on a real kubeadm cluster: restore, kill, resume, roll back (needs root)
+	$(BIN)/python -m tests.real run --etcd 3.5 $(if $(RESULTS),--junit $(RESULTS)/real.xml) round_trip
 
 real-up: setup tools ## boot the real cluster, and keep it between runs of make real
 	$(BIN)/python -m tests.real up $(KUBERNETES_OPTION)

@@ -32,6 +32,7 @@ def main(argv: list[str]) -> int:
         if verb != "apiserver":
             each.add_argument("--etcd", choices=["3.6", "3.5"], help="default: what that kubeadm installs")
         if verb == "run":
+            each.add_argument("--junit", metavar="FILE", help="also write the results there, as JUnit XML")
             each.add_argument("scenario", nargs="*", help="such as plain, or rest; default: all")
     verbs.add_parser("down", help="take the cluster away")
     chosen = parser.parse_args(argv)
@@ -46,7 +47,7 @@ def main(argv: list[str]) -> int:
         elif chosen.verb == "down":
             print(f"the real cluster {'is gone' if down() else 'was not up'}")
         else:
-            return run(chosen.scenario, chosen.kubernetes, chosen.etcd)
+            return run(chosen.scenario, chosen.kubernetes, chosen.etcd, chosen.junit)
     except (Missing, LabError) as error:
         print(f"real: {error}", file=sys.stderr)
         return 1
@@ -64,7 +65,7 @@ def selection(scenarios: list[str]) -> list[str]:
     return ["-k", " or ".join(f"test_{name}" for name in scenarios)]
 
 
-def run(scenarios: list[str], kubernetes: str, etcd: str) -> int:
+def run(scenarios: list[str], kubernetes: str, etcd: str, junit: str | None) -> int:
     """Run them on the cluster that is up, or on one that is booted for them and taken away afterwards."""
     lab = Lab(NAME)
     mine = not lab.is_up
@@ -74,6 +75,7 @@ def run(scenarios: list[str], kubernetes: str, etcd: str) -> int:
         if mine:
             up(kubernetes=kubernetes, etcd=etcd)
         argv = [sys.executable, "-m", "pytest", "-q", "-n", "0", "--timeout", "3600", "-p", "no:cacheprovider"]
+        argv += [f"--junitxml={junit}"] if junit else []
         return subprocess.run([*argv, "-m", "real", *SCENARIOS, *selection(scenarios)], check=False).returncode
     finally:
         if mine:

@@ -85,6 +85,15 @@ def pod(name: str, node: str) -> Json:
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": pod_spec(node)}
 
 
+def served(name: str, node: str) -> list[Json]:
+    """A Service, and behind it a pod on this node that tells each client its name."""
+    behind = pod(name, node)
+    behind["metadata"]["labels"] = {"app": name}
+    behind["spec"]["containers"][0]["command"] = ["answer"]
+    spec = {"selector": {"app": name}, "ports": [{"port": 80, "targetPort": 8080}]}
+    return [behind, {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec}]
+
+
 def deployment(name: str, replicas: int) -> Json:
     """Pods of which the cluster has to keep so many."""
     labels = {"app": name}

@@ -15,6 +15,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -23,16 +24,16 @@ from runbook.lab import etcdbuild, toolchain
 from runbook.lab.errors import Missing
 from runbook.lab.programs import cache_dir, locked, on_path
 from tests.real import releases
-from tests.real.images import write_image
+from tests.real.images import PLACE, write_image
 
 SOURCE = Path(__file__).with_name("kubesource")
 VERSION_OF = "k8s.io/component-base/version"
 KUBERNETES = tuple(releases.PACKAGE_OF)
-TOOLS = {"crictl": "sigs.k8s.io/cri-tools/cmd/crictl", "pause": "./pause"}
+TOOLS = {"crictl": "sigs.k8s.io/cri-tools/cmd/crictl", "pause": "./pause", "answer": "./answer"}
 """Built with Go for every version of Kubernetes."""
 ON_HOSTS = ("kubeadm", "kubelet", "kubectl", "crictl")
 COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
-PACKAGES = ["containerd", "containernetworking-plugins", "runc", "systemd"]
+PACKAGES = ["containerd", "containernetworking-plugins", "iptables", "runc", "systemd"]
 PAUSE_IMAGE = "registry.k8s.io/pause:3.10.1"
 ROOM = {"building": 10, "running": 3}
 """GiB that must be free on the cache's disk: to build Kubernetes with Go, and for everything else."""
@@ -59,17 +60,18 @@ def ensure(kubernetes: str = releases.DEFAULT, etcd: str = "") -> Parts:
     """
     home = cache_dir() / "real"
     etcd = etcd or (releases.RELEASES[kubernetes].etcd if kubernetes in releases.RELEASES else "3.6")
-    with locked(home):
+    with locked(home), ThreadPoolExecutor(1) as pool:
         _room(home, kubernetes)
-        programs = _kubernetes(kubernetes, KUBERNETES) | _tools()
-    # The lab's own: etcd of that series, ssh and what else the hosts need. It has a lock of its own.
-    tools = toolchain.ensure(etcd if etcd in etcdbuild.SERIES else "")
-    etcd_version = tools.etcd_version()
-    if not etcd_version.startswith(f"{etcd}."):
-        raise Missing(f"etcd {etcd} is wanted for the real cluster, and the one on PATH is {etcd_version or 'no etcd'}")
-    with locked(home):
+        built = pool.submit(_tools)  # Go compiles while the rest is downloaded
+        programs = _kubernetes(kubernetes, KUBERNETES)
         packages = toolchain.unpacked(home, "packages", PACKAGES, purpose="containerd, runc and systemd")
-        parts = Parts(f"v{kubernetes}", programs, packages, home / "images", _etcd(tools.programs), etcd_version)
+        # The lab's own: etcd of that series, ssh and what else the hosts need. It has a lock of its own.
+        tools = toolchain.ensure(etcd if etcd in etcdbuild.SERIES else "")
+        found = tools.etcd_version()
+        if not found.startswith(f"{etcd}."):
+            raise Missing(f"etcd {etcd} is wanted for the real cluster, and the one on PATH is {found or 'no etcd'}")
+        programs |= built.result()
+        parts = Parts(f"v{kubernetes}", programs, packages, home / "images", _etcd(tools.programs), found)
         _images(parts)
     return parts
 
@@ -161,6 +163,7 @@ def _build(name: str, package: str, folder: Path) -> None:
     flags = " ".join(["-s -w", *(f"-X {VERSION_OF}.{key}={value}" for key, value in facts.items())])
     beside = folder / f"{name}.new"
     env = {**os.environ, "CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-mod=readonly -trimpath -buildvcs=false"}
+    env["GOGC"] = "400"  # the compiler takes more memory and less time
     argv = ["nice", "-n", "19", str(go), "build", "-ldflags", flags, "-o", str(beside), package]
     print(f"real: building {name} from its Go modules", file=sys.stderr, flush=True)
     begun = time.monotonic()
@@ -181,12 +184,20 @@ def _images(parts: Parts) -> None:
     parts.images.mkdir(exist_ok=True)
     wanted = {
         f"{name}-{parts.version}": (f"registry.k8s.io/{name}:{parts.version}", [parts.programs[name]])
-        for name in COMPONENTS
+        for name in (*COMPONENTS, "kube-proxy")
     }
-    wanted["pause"] = (PAUSE_IMAGE, [parts.programs["pause"]])
+    wanted["pause"] = (PAUSE_IMAGE, [parts.programs["pause"], parts.programs["answer"]])
     wanted[f"etcd-{parts.etcd_version}"] = (etcd_image(parts.etcd_version)[0], list(parts.etcd.values()))
     for name, (reference, programs) in wanted.items():
         path = parts.images / f"{name}.tar"
         newest = max(file.stat().st_mtime for file in (*programs, SOURCE.with_name("images.py")))
         if not path.exists() or path.stat().st_mtime < newest:
-            write_image(path, reference, programs)
+            files = _iptables(parts.packages) if name.startswith("kube-proxy") else {}
+            write_image(path, reference, programs, files, parts.packages)
+
+
+def _iptables(packages: Path) -> dict[str, Path]:
+    """What kube-proxy runs, by its place in the image: one program under six names, and its extensions."""
+    names = [f"{family}{verb}" for family in ("iptables", "ip6tables") for verb in ("", "-save", "-restore")]
+    files = {f"{PLACE}/{name}": packages / "usr/sbin/xtables-nft-multi" for name in names}
+    return files | {str(file.relative_to(packages)): file for file in packages.glob("usr/lib/*/xtables/*.so")}

@@ -29,7 +29,7 @@ SOCKET = "unix:///run/containerd/containerd.sock"
 ENDPOINT = f"{OPERATOR_IP}:6443"
 # What a host in namespaces lacks or shows of the machine below it; kubeadm would stop at each.
 IGNORED = ["Mem", "NumCPU", "Swap", "SystemVerification"]
-# Older kubeadm also asks for these programs, which only kube-proxy needs.
+# Older kubeadm also asks for these programs on the host. kube-proxy's image has what it needs.
 IGNORED += ["FileExisting-conntrack", "FileExisting-iptables"]
 LONGEST = 900.0
 """Seconds for one kubeadm command; it takes 10 to 40 where nothing else runs."""
@@ -60,6 +60,7 @@ def up(*, nodes: int = 3, workers: int = 1, kubernetes: str = DEFAULT, etcd: str
             kubeadm(lab, host, "join", join_config(host, token, ""))
     with said("all nodes are Ready"):
         wait("all nodes are Ready", lambda: not not_ready(lab), 180)
+        wait("kube-proxy runs on each node", lambda: proxies(lab) == len(lab.hosts), 180)
     return lab
 
 
@@ -96,13 +97,15 @@ def load_images(lab: Lab, host: Host) -> None:
 
     wait(f"containerd answers on {host.name}", answers, 60)
     etcd, version = f"etcd-{lab.spec['etcd']}.tar", lab.spec["kubernetes"]
-    names = ["pause.tar"] if host.worker else ["pause.tar", etcd, *(f"{c}-{version}.tar" for c in COMPONENTS)]
+    names = ["pause.tar", f"kube-proxy-{version}.tar"]
+    if not host.worker:
+        names += [etcd, *(f"{component}-{version}.tar" for component in COMPONENTS)]
     for name in names:
         argv = ["ctr", "-n", "k8s.io", "images", "import", f"{GUEST}/images/{name}"]
         lab.exec(host.name, argv, timeout=300, check=True)
-    # kubeadm would pull the pause image of its own release, and an older one also those of the add-ons that it skips.
+    # kubeadm would pull the pause image of its own release, and an older one also that of CoreDNS, which it skips.
     listed = lab.exec(host.name, ["kubeadm", "config", "images", "list", "--kubernetes-version", version], check=True)
-    for name in set(re.findall(r"\S+/(?:pause|kube-proxy|coredns):\S+", listed.stdout)) - {PAUSE_IMAGE}:
+    for name in set(re.findall(r"\S+/(?:pause|coredns):\S+", listed.stdout)) - {PAUSE_IMAGE}:
         lab.exec(host.name, ["ctr", "-n", "k8s.io", "images", "tag", PAUSE_IMAGE, name], check=True)
 
 
@@ -123,7 +126,7 @@ def kubeadm(lab: Lab, host: Host, verb: str, config: Sequence[dict[str, Any]], *
 
 
 def first_config(parts: Parts, host: Host, token: str, key: str) -> list[dict[str, Any]]:
-    """For `kubeadm init`: no DNS and no kube-proxy, whose images would be two more, and which no restore touches."""
+    """For `kubeadm init`: without CoreDNS, which neither Debian nor conda-forge has built."""
     groups = ["system:bootstrappers:kubeadm:default-node-token"]
     init = {
         "kind": "InitConfiguration",
@@ -131,7 +134,7 @@ def first_config(parts: Parts, host: Host, token: str, key: str) -> list[dict[st
         "certificateKey": key,
         "localAPIEndpoint": {"advertiseAddress": host.ip, "bindPort": 6443},
         "nodeRegistration": registration(host),
-        "skipPhases": ["addon/kube-proxy", "addon/coredns"],
+        "skipPhases": ["addon/coredns"],
     }
     cluster = {
         "kind": "ClusterConfiguration",
@@ -147,7 +150,14 @@ def first_config(parts: Parts, host: Host, token: str, key: str) -> list[dict[st
         "failSwapOn": False,
         "oomScoreAdj": 0,
     }
-    return [init, cluster, kubelet]
+    proxy = {
+        "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
+        "kind": "KubeProxyConfiguration",
+        # Zero leaves the kernel's settings as they are: they are this machine's.
+        "conntrack": {"maxPerCore": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
+        "oomScoreAdj": 0,
+    }
+    return [init, cluster, kubelet, proxy]
 
 
 def join_config(host: Host, token: str, key: str) -> list[dict[str, Any]]:
@@ -180,6 +190,11 @@ def is_serving(lab: Lab, host: Host) -> bool:
         return Api(lab, host).kubectl("get", "--raw", "/readyz") == "ok"
     except LabError:
         return False
+
+
+def proxies(lab: Lab) -> int:
+    """How many pods of kube-proxy are Ready."""
+    return int(Api(lab).get("/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy")["status"]["numberReady"])
 
 
 def not_ready(lab: Lab) -> str:

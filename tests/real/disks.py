@@ -67,7 +67,7 @@ def write_host(disk: HostDisk, host: Host, everyone: tuple[Host, ...]) -> None:
     """What differs from host to host beyond names and keys: the network of its pods."""
     disk.write("/etc/fstab", "")
     (disk.upper / "var/log/journal").mkdir()  # journald keeps its files over a boot where this is there
-    subnet = f"10.244.{everyone.index(host) + 1}.0/24"
+    subnet = pod_subnet(host, everyone)
     bridge = {
         "type": "bridge",
         "bridge": "cni0",
@@ -76,6 +76,11 @@ def write_host(disk: HostDisk, host: Host, everyone: tuple[Host, ...]) -> None:
     }
     network = {"cniVersion": "0.4.0", "name": "pods", "plugins": [bridge]}
     disk.write("/etc/cni/net.d/10-pods.conflist", json.dumps(network, indent=2))
+
+
+def pod_subnet(host: Host, everyone: tuple[Host, ...]) -> str:
+    """The addresses of this host's pods."""
+    return f"10.244.{everyone.index(host) + 1}.0/24"
 
 
 def remove_cgroups() -> None:

@@ -10,7 +10,7 @@ import platform
 import struct
 import subprocess
 import tarfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -20,13 +20,18 @@ PT_INTERP = 3
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
-def write_image(path: Path, reference: str, programs: Sequence[Path]) -> None:
-    """Write an image that has the programs in /usr/local/bin, on its PATH, and starts the first of them."""
+def write_image(
+    path: Path, reference: str, programs: Sequence[Path], files: Mapping[str, Path], packages: Path
+) -> None:
+    """Write an image that has the programs in /usr/local/bin, on its PATH, and starts the first of them.
+
+    `files` are further programs and libraries, by their places. What they need is on this machine or in `packages`.
+    """
     beside = path.with_suffix(".new")
     layer = path.with_suffix(".layer")
     try:
         with tarfile.open(layer, "w") as tar:
-            _fill(tar, programs)
+            _fill(tar, {**files, **{f"{PLACE}/{program.name}": program for program in programs}}, packages)
         with layer.open("rb") as file:
             digest = hashlib.file_digest(file, "sha256").hexdigest()
         with tarfile.open(beside, "w") as tar:
@@ -38,23 +43,24 @@ def write_image(path: Path, reference: str, programs: Sequence[Path]) -> None:
         beside.unlink(missing_ok=True)
 
 
-def _fill(tar: tarfile.TarFile, programs: Sequence[Path]) -> None:
+def _fill(tar: tarfile.TarFile, files: Mapping[str, Path], packages: Path) -> None:
     for folder in FOLDERS:
         entry = tarfile.TarInfo(folder)
         entry.type, entry.mode = tarfile.DIRTYPE, 0o1777 if folder == "tmp" else 0o755
         tar.addfile(entry)
-    files = {path: path.lstrip("/") for program in programs for path in _libraries(program)}
-    files |= {str(program): f"{PLACE}/{program.name}" for program in programs}
-    for source, place in files.items():
+    needed = {Path(path) for program in set(files.values()) for path in _libraries(program, packages)}
+    libraries = {str(path).removeprefix(str(packages)).lstrip("/"): path for path in sorted(needed)}
+    for place, source in {**libraries, **files}.items():
         entry = tarfile.TarInfo(place)
         entry.mode, entry.size = 0o755, os.stat(source).st_size
         with open(source, "rb") as file:
             tar.addfile(entry, file)
 
 
-def _libraries(program: Path) -> list[str]:
+def _libraries(program: Path, packages: Path) -> list[str]:
     """What a program needs that is not static, such as Debian's etcd: its libraries and their loader."""
-    done = subprocess.run(["ldd", str(program)], capture_output=True, text=True, check=False)
+    env = {**os.environ, "LD_LIBRARY_PATH": os.pathsep.join(map(str, packages.glob("usr/lib/*-linux-gnu*")))}
+    done = subprocess.run(["ldd", str(program)], env=env, capture_output=True, text=True, check=False)
     return [*_loader(program), *(word for word in done.stdout.split() if word.startswith("/"))]
 
 

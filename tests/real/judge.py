@@ -16,7 +16,7 @@ from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.layout import Host
 from tests.patience import patient
-from tests.real.api import Api, Json, host_pods, is_ready, pod, unique
+from tests.real.api import Api, Json, host_pods, is_ready, pod, served, unique
 
 STATIC = "kubernetes.io/config.mirror"
 LISTENS = 9
@@ -41,6 +41,7 @@ def judge(lab: Lab, since: datetime.datetime) -> dict[str, float]:
     asks("nodes are Ready with a heartbeat since", lambda: silent_nodes(lab, api, since))
     asks("controllers renew their leases", lambda: silent_controllers(api, since))
     took["a new pod runs on each node"], took["deleted pods are gone"] = new_pods(lab, api)
+    took["a new Service answers on each node"] = new_service(lab, api)
     asks("replicas are as wanted, on the hosts too", lambda: wrong_replicas(lab, api))
     asks("no pod on a host that the API does not know, and none missing", lambda: differing_pods(lab, api))
     return took
@@ -124,6 +125,22 @@ def new_pods(lab: Lab, api: Api, within: float = WITHIN) -> tuple[float, float]:
     finally:
         api.delete("pod", *names.values())
     return started, eventually("deleted pods are gone from the API and from their hosts", not_gone, within)
+
+
+def new_service(lab: Lab, api: Api, within: float = WITHIN) -> float:
+    """Seconds until each host reaches a new pod at a new Service's address, which takes that host's kube-proxy."""
+    name = unique("served")
+    api.apply(*served(name, lab.hosts[-1].name))
+
+    def unanswered() -> str:
+        address = api.get(f"/api/v1/namespaces/default/services/{name}")["spec"]["clusterIP"]
+        ask = ["timeout", "1", "bash", "-c", 'cat < "/dev/tcp/$0/80"', address]
+        return ", ".join(host.name for host in lab.hosts if lab.exec(host.name, ask).stdout != name)
+
+    try:
+        return eventually("a new Service answers on each node", unanswered, within)
+    finally:
+        api.delete("service,pod", name)
 
 
 def wrong_replicas(lab: Lab, api: Api) -> str:

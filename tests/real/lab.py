@@ -18,11 +18,11 @@ from runbook.lab import Lab
 from runbook.lab.build import BRIDGE, hold, ssh_config, write_private
 from runbook.lab.disk import HostDisk, hosts_file, known_hosts_file
 from runbook.lab.errors import LabError, LabUsageError, Missing
-from runbook.lab.layout import GUEST, make_hosts
+from runbook.lab.layout import GUEST, Host, make_hosts
 from runbook.lab.pki import ssh_key
 from runbook.lab.toolchain import Toolchain
 from tests.real.building import Parts
-from tests.real.disks import remove_cgroups, write_base, write_host
+from tests.real.disks import pod_subnet, remove_cgroups, write_base, write_host
 
 NAME = "real"
 DISK = "12g"
@@ -38,8 +38,13 @@ def check_machine() -> None:
         raise Missing(f"the real cluster needs Linux; this is {sys.platform}")
     lines = Path("/proc/self/cgroup").read_text().splitlines()
     controllers = {name for line in lines for name in line.split(":")[1].split(",")}
-    if lacking := {"cpu", "cpuacct", "cpuset", "memory", "pids", "devices", "freezer"} - controllers:
-        raise Missing(f"the real cluster needs cgroup v1, and this machine has no {', '.join(sorted(lacking))} there")
+    needed = {"cpu", "cpuset", "memory", "pids"}
+    if controllers == {""}:  # cgroup v2 alone
+        controllers = set(Path("/sys/fs/cgroup/cgroup.controllers").read_text().split())
+    else:
+        needed |= {"cpuacct", "devices", "freezer"}
+    if lacking := needed - controllers:
+        raise Missing(f"the real cluster needs cgroups, and this machine has none for {', '.join(sorted(lacking))}")
 
 
 def boot(parts: Parts, tools: Toolchain, *, nodes: int, workers: int) -> Lab:
@@ -57,12 +62,19 @@ def boot(parts: Parts, tools: Toolchain, *, nodes: int, workers: int) -> Lab:
             hold(lab, lock, DISK, hosts)
             _furnish(lab, parts, tools, nodes, workers)
             lab._net(BRIDGE)
+            _route_pods(lab, hosts)
             lab.boot_all(hosts)
         except BaseException:
             lab.remove()
             remove_cgroups()
             raise
     return lab
+
+
+def _route_pods(lab: Lab, hosts: tuple[Host, ...]) -> None:
+    """The operator's network is each host's gateway. It has routes to the pods, and none to the outside."""
+    routes = [f"ip route add {pod_subnet(host, hosts)} via {host.ip}" for host in hosts]
+    lab.exec("operator", ["sh", "-ec", "\n".join(["echo 1 > /proc/sys/net/ipv4/ip_forward", *routes])], check=True)
 
 
 def _furnish(lab: Lab, parts: Parts, tools: Toolchain, nodes: int, workers: int) -> None:

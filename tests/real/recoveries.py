@@ -11,12 +11,13 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
+from tests.faults.kit import begins
 from tests.lab.kit import BUMP
 from tests.lab.test_follow import following, metric
 from tests.real import members, workloads
 from tests.real.api import secret, unique
 from tests.real.desk import RealDesk
-from tests.real.judge import NOTES, eventually
+from tests.real.judge import NOTES, eventually, watches_end
 from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
@@ -69,6 +70,35 @@ def kubelet_of_worker(lab: Lab) -> str:
 def free_address() -> str:
     """For a Service: in the part of kubeadm's range that Kubernetes keeps for pinned addresses."""
     return f"10.96.0.{20 + secrets.randbelow(230)}"
+
+
+def test_round_trip(desk: RealDesk) -> None:
+    """A client writes all the time. A restore is killed in its outage and resumed, and later it is rolled back."""
+    before = desk.left()
+    with Writer(desk.lab) as writer:
+        writer.wait_for(10)
+        before_snapshot = writer.between(0)
+        revision = desk.take_snapshot()
+        desk.init()
+        with desk.outage("run and resume"):
+            desk.kill_at(("run", desk.plan, "--yes"), begins("SwapData"))
+            desk.runbook("resume")
+        writer.wait_for(10)
+    old, new = writer.between(0, revision + BUMP // 2), writer.between(revision + BUMP // 2)
+    later = old & writer.between(revision + 1)
+    assert later
+    assert new
+    assert later <= writer.lost() <= old - before_snapshot
+    assert desk.era() == "kept"
+    desk.judge("resume")
+    with watches_end(desk.lab), desk.outage("rollback"):
+        desk.runbook("rollback", "--discard-writes")
+    assert writer.lost() == new
+    assert desk.era() == "lost", "the old data, with what came after the snapshot"
+    NOTES.append(f"all {len(old)} writes to the old cluster are back, and the {len(new)} later ones are discarded")
+    desk.judge("rollback")
+    desk.runbook("finish", "--yes")
+    assert desk.left() == before
 
 
 @pytest.mark.never_restored

@@ -11,6 +11,7 @@ from tests import condaforge
 PACKAGE_OF = {
     "kubeadm": "kubernetes-node",
     "kubelet": "kubernetes-node",
+    "kube-proxy": "kubernetes-node",
     "kube-apiserver": "kubernetes-server",
     "kube-controller-manager": "kubernetes-server",
     "kube-scheduler": "kubernetes-server",

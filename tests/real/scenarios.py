@@ -12,14 +12,14 @@ from tests.lab.questions import QUESTIONS
 from tests.real import encryption
 from tests.real.api import secret
 from tests.real.desk import RealDesk, config
-from tests.real.judge import eventually, new_pods, no_compacted_loop, silent_nodes, watch_from, watches_end
+from tests.real.judge import eventually, new_pods, new_service, no_compacted_loop, silent_nodes, watch_from, watches_end
 
 pytestmark = pytest.mark.real
 KILLED_AT = ["StopApiServers", "StopEtcd", "SwapData", "StartEtcd", "StartApiServers", "StartControllers"]
 
 
 def test_judge(desk: RealDesk) -> None:
-    """Those who judge see what they are there for: a watch that hears nothing, and a kubelet that does nothing."""
+    """Those who judge see what they are there for: a silent watch, a frozen kube-proxy, a stopped kubelet."""
     first, worker = desk.lab.nodes[0], desk.lab.hosts[-1]
     now = desk.revision_shown()
     assert "hears nothing" in watch_from(desk.lab, first, now + 1_000_000_000)
@@ -29,6 +29,13 @@ def test_judge(desk: RealDesk) -> None:
     loop = "yes required revision has been compacted | head -3 | tee -a /var/log/pods/kube-system_kube-sch*/*/*.log"
     with pytest.raises(AssertionError, match="compacted loop"), no_compacted_loop(desk.lab):
         desk.lab.exec(first.name, ["sh", "-c", loop], check=True)
+    proxy = desk.lab.exec(first.name, ["crictl", "ps", "-q", "--name", "kube-proxy"], check=True).stdout.strip()
+    desk.lab.exec(first.name, ["ctr", "-n", "k8s.io", "tasks", "kill", "-s", "SIGSTOP", proxy], check=True)
+    try:
+        with pytest.raises(AssertionError, match=f"a new Service answers on each node: {first.name}\\b(?!,)"):
+            new_service(desk.lab, desk.api, within=15)
+    finally:
+        desk.lab.exec(first.name, ["ctr", "-n", "k8s.io", "tasks", "kill", "-s", "SIGCONT", proxy], check=True)
     desk.lab.exec(worker.name, ["systemctl", "stop", "kubelet"], check=True)
     try:
         since = datetime.datetime.now(datetime.UTC)
