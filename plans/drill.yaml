@@ -26,7 +26,7 @@ spec:
     rpo: 24h
   evidence:
     sign: /etc/runbook/drill-key  # ssh-keygen -t ed25519 -N '' -f FILE
-  metrics: /var/lib/node_exporter/textfile/etcd-drill.prom
+  metrics: /var/lib/node_exporter/textfile_collector     # a directory
   schedule:
     cron: "30 3 * * *"
     overdue: 48h                  # alert if no drill has passed for so long

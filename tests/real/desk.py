@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import functools
 import json
 import os
 import re
@@ -45,6 +46,10 @@ class RealDesk(Keeper):
     @property
     def api(self) -> Api:
         return Api(self.lab)
+
+    def popen(self, *args: str | Path, cwd: Path | None = None) -> subprocess.Popen[str]:
+        """In the operator's network, where a store is too."""
+        return self.lab.in_operator(functools.partial(super().popen, *args, cwd=cwd))
 
     def runbook(self, *args: str | Path, **options: Any) -> subprocess.CompletedProcess[str]:
         """Also prints the command and its output, which pytest shows if the scenario fails."""

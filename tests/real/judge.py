@@ -47,7 +47,7 @@ def judge(lab: Lab, since: datetime.datetime) -> dict[str, float]:
     return took
 
 
-def eventually(what: str, wrong: Callable[[], str], within: float = WITHIN) -> float:
+def eventually(what: str, wrong: Callable[[], str], within: float = WITHIN, every: float = 0.5) -> float:
     """Seconds until `wrong` finds nothing; fails with what it last found."""
     begun, limit = time.monotonic(), min(patient(within), max(within, LONGEST))
     noted = False
@@ -62,7 +62,7 @@ def eventually(what: str, wrong: Callable[[], str], within: float = WITHIN) -> f
         if not noted and time.monotonic() - begun > SLOW:
             NOTES.append(f"after {SLOW:.0f} s still not: {what}: {found}")
             noted = True
-        time.sleep(0.5)
+        time.sleep(every)
 
 
 def servers_not_ready(lab: Lab) -> str:

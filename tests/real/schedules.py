@@ -1,0 +1,341 @@
+"""What runbook renders, run by the real CronJob and Job controllers and the real systemd, with a real S3 server."""
+
+from __future__ import annotations
+
+import collections
+import datetime
+import json
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+from runbook.lab import toolchain
+from runbook.lab.layout import OPERATOR_IP, Host
+from tests.bench.tampering import Signed
+from tests.real import shipped
+from tests.real.api import Api, Json, namespace, unique
+from tests.real.building import etcd_image
+from tests.real.desk import RealDesk
+from tests.real.judge import NOTES, eventually
+from tests.real.writer import Writer
+from tests.stores import signing
+from tests.stores.servers import BUCKET, S3
+
+pytestmark = pytest.mark.real
+KEYS = "/etc/runbook/keys"
+CLUSTERS, DAMAGED, UNSIGNED = 20, 7, 13
+"""The size of the fleet, and the indexes of its two bad backups."""
+WORKERS = "grep -l 'runbook.drill.fleet.worke[r]' /proc/[0-9]*/cmdline | wc -l"
+
+
+class LabS3(S3):
+    """It listens in the operator's network, where hosts and pods reach it."""
+
+    @property
+    def endpoint(self) -> str:
+        return f"http://{OPERATOR_IP}:{self.port}"
+
+    def commands(self) -> list[list[str]]:
+        return [[word.replace("127.0.0.1:", "0.0.0.0:") for word in argv] for argv in super().commands()]
+
+    def store(self, prefix: str) -> Json:
+        """As a plan has it."""
+        return {"url": self.place(prefix).url, "endpoint": self.endpoint, "region": "us-east-1"}
+
+    @property
+    def variables(self) -> dict[str, str]:
+        return self.env | self.no_metadata
+
+
+@pytest.fixture
+def s3(desk: RealDesk, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabS3]:
+    server = LabS3(desk.home)
+    desk.lab.in_operator(server.start)
+    try:
+        desk.lab.in_operator(server.make_bucket)
+        for name, value in server.variables.items():
+            monkeypatch.setenv(name, value)
+        yield server
+    finally:
+        server.kill()
+
+
+@pytest.fixture
+def space(desk: RealDesk, s3: LabS3) -> Iterator[str]:
+    """A namespace whose Secret `store` has the store's credentials. Its pods' logs are printed at the end."""
+    name = unique("runbook")
+    desk.api.apply(namespace(name), entries(name, "store", s3.variables))
+    yield name
+    print(desk.api.kubectl("-n", name, "get", "cronjobs,jobs,pods,events"))
+    for pod in desk.api.kubectl("-n", name, "get", "pods", "-o", "name").split():
+        logs = desk.lab.exec("operator", [*desk.api.argv, "-n", name, "logs", "--all-containers", "--prefix", pod])
+        print(logs.stdout, logs.stderr)
+    desk.api.kubectl("delete", "namespace", name, "--wait=false")
+
+
+def entries(space: str, name: str, data: dict[str, str]) -> Json:
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "namespace": space}, "stringData": data}
+
+
+def document(file: Path, kind: str, spec: Json) -> Path:
+    file.write_text(
+        yaml.safe_dump({"apiVersion": "runbook/v1", "kind": kind, "metadata": {"name": "test"}, "spec": spec})
+    )
+    return file
+
+
+def load_image(desk: RealDesk, *hosts: Host) -> None:
+    for host in hosts:
+        with shipped.image().open("rb") as archive:
+            argv = desk.lab.argv(host.name, ["ctr", "-n", "k8s.io", "images", "import", "-"])
+            subprocess.run(argv, stdin=archive, check=True, timeout=600)
+
+
+def soon() -> str:
+    """An hourly schedule whose next time is at least 30 seconds away."""
+    return f"{(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=90)).minute} * * * *"
+
+
+def apply_rendered(desk: RealDesk, *command: str | Path) -> None:
+    desk.api.kubectl("apply", "--warnings-as-errors", "-f", "-", input=desk.runbook(*command).stdout)
+
+
+def ended_job(api: Api, space: str, cronjob: str, within: float) -> tuple[str, Json]:
+    """Wait for the end of the Job that the CronJob starts. Returns Complete or Failed, and its status."""
+
+    def ends() -> list[tuple[str, Json]]:
+        return [
+            (condition["type"], job["status"])
+            for job in api.items(f"/apis/batch/v1/namespaces/{space}/jobs")
+            for condition in job["status"].get("conditions", [])
+            if job["metadata"]["ownerReferences"][0]["name"] == cronjob and condition["type"] in ("Complete", "Failed")
+        ]
+
+    eventually(f"the Job of {cronjob} ends", lambda: "" if ends() else "not yet", within, every=3)
+    return ends()[0]
+
+
+def report(desk: RealDesk, s3: LabS3, prefix: str, signed: Signed) -> dict[str, tuple[str, list[str]]]:
+    """By cluster, the state that the evidence in the store proves, and what failed."""
+    store = s3.store(prefix)
+    options = ("--endpoint", store["endpoint"], "--region", store["region"], "--allowed-signers", signed.allowed)
+    rows = json.loads(desk.runbook("fleet", "report", store["url"], *options, "--output=json").stdout)["clusters"]
+    return {row["cluster"]: (row["state"], row["newest"]["failed"]) for row in rows}
+
+
+def restore_from(desk: RealDesk, s3: LabS3, choice: str, **snapshot: object) -> None:
+    desk.init("member://freshest", identity=desk.identity)
+    plan, store = yaml.safe_load(desk.plan.read_text()), s3.store("test")
+    plan["spec"]["snapshot"] |= {"from": f"{store.pop('url')}?{choice}", "store": store, **snapshot}
+    desk.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
+    with desk.outage("run"):
+        desk.runbook("run", desk.plan, "--yes")
+
+
+def test_cronjob(desk: RealDesk, s3: LabS3, space: str) -> None:
+    """The backup CronJob stores a snapshot, the drill's CronJob proves it, and a restore uses it."""
+    load_image(desk, *desk.lab.hosts)
+    pod = {"namespace": space, "image": shipped.IMAGE, "secret": "store"}
+    with Writer(desk.lab) as earlier:
+        earlier.wait_for(20)
+    schedule = {**pod, "cron": soon(), "etcdImage": etcd_image(desk.lab.spec["etcd"])[0]}
+    desk.write_backup(store=s3.store("test"), schedule=schedule)
+    apply_rendered(desk, "snapshot", "schedule", desk.backup, "--only", "cronjob")
+    assert ended_job(desk.api, space, "etcd-backup-test", 300)[0] == "Complete"
+    (stored,) = desk.listed()["snapshots"]
+    assert (stored["verified"] != "", stored["member"] in [host.name for host in desk.lab.nodes]) == (True, True)
+
+    signed = Signed(desk.home / "keys")
+    keys = {"age": desk.identity.read_text(), "sign": (signed.folder / "key").read_text()}
+    desk.api.apply(entries(space, "keys", keys))
+    drill = {"store": s3.store("test"), "snapshot": {"identityFile": f"{KEYS}/age"}, "level": "data"}
+    drill |= {"evidence": {"sign": f"{KEYS}/sign"}}
+    drill |= {"schedule": {**pod, "keys": "keys", "cron": soon(), "deadline": "30m"}}
+    apply_rendered(
+        desk, "drill", "schedule", document(desk.home / "drill.yaml", "EtcdDrill", drill), "--only", "cronjob"
+    )
+    with Writer(desk.lab) as later:
+        later.wait_for(20)
+    assert ended_job(desk.api, space, "etcd-drill-test", 300)[0] == "Complete"
+    assert report(desk, s3, "test", signed) == {"test": ("proven", [])}
+
+    restore_from(desk, s3, "latest=verified")
+    assert (earlier.lost(), later.lost()) == (set(), set(later.acknowledged))
+    desk.judge("run")
+    desk.runbook("finish", "--yes")
+
+
+def test_fleet(desk: RealDesk, s3: LabS3, space: str) -> None:
+    """The Indexed Job drills signed backups. Two bad ones fail alone, and an evicted pod is retried."""
+    api, signed, pods = desk.api, Signed(desk.home / "keys"), f"/api/v1/namespaces/{space}/pods"
+    load_image(desk, desk.lab.hosts[-1])
+    api.kubectl(
+        "label", "namespace", space, *(f"pod-security.kubernetes.io/{how}=restricted" for how in ("enforce", "warn"))
+    )
+    desk.lab.snapshot(desk.snapshot)
+    backup, names = yaml.safe_load(desk.write_backup().read_text()), [f"cluster-{n}" for n in range(CLUSTERS)]
+    for index, name in enumerate(names):
+        backup["metadata"]["name"] = name
+        backup["spec"] |= {"store": s3.store(name), "sign": "" if index == UNSIGNED else str(signed.folder / "key")}
+        desk.backup.write_text(yaml.safe_dump(backup))
+        pushed = desk.runbook(
+            "snapshot", "push", desk.snapshot, desk.backup, "--etcd", desk.lab.spec["etcd"], "--output=json"
+        )
+        if index == DAMAGED:
+            damage(desk, s3, f"{name}/{json.loads(pushed.stdout)['name']}")
+    api.apply(entries(space, "keys", {"age": desk.identity.read_text(), "sign": (signed.folder / "key").read_text()}))
+    public = (signed.folder / "key.pub").read_text().strip()
+    schedule = {"namespace": space, "image": shipped.IMAGE, "secret": "store", "keys": "keys", "cron": soon()}
+    fleet = {
+        "clusters": [{"name": name, "store": s3.store(name)} for name in names],
+        "store": {key: value for key, value in s3.store("").items() if key != "url"},
+        "snapshot": {"identityFile": f"{KEYS}/age", "require": "signed", "signedBy": [public]},
+        "evidence": {"url": s3.place("evidence").url, "sign": f"{KEYS}/sign"},
+        "schedule": {**schedule, "deadline": "30m", "cpu": "100m", "memory": "512Mi", "disk": "256Mi"},
+    }
+
+    def first() -> list[Json]:
+        return api.items(f"{pods}?labelSelector=batch.kubernetes.io/job-completion-index%3D0")
+
+    def drilling() -> str:
+        return "" if desk.lab.exec(desk.lab.hosts[-1].name, ["sh", "-c", WORKERS]).stdout == "2\n" else "not yet"
+
+    s3.freeze()  # so that the first pods are still at work
+    try:
+        apply_rendered(desk, "fleet", "schedule", document(desk.home / "fleet.yaml", "Fleet", fleet))
+        eventually("the first two drills wait for the store", drilling, 180)
+        evicted = first()[0]["metadata"]["name"]
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": evicted}}
+        api.kubectl("create", "--raw", f"{pods}/{evicted}/eviction", "-f", "-", input=json.dumps(eviction))
+        eventually("it is gone", lambda: evicted if evicted in [pod["metadata"]["name"] for pod in first()] else "")
+    finally:
+        s3.freeze(False)
+    end, status = ended_job(api, space, "drill-test", 900)
+    assert (end, status["failedIndexes"], status["succeeded"]) == ("Failed", f"{DAMAGED},{UNSIGNED}", CLUSTERS - 2)
+    codes = collections.defaultdict(list)
+    for pod in api.items(pods):
+        index = int(pod["metadata"]["annotations"]["batch.kubernetes.io/job-completion-index"])
+        codes[index].append(pod["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"])
+    assert (codes[0], codes[DAMAGED], codes[UNSIGNED]) == ([0], [3], [3])
+    assert first()[0]["metadata"]["annotations"]["batch.kubernetes.io/job-index-failure-count"] == "1"
+    wanted: dict[str, tuple[str, list[str]]] = dict.fromkeys(names, ("proven", []))
+    wanted |= {names[DAMAGED]: ("failed", ["snapshot-invalid"]), names[UNSIGNED]: ("failed", ["snapshot-not-signed"])}
+    assert report(desk, s3, "evidence", signed) == wanted
+    NOTES.append(f"indexes {status['completedIndexes']} are complete, and {status['failedIndexes']} have failed")
+
+
+def damage(desk: RealDesk, s3: LabS3, key: str) -> None:
+    """Change one bit of an object."""
+    data = bytearray(desk.lab.in_operator(lambda: signing.s3(s3.port, s3.keys, "GET", f"/{BUCKET}/{key}")))
+    data[len(data) // 2] ^= 1
+    desk.lab.in_operator(lambda: s3.put(key, bytes(data)))
+
+
+class Machine:
+    """The worker, as a machine outside the control plane on which units are installed as their comments say."""
+
+    METRICS = "/var/lib/textfiles"
+
+    def __init__(self, desk: RealDesk) -> None:
+        self.lab, self.name = desk.lab, desk.lab.hosts[-1].name
+        self.units: list[str] = []
+
+    def run(self, *argv: str) -> str:
+        return self.lab.exec(self.name, argv, timeout=300, check=True).stdout
+
+    def put(self, place: str, data: bytes, mode: str, owner: str = "runbook") -> str:
+        self.lab.exec(self.name, ["install", "-D", "-m", mode, "-o", owner, "/dev/stdin", place], data, check=True)
+        return place
+
+    def install(self, *command: str) -> None:
+        """Render units there, and put each below the path that it names."""
+        _, *parts = re.split(r"^# ---- (/etc/\S+)\n", self.run("runbook", *command, "--systemd"), flags=re.MULTILINE)
+        for place, text in zip(parts[::2], parts[1::2], strict=True):
+            self.units.append(Path(self.put(place, text.encode(), "644", "root")).name)
+        self.run("systemctl", "daemon-reload")
+
+    def shown(self, unit: str, fact: str) -> str:
+        return self.run("systemctl", "show", "--value", "-p", fact, unit).strip()
+
+    def fire(self, name: str) -> None:
+        """Enable a timer that has missed a run, and wait until the service that it starts has ended well."""
+        stamp = self.put(f"/var/lib/systemd/timers/stamp-{name}.timer", b"", "644", "root")
+        self.run("touch", "-d", "2 days ago", stamp)
+        self.run("systemctl", "enable", "--now", f"{name}.timer")
+        service = f"{name}.service"
+        eventually(f"{service} ends", lambda: "" if self.shown(service, "ExecMainCode") != "0" else "not yet", 240)
+        assert self.shown(service, "Result") == "success"
+        self.run("systemctl", "disable", "--now", f"{name}.timer")
+
+    def metric(self, name: str) -> float:
+        """As a user like node_exporter reads it; 0 if there is none."""
+        read = ["runuser", "-u", "nobody", "--", "sh", "-c", f"cat {self.METRICS}/*.prom"]
+        found = re.search(rf"^runbook_{name}\{{.*\}} (\S+)$", self.lab.exec(self.name, read).stdout, re.MULTILINE)
+        return float(found[1]) if found else 0
+
+
+@pytest.fixture
+def machine(desk: RealDesk, s3: LabS3) -> Iterator[Machine]:
+    found = Machine(desk)
+    found.run("useradd", "--system", "--home-dir", "/var/lib/runbook", "--shell", "/usr/sbin/nologin", "runbook")
+    found.run("install", "-d", "-o", "runbook", found.METRICS)
+    found.put("/usr/local/bin/runbook", shipped.program().read_bytes(), "755", "root")
+    found.put("/etc/runbook/test.env", "".join(f"{k}={v}\n" for k, v in s3.variables.items()).encode(), "600", "root")
+    yield found
+    for unit in found.units:
+        print(found.run("journalctl", "--no-pager", "-u", unit))
+        found.run("systemctl", "disable", "--now", unit)
+        found.run("rm", f"/etc/systemd/system/{unit}")
+    found.run("systemctl", "daemon-reload")
+    found.run("rm", "-rf", "/etc/runbook", "/var/lib/runbook", "/var/lib/etcd-drill-test", found.METRICS)
+    found.run("userdel", "runbook")
+
+
+def test_timers(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
+    """Timers save and drill, and the follower's service survives SIGKILL. Then a restore uses the signed log."""
+    lab, signed, tools = desk.lab, Signed(desk.home / "keys"), "/opt/etcd"
+    for name in toolchain.ETCD:
+        machine.put(f"{tools}/{name}", (desk.tools() / name).read_bytes(), "755", "root")
+    files = {"identityFile": lab.identity, "knownHostsFile": lab.known_hosts}
+    ssh = {key: machine.put(f"{KEYS}/{file.name}", file.read_bytes(), "600") for key, file in files.items()}
+    sign = machine.put(f"{KEYS}/sign", (signed.folder / "key").read_bytes(), "600")
+    both = {"store": s3.store("test"), "metrics": machine.METRICS}
+    every = {"cron": "*/5 * * * *", "deadline": "4m"}
+    desk.write_backup(**both, ssh=ssh, sign=sign, tools={"upload": tools}, follow={"every": "2s"}, schedule=every)
+    machine.install("snapshot", "schedule", machine.put("/etc/runbook/backup.yaml", desk.backup.read_bytes(), "644"))
+    machine.fire("runbook-snapshot-test")
+    assert machine.metric("snapshot_last_run_success") == 1
+
+    required = {"require": "signed", "signedBy": [(signed.folder / "key.pub").read_text().strip()]}
+    snapshot = {"identityFile": machine.put(f"{KEYS}/age", desk.identity.read_bytes(), "600"), **required}
+    drill = {**both, "snapshot": snapshot, "level": "data", "tools": {"etcd": tools}, "evidence": {"sign": sign}}
+    plan = document(desk.home / "drill.yaml", "EtcdDrill", drill)
+    machine.install("drill", "schedule", machine.put("/etc/runbook/drill.yaml", plan.read_bytes(), "644"))
+    machine.fire("etcd-drill-test")
+    assert machine.metric("drill_last_run_success") == 1
+    assert report(desk, s3, "test", signed) == {"test": ("proven", [])}
+
+    def wait_until_shipped() -> None:
+        revision = desk.revision_shown()
+        eventually("it ships", lambda: "" if machine.metric("follow_revision") >= revision else f"not {revision}", 180)
+
+    follower = "runbook-follow-test.service"
+    machine.run("systemctl", "enable", "--now", follower)
+    wait_until_shipped()
+    machine.run("systemctl", "kill", "--signal=SIGKILL", follower)
+    with Writer(lab) as writer:
+        writer.wait_for(40)
+    wait_until_shipped()
+    assert machine.shown(follower, "NRestarts") == "1"
+    machine.run("systemctl", "stop", follower)
+    assert machine.shown(follower, "Result") == "success"
+    with Writer(lab) as later:
+        later.wait_for(10)
+    restore_from(desk, s3, "latest", **required)
+    assert (writer.lost(), later.lost()) == (set(), set(later.acknowledged))
+    desk.judge("run")
+    desk.runbook("finish", "--yes")

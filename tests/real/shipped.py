@@ -1,0 +1,114 @@
+"""What users install: the one-file program of `make dist`, and the image that buildah makes of the Containerfile.
+
+No registry is asked. The base image is a Debian with Python, made by debootstrap from the machine's own mirror.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import platform
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from runbook.lab import toolchain
+from runbook.lab.errors import LabError
+from runbook.lab.programs import cache_dir, locked
+from tests.real.cluster import said
+from tests.real.lab import TOP
+
+IMAGE = "localhost/runbook:test"
+SOURCES = ("Containerfile", "pyproject.toml", "requirements.txt", "runbook", "schemas")
+SERIES = ("3.5", "3.6", "3.7")
+
+
+def program() -> Path:
+    """runbook.pyz of this working tree."""
+    with locked(_home()):
+        made = _of_this_tree() / "runbook.pyz"
+        if not made.exists():
+            with said("make dist"):
+                _run(sys.executable, "-m", "tests.dist")
+            shutil.copy(TOP / "dist/runbook.pyz", made.with_suffix(".new"))
+            made.with_suffix(".new").rename(made)
+    return made
+
+
+def image() -> Path:
+    """The image of this working tree, as an archive that containerd imports."""
+    pyz = program()
+    made = pyz.with_name("image.tar")
+    with locked(_home()), tempfile.TemporaryDirectory(dir=_home()) as work:
+        if not made.exists():
+            tools = toolchain.unpacked(_home(), "tools", ["buildah", "debootstrap"], purpose="buildah and debootstrap")
+            base = _base(tools)
+            with said("buildah builds the Containerfile"):
+                _build(tools, base, pyz, Path(work)).rename(made)
+    return made
+
+
+def _home() -> Path:
+    return cache_dir() / "real/shipped"
+
+
+def _of_this_tree() -> Path:
+    """A directory that is named after the sources. Those of other sources are removed."""
+    names = _run("git", "ls-files", "--cached", "--others", "--exclude-standard", "--", *SOURCES).splitlines()
+    digest = hashlib.sha256(b"".join((TOP / name).read_bytes() for name in names if (TOP / name).exists()))
+    folder = _home() / f"tree-{digest.hexdigest()[:12]}"
+    for other in set(_home().glob("tree-*")) - {folder}:
+        shutil.rmtree(other)
+    folder.mkdir(exist_ok=True)
+    return folder
+
+
+def _base(tools: Path) -> Path:
+    archive, suite = _home() / "base.tar", platform.freedesktop_os_release()["VERSION_CODENAME"]
+    if not archive.exists():
+        with said("debootstrap makes the base image"), tempfile.TemporaryDirectory(dir=_home()) as work:
+            mirror = _run("apt-get", "indextargets", "--no-release-info", "--format=$(REPO_URI)", f"Release: {suite}")
+            root, options = f"{work}/root", ("--variant=minbase", "--include=python3-venv,ca-certificates")
+            debootstrap = (f"DEBOOTSTRAP_DIR={tools}/usr/share/debootstrap", tools / "usr/sbin/debootstrap")
+            _run("unshare", "--mount", "env", *debootstrap, *options, suite, root, mirror.split()[0])
+            needless = (f"--exclude=./{folder}/*" for folder in ("dev", "var/cache", "var/lib/apt", "usr/share/doc"))
+            _run("tar", "-C", root, *needless, "-cf", f"{work}/base.tar", ".")
+            Path(work, "base.tar").rename(archive)
+    return archive
+
+
+def _build(tools: Path, base: Path, pyz: Path, work: Path) -> Path:
+    """As docs/install.md has it, but without a network."""
+    context, arguments = work / "context", ["--build-arg=PYTHON=localhost/base"]
+    context.mkdir()
+    shutil.copy(pyz, context)
+    for series in SERIES:
+        shutil.copytree(toolchain.cached_etcd(series), context / series)
+        arguments.append(f"--build-arg=ETCD_{series.replace('.', '_')}={series}")
+    policy = work / "policy.json"
+    policy.write_text('{"default": [{"type": "insecureAcceptAnything"}]}')  # each image is made here
+
+    def buildah(verb: str, *words: str | Path) -> str:
+        libraries = os.pathsep.join(map(str, tools.glob("usr/lib/*-linux-gnu*")))
+        own = ("unshare", "--net", "--mount", "env", f"LD_LIBRARY_PATH={libraries}", f"TMPDIR={work}")
+        storage = ("--storage-driver=vfs", f"--root={work}/storage", f"--runroot={work}/run")
+        trust = [f"--signature-policy={policy}"] if verb != "config" else []
+        return _run(*own, tools / "usr/bin/buildah", *storage, verb, *trust, *words).strip()
+
+    container = buildah("from", "scratch")
+    buildah("add", container, base, "/")
+    buildah("config", "--env=PATH=/usr/local/bin:/usr/bin:/bin", container)
+    buildah("commit", "--rm", container, "localhost/base")
+    recipe = ("--file", TOP / "Containerfile", *arguments, "--tag", IMAGE, context)
+    buildah("build", "--isolation=chroot", "--pull-never", *recipe)
+    buildah("push", "--disable-compression", IMAGE, f"docker-archive:{work}/image.tar:{IMAGE}")
+    return work / "image.tar"
+
+
+def _run(*argv: str | Path) -> str:
+    done = subprocess.run(argv, cwd=TOP, capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False)
+    if done.returncode != 0:
+        raise LabError(f"`{' '.join(map(str, argv))}` failed: {(done.stdout + done.stderr)[-1500:]}")
+    return done.stdout
