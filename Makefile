@@ -103,7 +103,7 @@ bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 
 KUBERNETES_OPTION = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 
-real: setup tools ## run the scenarios on a real kubeadm cluster (needs root, micromamba and Go); S=plain runs one
+real: setup tools ## run the scenarios on a real kubeadm cluster (needs root and micromamba); S=plain runs one
 	$(BIN)/python -m tests.real run $(KUBERNETES_OPTION) $(S)
 
 # Debian has etcd 3.5 built, and 3.6 would take minutes to compile.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import platform
 import subprocess
 import sys
@@ -12,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.lab.errors import Missing
-from runbook.lab.programs import on_path
+from runbook.lab.programs import cache_dir, locked, on_path
 
 LONGEST = 1800
 """Seconds for a download of up to 130 MB."""
@@ -28,8 +29,23 @@ class Package:
     sha256: str
 
 
-def install(what: str, packages: Sequence[Package], programs: Sequence[str], folder: Path, *, otherwise: str) -> None:
-    """Put these programs of the packages into the folder, and leave nothing else. Raises Missing.
+GO = Package("go", "1.26.3", "h1a1113d_0", "79ca91d63d14f0eb151a6e3e199b880e277e8485083f7001321b6c3178f877da")
+
+
+def provide_go() -> None:
+    """On a machine without Go, install it into the cache, and put it on this process's PATH. Raises Missing."""
+    if on_path("go") is None:
+        home = cache_dir() / f"go-{GO.version}"
+        with locked(home):
+            if not (home / "go").exists():
+                install("Go", [GO], ["go"], home, otherwise="install Go 1.26 or newer", below=".")
+        os.environ["PATH"] = os.pathsep.join([str(home / "go/bin"), os.environ.get("PATH", os.defpath)])
+
+
+def install(
+    what: str, packages: Sequence[Package], programs: Sequence[str], folder: Path, *, otherwise: str, below: str = "bin"
+) -> None:
+    """Put these programs, or directories, of the packages into the folder, and leave nothing else. Raises Missing.
 
     Dependencies are not installed. `otherwise` says what to do on a machine that cannot use conda-forge's build.
     """
@@ -52,7 +68,7 @@ def install(what: str, packages: Sequence[Package], programs: Sequence[str], fol
             if record["sha256"] != one.sha256:
                 raise Missing(f"{one.name} {one.version} has the SHA-256 {record['sha256']}, not {one.sha256}")
         for name in programs:
-            (prefix / "bin" / name).replace(folder / name)
+            (prefix / below / name).replace(folder / name)
 
 
 def _run(argv: list[str]) -> None:

@@ -23,6 +23,7 @@ from runbook.drill.programs import cached_apiserver
 from runbook.lab import etcdbuild, toolchain
 from runbook.lab.errors import Missing
 from runbook.lab.programs import cache_dir, locked, on_path
+from tests import condaforge
 from tests.real import releases
 from tests.real.images import PLACE, write_image
 
@@ -65,6 +66,8 @@ def ensure(kubernetes: str = releases.DEFAULT, etcd: str = "") -> Parts:
         built = pool.submit(_tools)  # Go compiles while the rest is downloaded
         programs = _kubernetes(kubernetes, KUBERNETES)
         packages = toolchain.unpacked(home, "packages", PACKAGES, purpose="containerd, runc and systemd")
+        if etcd in etcdbuild.SERIES and not etcdbuild.built(cache_dir(), etcd):
+            condaforge.provide_go()
         # The lab's own: etcd of that series, ssh and what else the hosts need. It has a lock of its own.
         tools = toolchain.ensure(etcd if etcd in etcdbuild.SERIES else "")
         found = tools.etcd_version()
@@ -155,16 +158,14 @@ def _tools() -> dict[str, Path]:
 
 
 def _build(name: str, package: str, folder: Path) -> None:
-    go = on_path("go")
-    if go is None:
-        raise Missing(f"{name} is built from its Go modules, and there is no go on PATH: install Go 1.24 or newer")
+    condaforge.provide_go()
     major, minor, _ = source_version().split(".")
     facts = {"gitVersion": f"v{source_version()}", "gitMajor": major, "gitMinor": minor, "gitTreeState": "clean"}
     flags = " ".join(["-s -w", *(f"-X {VERSION_OF}.{key}={value}" for key, value in facts.items())])
     beside = folder / f"{name}.new"
     env = {**os.environ, "CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-mod=readonly -trimpath -buildvcs=false"}
     env["GOGC"] = "400"  # the compiler takes more memory and less time
-    argv = [str(go), "build", "-ldflags", flags, "-o", str(beside), package]
+    argv = [str(on_path("go")), "build", "-ldflags", flags, "-o", str(beside), package]
     print(f"real: building {name} from its Go modules", file=sys.stderr, flush=True)
     begun = time.monotonic()
     try:

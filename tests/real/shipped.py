@@ -17,6 +17,7 @@ from pathlib import Path
 from runbook.lab import toolchain
 from runbook.lab.errors import LabError
 from runbook.lab.programs import cache_dir, locked
+from tests import condaforge
 from tests.real.cluster import said
 from tests.real.lab import TOP
 
@@ -84,6 +85,7 @@ def _build(tools: Path, base: Path, pyz: Path, work: Path) -> Path:
     context, arguments = work / "context", ["--build-arg=PYTHON=localhost/base"]
     context.mkdir()
     shutil.copy(pyz, context)
+    condaforge.provide_go()
     for series in SERIES:
         shutil.copytree(toolchain.cached_etcd(series), context / series)
         arguments.append(f"--build-arg=ETCD_{series.replace('.', '_')}={series}")
