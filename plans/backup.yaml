@@ -13,7 +13,7 @@ metadata:
   ticket: ""                    # free text
 spec:
   store:
-    # Credentials come from the environment, as for the provider's own tools: docs/stores.md
+    # Credentials never come from a plan. docs/stores.md lists their sources.
     url: s3://example-backups/prod-eu1    # or gs://, az://, file:///DIRECTORY, host://NODE/DIRECTORY
     endpoint: ""                # https://HOST:PORT of a store other than the provider's own
     region: eu-central-1

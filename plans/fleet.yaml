@@ -23,7 +23,8 @@ spec:
         encryptionConfig: /etc/runbook/keys/prod-eu1-encryption.yaml
         secrets: [payments/database]
         rbac: [clusterrole/cluster-admin]
-        checks: [{name: ledger exists, run: kubectl -n payments get deployment ledger, within: 30s}]
+        # Your own checks run in the image, which has no kubectl unless you add it:
+        # checks: [{name: ledger exists, run: kubectl -n payments get deployment ledger, within: 30s}]
     - name: prod-us1
       labels: {env: prod}
       store: {url: s3://backups/prod-us1, endpoint: "https://s3.us.internal:9000", region: us-east-1}

@@ -142,7 +142,7 @@ def identities(file: Path | None) -> list[Any]:
     if path is None:
         return []
     try:
-        with told([f"ls -l {shlex.quote(str(path))}"]):
+        with told([NextStep(f"export {IDENTITY}=FILE", "or --identity-file FILE: another file with a private key")]):
             return identities_of(path.expanduser())
     except OSError as error:
         raise UsageError(

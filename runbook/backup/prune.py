@@ -19,6 +19,7 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
         raise _no_plan(at.word, "prune")
     now = datetime.now(UTC)
     gone: list[str] = []
+    locked: list[str] = []
     with told([at.typed("list")], "snapshots that were reported as removed are gone; all others are unchanged"):
         judged = pruning.judge(catalogue.read(at.store, now), backup.name, backup.keep, now)
         if not dry_run and (judged.goes or judged.orphans or judged.segments):
@@ -27,19 +28,24 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
             many += f" and {len(judged.orphans)} sidecar files without a snapshot" if judged.orphans else ""
             many += f" and {plural(len(judged.segments), 'log segment')}" if judged.segments else ""
             confirm("\n".join([f"  {name}" for name in names] + [f"Remove these ({many}) from {at.store.url}?"]))
-            for name in pruning.carry_out(at.store, judged):
+            for name in pruning.carry_out(at.store, judged, locked):
                 tell(f"removed {name}")
                 gone.append(name)
+    if locked:
+        tell(pruning.locked_note(locked))
     document = {
         "store": at.store.url,
         "dry_run": dry_run,
         "kept": [{"name": v.name, "at": v.at, "why": list(v.why)} for v in judged.kept],
         "goes": [{"name": v.name, "at": v.at} for v in judged.goes],
         "removed": gone,
+        "locked": locked,
         "orphans": list(judged.orphans),
     }
     rows = [("", "TAKEN", "NAME", "KEPT FOR")]
     rows += [("keep", stamp(v.at), v.name, ", ".join(v.why)) for v in judged.kept]
-    rows += [("remove" if dry_run else "removed", stamp(v.at), v.name, "") for v in judged.goes]
+    rows += [("locked", stamp(v.at), v.name, "the store's retention") for v in judged.goes if v.name in locked]
+    verb = "remove" if dry_run else "removed"
+    rows += [(verb, stamp(v.at), v.name, "") for v in judged.goes if v.name not in locked]
     text = "\n".join(columns(rows)) if len(rows) > 1 else f"{at.store.url} has no snapshot of {backup.name}."
     return document, text

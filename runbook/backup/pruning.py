@@ -6,14 +6,15 @@ prune removes it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
+from runbook.base.text import plural
 from runbook.model.retention import Keep, Taken, reasons
 from runbook.snapshots.catalogue import Catalogue
-from runbook.snapshots.sidecar import SUFFIX, cluster_of
-from runbook.snapshots.stores.base import Store
+from runbook.snapshots.sidecar import SUFFIX, base_of, cluster_of
+from runbook.snapshots.stores.base import Store, StoreTrouble
 
 ACTIVE = timedelta(days=1)
 """A log that has grown within this time may have newer data than any snapshot, so its base is kept."""
@@ -61,13 +62,43 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
     return Pruning(tuple(v for v in verdicts if v.why), goes, orphans, segments)
 
 
-def carry_out(store: Store, pruning: Pruning) -> Iterator[str]:
-    """Remove snapshots, oldest first, and yield the name of each removed one. Raises StoreTrouble."""
+def carry_out(store: Store, pruning: Pruning, locked: list[str] | None = None) -> Iterator[str]:
+    """Remove snapshots, oldest first, and yield the name of each removed one.
+
+    A file that the store's retention protects is added to ``locked``, and left for a later prune. Raises StoreTrouble:
+    at once if the store does not answer, and at the end if it has refused for another reason.
+    """
+    refused: list[StoreTrouble] = []
+
+    def removed(name: str) -> bool:
+        try:
+            store.remove(name)
+        except StoreTrouble as error:
+            if error.transient:
+                raise
+            if error.reason != "locked":
+                refused.append(error)
+            elif locked is not None:
+                locked.append(name)
+            return False
+        return True
+
+    staying = set()
     for verdict in sorted(pruning.goes, key=lambda v: v.at):
-        store.remove(verdict.name)
-        store.remove(verdict.name + SUFFIX)
-        yield verdict.name
+        if removed(verdict.name):
+            removed(verdict.name + SUFFIX)
+            yield verdict.name
+        else:
+            staying.add(verdict.name)
     for name in pruning.orphans:
-        store.remove(name + SUFFIX)
+        removed(name + SUFFIX)
     for name in sorted(pruning.segments, reverse=True):  # from the end, so that an interruption leaves no gap
-        store.remove(name)
+        if base_of(name) not in staying and not removed(name):
+            staying.add(base_of(name))
+    if refused:
+        raise refused[0]
+
+
+def locked_note(locked: Sequence[str]) -> str:
+    """Say that these files stay for now."""
+    return f"the store's retention still protects {plural(len(locked), 'old file')}; a later prune tries again"

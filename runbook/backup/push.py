@@ -35,7 +35,7 @@ def push(
 ) -> tuple[Sidecar, list[str]]:
     """Verify a plain local snapshot and store it; with ``new_cluster`` never as suspect. Return it, and warnings.
 
-    Raises RunbookError, and then leaves nothing in the store.
+    Raises RunbookError, and then leaves nothing incomplete in the store.
     """
     backup = at.backup
     name = backup.name if backup else cluster

@@ -55,7 +55,7 @@ class Saved:
 def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
     """Take, verify, encrypt, store and prune. With ``new_cluster``, the snapshot is never suspect.
 
-    Raises RunbookError, StoreTrouble, NotASnapshot, NoKey, and then leaves nothing behind.
+    Raises RunbookError, StoreTrouble, NotASnapshot, NoKey, and then leaves nothing incomplete behind.
     """
     began, at = time.monotonic(), datetime.now(UTC)
     values: dict[str, float] = {"last_run_timestamp_seconds": at.timestamp(), "last_run_success": 0}
@@ -200,13 +200,17 @@ def _kinds(result: Result) -> tuple[dict[str, int], str]:
 def _pruned(backup: Backup, store: Store, tell: Tell, warnings: list[str]) -> list[str]:
     """Return the pruned snapshots. A store error only adds a warning, because the new snapshot was stored."""
     gone: list[str] = []
+    locked: list[str] = []
     try:
         now = datetime.now(UTC)
-        for name in pruning.carry_out(store, pruning.judge(catalogue.read(store, now), backup.name, backup.keep, now)):
+        judged = pruning.judge(catalogue.read(store, now), backup.name, backup.keep, now)
+        for name in pruning.carry_out(store, judged, locked):
             tell(f"pruned {name}")
             gone.append(name)
     except StoreTrouble as error:
         warnings.append(f"some old snapshots were not removed: {error.what}; {error.do}")
+    if locked:
+        tell(pruning.locked_note(locked))
     return gone
 
 

@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
+import functools
+import getpass
 import os
+import shlex
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +17,7 @@ from runbook.base.redaction.typed import masked
 
 IDENTITY = "RUNBOOK_AGE_IDENTITY"
 """Environment variable with the path of the file that holds the age identities."""
+_ENCRYPTED = (b"age-encryption.org/v1", b"-----BEGIN AGE ENCRYPTED FILE-----")
 
 
 class NoKey(ValueError):
@@ -31,21 +37,66 @@ def recipient(text: str) -> Any:
 def identities_of(path: Path) -> list[Any]:
     """Read the identities in a file: lines that begin with ``AGE-SECRET-KEY-``, or one SSH private key.
 
-    Raises NoKey if it has no valid identity, OSError if it cannot be read.
+    A passphrase is asked for on the terminal, once. Raises NoKey if the file has no usable identity, OSError if it
+    cannot be read.
     """
-    data = path.read_bytes()
+    return list(_parsed(path, path.read_bytes()))
+
+
+@functools.cache
+def _parsed(path: Path, data: bytes) -> tuple[Any, ...]:
+    if data.lstrip().startswith(_ENCRYPTED):
+        try:
+            data = pyrage.passphrase.decrypt(data, _passphrase(path, f"age -d -o COPY {shlex.quote(str(path))}"))
+        except pyrage.DecryptError:
+            raise NoKey(f"{path} cannot be decrypted with this passphrase") from None
+    if b"PRIVATE KEY-----" in data:
+        try:
+            return (pyrage.ssh.Identity.from_buffer(_unlocked(path, data)),)
+        except pyrage.IdentityError as error:
+            raise NoKey(f"the private key in {path} cannot be read: {error}") from None
+    lines = [line.strip() for line in data.decode("utf-8-sig", "replace").splitlines()]
     found = []
+    for line in lines:
+        with contextlib.suppress(pyrage.IdentityError):  # a key of another kind must not hide the others
+            found.append(pyrage.x25519.Identity.from_str(line))
+    if found:
+        return tuple(found)
+    if any(line.startswith(("AGE-SECRET-KEY-PQ-", "AGE-PLUGIN-")) for line in lines):
+        raise NoKey(
+            f"{path} has only post-quantum or plugin identities, and runbook encrypts to neither: "
+            "use the identity of one of the snapshot's recipients"
+        )
+    if any(line.startswith("AGE-SECRET-KEY-") for line in lines):
+        raise NoKey(f"the private key in {path} cannot be read: it is truncated or mistyped")
+    raise NoKey(f"{path} has neither an age identity (a line AGE-SECRET-KEY-…) nor an SSH private key")
+
+
+def _unlocked(path: Path, data: bytes) -> bytes:
+    """Return an SSH private key without its passphrase."""
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives import serialization as forms
+
+    load = forms.load_ssh_private_key if b"OPENSSH PRIVATE KEY" in data else forms.load_pem_private_key
     try:
-        if b"PRIVATE KEY-----" in data:
-            return [pyrage.ssh.Identity.from_buffer(data)]
-        for line in data.decode("utf-8", "replace").splitlines():
-            if line.strip().startswith("AGE-SECRET-KEY-"):
-                found.append(pyrage.x25519.Identity.from_str(line.strip()))
-    except pyrage.IdentityError as error:
-        raise NoKey(f"the private key in {path} cannot be read: {error}") from None
-    if not found:
-        raise NoKey(f"{path} has neither an age identity (a line AGE-SECRET-KEY-…) nor an SSH private key")
-    return found
+        load(data, None)
+    except TypeError:  # it has a passphrase
+        secret = _passphrase(path, f"cp -p {shlex.quote(str(path))} COPY && ssh-keygen -p -N '' -f COPY")
+        try:
+            key = load(data, secret.encode())
+        except (ValueError, TypeError, UnsupportedAlgorithm):
+            raise NoKey(f"{path} cannot be decrypted with this passphrase") from None
+        return key.private_bytes(forms.Encoding.PEM, forms.PrivateFormat.OpenSSH, forms.NoEncryption())
+    except (ValueError, UnsupportedAlgorithm):
+        pass  # age says what is wrong with it
+    return data
+
+
+def _passphrase(path: Path, removal: str) -> str:
+    if sys.stdin and sys.stdin.isatty():
+        with contextlib.suppress(EOFError):
+            return getpass.getpass(f"Passphrase of {path}: ")
+    raise NoKey(f"{path} has a passphrase, which can only be typed on a terminal; or use a copy without one: {removal}")
 
 
 def of_environment() -> list[Any]:

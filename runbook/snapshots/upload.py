@@ -13,7 +13,7 @@ from runbook.cluster.identity import Identity
 from runbook.snapshots.format.trailer import Proven
 from runbook.snapshots.provenance import signed
 from runbook.snapshots.sealing import Sealed
-from runbook.snapshots.sidecar import SUFFIX, Sidecar, Stored, new_name
+from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, Sidecar, Stored, new_name
 from runbook.snapshots.stores.base import AlreadyThere, Store, StoreTrouble
 
 
@@ -49,20 +49,21 @@ def ship(
     late: Callable[[], Facts] | None = None,
     sign: Key | None = None,
 ) -> Sidecar:
-    """Write a snapshot and its sidecar, and return the sidecar. If anything fails, nothing is left in the store.
+    """Write a snapshot and its sidecar, and return the sidecar. Nothing incomplete is left in the store.
 
+    A snapshot that has arrived stays, whichever request fails afterwards: it may be the last one of its cluster.
     ``late`` returns the facts after the upload, if it takes that long to collect them. Raises NotASnapshot if the
     snapshot is not intact, NoKey, StoreTrouble, and any error from ``plain``.
     """
     name = new_name(facts.cluster, facts.at, compressed=compress, encrypted=bool(recipients))
     proven = Proven(plain)
     sealed = Sealed(proven, recipients, compress=compress)
-    with _all_or_nothing(store) as write:
+    with _cleaned_up(store, name) as ours:
         try:
-            write(name, sealed)
+            store.write(name, sealed)
         finally:
             sealed.close()
-        _arrived(store, name, sealed.stored.size)
+        unlisted = _is_unlisted(store, name, sealed.stored.size)
         facts = late() if late else facts
         sidecar = Sidecar(
             name=name,
@@ -75,40 +76,57 @@ def ship(
             **{key: value for key, value in vars(facts).items() if key != "at"},
         )
         sidecar = signed(sidecar, sign) if sign else sidecar
-        write(name + SUFFIX, [sidecar.json().encode()])
+        ours.append(name + SUFFIX)
+        _write_sidecar(store, sidecar)
+    if unlisted:
+        what = f"{store.url} accepted {name} and its sidecar file, but does not list the snapshot"
+        raise StoreTrouble(what, f"check the store: {store.typed('list')}")
     return sidecar
 
 
-def _arrived(store: Store, name: str, size: int) -> None:
-    """Raise StoreTrouble if the store does not have the whole file."""
-    found = next((e.size for e in store.entries() if e.name == name), None)
-    if found != size:
-        has = "does not list it" if found is None else f"lists {found} bytes"
-        do = "check the store, then try again"
-        raise StoreTrouble(f"{store.url} accepted {name} with {size} bytes, but {has}", do)
+def _is_unlisted(store: Store, name: str, size: int) -> bool:
+    """Return True if the store's list lacks the file. Raises StoreTrouble, and removes a file of another size."""
+    try:
+        found = next((e.size for e in store.entries() if e.name == name), None)
+    except StoreTrouble:
+        return False  # every reader of the sidecar compares the size too
+    if found not in (None, size):
+        store.remove(name)
+        what = f"{store.url} accepted {name} with {size} bytes, but lists {found} bytes"
+        raise StoreTrouble(what, "check the store, then try again")
+    return found is None
+
+
+def _write_sidecar(store: Store, sidecar: Sidecar) -> None:
+    """Write the sidecar, in a second attempt if need be. Raises StoreTrouble."""
+    name, text = sidecar.name + SUFFIX, sidecar.json().encode()
+    with contextlib.suppress(StoreTrouble):
+        store.write(name, [text])
+        return
+    try:
+        with contextlib.suppress(AlreadyThere):
+            store.write(name, [text])
+            return
+        if store.read_small(name, MAX_BYTES) == text:
+            return  # the first attempt arrived, and only its answer was lost
+    except StoreTrouble as error:
+        kept = f"{sidecar.name} itself is stored and stays, but ?latest does not find it without its sidecar file"
+        do = f"{error.do}; then take another snapshot, or unpack this one by hand (age, zstd) and push it"
+        raise StoreTrouble(f"{error.what}. {kept}", do, error.reason) from None
+    store.remove(sidecar.name)  # the other sidecar would describe it wrongly
+    raise AlreadyThere(f"{store.url} already has {name}, of another snapshot", "nothing was overwritten; try again")
 
 
 @contextlib.contextmanager
-def _all_or_nothing(store: Store) -> Iterator[Callable[[str, Iterable[bytes]], None]]:
-    """Yield a function that writes a new file. If the block fails, remove all files written by it.
-
-    This includes a file whose write failed: the store may have it all the same, and a snapshot without a sidecar would
-    never be pruned. If a name was already taken, the file is another writer's and stays.
-    """
-    ours: list[str] = []
-
-    def write(name: str, pieces: Iterable[bytes]) -> None:
-        ours.append(name)
-        try:
-            store.write(name, pieces)
-        except AlreadyThere:
-            ours.remove(name)
-            raise
-
+def _cleaned_up(store: Store, name: str) -> Iterator[list[str]]:
+    """Yield the names to remove if the block is interrupted or fails on this machine. A failing store removes none."""
+    ours = [name]
     try:
-        yield write
+        yield ours
+    except StoreTrouble:
+        raise
     except BaseException:
         with contextlib.suppress(StoreTrouble):  # if the store does not answer, do not try the second file
-            for name in ours:
-                store.remove(name)
+            for one in ours:
+                store.remove(one)
         raise

@@ -20,6 +20,7 @@ from pathlib import Path
 
 from runbook.lab.errors import Missing
 from runbook.lab.programs import cache_dir, locked, on_path
+from runbook.lab.toolchain import Apt
 from tests import condaforge
 
 HERE = Path(__file__).parent
@@ -33,6 +34,7 @@ MINIO = condaforge.Package(
     "hbcca054_1",
     "64ec235861580506d91aea596e7459afe2587322567246a35b247318606db43b",
 )
+CEPH = ["radosgw", "ceph-mon", "ceph-osd", "python3-rados"]
 LONGEST = 1800
 """Seconds for one program; two minutes on two cores, where nothing of Go's own cache is there."""
 
@@ -62,13 +64,24 @@ def minio() -> Path:
     return _made("minio", MINIO.sha256.encode(), install) / "minio"
 
 
+def ceph() -> Path:
+    """The tree with Debian 13's Ceph 18 and all that it depends on; Debian 12's Ceph is too old. Raises Missing."""
+    return _made("ceph", " ".join(CEPH).encode(), _ceph)
+
+
+def _ceph(to: Path) -> None:
+    with tempfile.TemporaryDirectory(dir=to) as work:
+        for deb in Apt(Path(work), "trixie", "Ceph").download(CEPH, alone=False):
+            _run(["dpkg-deb", "-x", str(deb), str(to)], to, dict(os.environ))
+
+
 def _made(name: str, pins: bytes, make: Callable[[Path], None]) -> Path:
     """The directory below the cache, made where it is not there yet, or was made of other sources."""
     cache = cache_dir() / "stores"
     home = cache / name
     wanted = hashlib.sha256(pins).hexdigest()
     stamp = home / ".stamp.json"
-    with locked(cache):
+    with locked(cache / "locks" / name):  # one for each, so that a long build does not delay another server
         if stamp.exists() and json.loads(stamp.read_text()) == {"pins": wanted}:
             return home
         print(f"stores: making {name} (once)", file=sys.stderr)
@@ -112,6 +125,7 @@ def _run(argv: list[str], cwd: Path, env: dict[str, str]) -> None:
 
 PROGRAMS: dict[str, Callable[[], object]] = {
     "s3": minio,
+    "ceph": ceph,
     "az": azurite,
     "gs": lambda: go_program("fake-gcs-server"),
 }

@@ -18,7 +18,7 @@ from runbook.snapshots.stores import objects
 from runbook.snapshots.stores.base import Store
 from runbook.snapshots.stores.files import Files
 from runbook.snapshots.stores.objects import Objects
-from tests.stores.servers import KINDS, Server, closed_port, running
+from tests.stores.servers import KINDS, Server, closed_port, isolate, running
 
 
 def case(kind: str, *values: object) -> object:
@@ -83,13 +83,7 @@ def servers(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, Serv
 
 def access(server: Server, monkeypatch: pytest.MonkeyPatch, home: Path) -> None:
     """The environment has this server's credentials, and none that whoever runs the tests has."""
-    for name in os.environ:
-        if name.startswith(("AWS_", "AZURE_", "GOOGLE_")):
-            monkeypatch.delenv(name)
-    monkeypatch.setenv("AWS_CONFIG_FILE", str(home / "aws-config"))
-    monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(home / "aws-credentials"))
-    for name, value in (server.env | server.no_metadata).items():
-        monkeypatch.setenv(name, value)
+    isolate(monkeypatch, home, server.env | server.no_metadata)
 
 
 def site_of(kind: str, servers: dict[str, Server | str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Site:

@@ -6,7 +6,9 @@ prints what to set to use it.
 
 from __future__ import annotations
 
+import base64
 import contextlib
+import hashlib
 import http.client
 import os
 import re
@@ -25,12 +27,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from urllib.parse import quote
 
+import pytest
+
 from runbook.model.backup_plan import Place
 from tests.stores import building, signing
 
 BUCKET = "snapshots"
-_UP = 30.0
-"""Seconds within which a server answers; Azurite takes two, on a busy machine many more."""
 
 
 class Server(ABC):
@@ -38,6 +40,8 @@ class Server(ABC):
 
     scheme: str
     env: dict[str, str]
+    startup = 60.0
+    """Seconds within which it answers; Azurite takes two, on a busy machine many more."""
 
     def __init__(self, room: Path) -> None:
         self.room, self.port = room, free_port()
@@ -53,11 +57,7 @@ class Server(ABC):
 
     @property
     def no_metadata(self) -> dict[str, str]:
-        """Variables that keep every client from a cloud's metadata service: switched off, or sent to this server."""
-        here = f"127.0.0.1:{self.port}"
-        urls = ("AWS_METADATA_ENDPOINT", "AWS_EC2_METADATA_SERVICE_ENDPOINT", "AZURE_MSI_ENDPOINT")
-        hosts = {"GCE_METADATA_HOST": here, "GCE_METADATA_IP": here}
-        return {"AWS_EC2_METADATA_DISABLED": "true", **dict.fromkeys(urls, f"http://{here}"), **hosts}
+        return no_metadata(self.port)
 
     def place(self, prefix: str = "", bucket: str = BUCKET) -> Place:
         """A place in it, as a plan says it."""
@@ -65,19 +65,21 @@ class Server(ABC):
 
     def start(self) -> None:
         """And wait until it answers."""
-        for number, argv in enumerate(self.commands()):
-            with (self.room / f"{self.scheme}-{number}.log").open("ab") as log:
-                process = subprocess.Popen(
-                    argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env={**os.environ, **self.settings()}
-                )
-            self._running.append(process)
-        until = time.monotonic() + _UP
+        for argv in self.commands():
+            self.spawn(argv)
+        until = time.monotonic() + self.startup
         while not self._answers():
             if time.monotonic() > until or any(process.poll() is not None for process in self._running):
                 said = b"".join(path.read_bytes() for path in self.room.glob(f"{self.scheme}-*.log"))
                 self.kill()
                 raise RuntimeError(f"{self.scheme} server does not start: {said[-600:]!r}")
             time.sleep(0.05)
+
+    def spawn(self, argv: list[str]) -> None:
+        """Start one of its processes."""
+        with (self.room / f"{self.scheme}-{len(self._running)}.log").open("ab") as log:
+            env = os.environ | self.settings()
+            self._running.append(subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=env))
 
     def settings(self) -> dict[str, str]:
         """Of its own environment."""
@@ -135,9 +137,12 @@ class S3(Server):
 
     def __init__(self, room: Path) -> None:
         super().__init__(room)
-        self.program = building.minio()
+        self.program = self.install()
         self.keys = ("AKIDRUNBOOKTEST", "secret-of-the-tests-0123456789")
         self.env = {"AWS_ACCESS_KEY_ID": self.keys[0], "AWS_SECRET_ACCESS_KEY": self.keys[1]}
+
+    def install(self) -> Path:
+        return building.minio()
 
     def commands(self) -> list[list[str]]:
         (self.room / "s3").mkdir(exist_ok=True)
@@ -164,6 +169,14 @@ class S3(Server):
 
     def make_bucket(self, name: str = BUCKET) -> None:
         signing.s3(self.port, self.keys, "PUT", f"/{name}")
+
+    def make_locked_bucket(self, name: str) -> None:
+        """An empty one whose objects are kept for a day."""
+        signing.s3(self.port, self.keys, "PUT", f"/{name}", more={"x-amz-bucket-object-lock-enabled": "true"})
+        rule = b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
+        rule += b"<Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>"
+        md5 = base64.b64encode(hashlib.md5(rule, usedforsecurity=False).digest()).decode()
+        signing.s3(self.port, self.keys, "PUT", f"/{name}", "object-lock=", rule, more={"content-md5": md5})
 
     def put(self, key: str, data: bytes, bucket: str = BUCKET) -> None:
         signing.s3(self.port, self.keys, "PUT", f"/{bucket}/{key}", body=data)
@@ -242,6 +255,24 @@ class GCS(Server):
 
 
 KINDS: dict[str, type[Server]] = {"s3": S3, "az": Azure, "gs": GCS}
+
+
+def no_metadata(port: int) -> dict[str, str]:
+    """Variables that keep every client from a cloud's metadata service: switched off, or sent to a server of ours."""
+    here = f"127.0.0.1:{port}"
+    urls = ("AWS_METADATA_ENDPOINT", "AWS_EC2_METADATA_SERVICE_ENDPOINT", "AZURE_MSI_ENDPOINT")
+    hosts = {"GCE_METADATA_HOST": here, "GCE_METADATA_IP": here}
+    return {"AWS_EC2_METADATA_DISABLED": "true", **dict.fromkeys(urls, f"http://{here}"), **hosts}
+
+
+def isolate(monkeypatch: pytest.MonkeyPatch, home: Path, env: dict[str, str]) -> None:
+    """Set these variables, and hide the cloud credentials of whoever runs the tests."""
+    for name in os.environ:
+        if name.startswith(("AWS_", "AZURE_", "GOOGLE_")) or name == "IDENTITY_ENDPOINT":
+            monkeypatch.delenv(name)
+    files = {"AWS_CONFIG_FILE": home / "aws-config", "AWS_SHARED_CREDENTIALS_FILE": home / "aws-credentials"}
+    for name, value in (files | env).items():
+        monkeypatch.setenv(name, str(value))
 
 
 def free_port() -> int:

@@ -48,11 +48,13 @@ def s3(
     query: str = "",
     body: bytes = b"",
     trust: ssl.SSLContext | None = None,
+    more: Mapping[str, str] | None = None,
 ) -> bytes:
     """Signed as AWS has it (version 4); ``path`` as it is, ``query`` sorted and encoded."""
     now = datetime.now(UTC).strftime("%Y%m%dT%H%M%SZ")
     path, scope = quote(path), f"{now[:8]}/us-east-1/s3/aws4_request"
     headers = {"host": f"127.0.0.1:{port}", "x-amz-content-sha256": hashlib.sha256(body).hexdigest(), "x-amz-date": now}
+    headers |= more or {}
     named = ";".join(sorted(headers))
     lines = [method, path, query, *(f"{key}:{headers[key]}" for key in sorted(headers)), "", named]
     request = "\n".join([*lines, headers["x-amz-content-sha256"]])

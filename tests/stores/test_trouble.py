@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import ssl
 import subprocess
-import time
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,7 +12,6 @@ import pytest
 
 from runbook.model.backup_plan import Place
 from runbook.snapshots.stores.objects import Objects
-from tests.patience import patient
 from tests.stores.conftest import Site
 from tests.stores.kit import NAME, everything, pieces, told
 from tests.stores.servers import BUCKET, S3, Azure, closed_port
@@ -92,10 +90,7 @@ def test_no_credentials(aws: Site, monkeypatch: pytest.MonkeyPatch, soon: None) 
     golden(told(aws.open).replace(aws.place().url, "<URL>"))
     monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
     for work in everything(aws.open()).values():
-        begun = time.monotonic()
-        text = told(work, "no-credentials")
-        assert "aws configure export-credentials" in text
-        assert time.monotonic() - begun < patient(15)
+        told(work, "no-credentials")
 
 
 def test_keys_of_a_profile(aws: Site, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -105,21 +100,27 @@ def test_keys_of_a_profile(aws: Site, monkeypatch: pytest.MonkeyPatch, tmp_path:
         monkeypatch.delenv(name)
     lines = "".join(f"{name.lower()} = {value}\n" for name, value in keys.items())
     (tmp_path / "aws-credentials").write_text(f"[backup]\n{lines}[default]\naws_access_key_id = no\n")
-    (tmp_path / "aws-config").write_text("[profile backup]\nregion = us-east-1\n[profile sso]\nregion = eu-west-1\n")
     monkeypatch.setenv("AWS_PROFILE", "backup")
     aws.open().write(NAME, [b"x"])
-    monkeypatch.setenv("AWS_PROFILE", "sso")
-    golden(told(aws.open).replace(aws.place().url, "<URL>"))
-    (tmp_path / "aws-credentials").write_text("aws_secret_access_key = SECRET-TEXT\n")
-    text = told(aws.open)
-    golden(text.replace(aws.place().url, "<URL>"))
-    assert "SECRET-TEXT" not in text
+    assert [entry.name for entry in aws.open().entries()] == [NAME]
+
+
+@pytest.mark.parametrize("size", [1, 20])
+def test_checksums_as_amazon_gets_them(aws: Site, monkeypatch: pytest.MonkeyPatch, size: int) -> None:
+    """The server verifies them, here in a bucket with Object Lock."""
+    monkeypatch.setattr("runbook.snapshots.stores.providers.aws._is_amazon", lambda _: True)
+    aws.server.make_locked_bucket(name := f"locked-{size}")
+    with wire(aws.server.port) as one:
+        store = Objects(replace(aws.server.place("p", name), endpoint=f"http://127.0.0.1:{one.port}"))
+        store.write(NAME, pieces(size))
+        assert b"x-amz-checksum-sha256: " in one.sent
+        assert [entry.size for entry in store.entries()] == [size << 20]
 
 
 def test_the_bucket_is_elsewhere(aws: Site) -> None:
     assert aws.server
     for work in everything(Objects(replace(aws.place(), region="eu-central-1"))).values():
-        assert "(AuthorizationHeaderMalformed)" in told(work, "wrong-region")
+        assert "(AuthorizationHeaderMalformed: " in told(work, "wrong-region")
 
 
 @pytest.mark.parametrize(

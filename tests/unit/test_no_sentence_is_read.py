@@ -61,7 +61,7 @@ READERS = {
     "model/timeouts.py": (2, "etcdctl and kubectl"),
     "planfile/yaml_tree.py": (1, "PyYAML"),
     "procedures/kubeadm/proof.py": (1, "etcd"),
-    "snapshots/stores/bucket_errors.py": (5, "obstore"),
+    "snapshots/stores/bucket_errors.py": (6, "obstore"),
     "snapshots/stores/host.py": (2, "strerror"),
 }
 """All places that search for two words or more: how many there are in a module, and whose words they are."""

@@ -26,6 +26,11 @@ class StoreTrouble(Exception):
         super().__init__(f"{what}; {do}" if do else what)
         self.what, self.do, self.reason = what, do, reason
 
+    @property
+    def transient(self) -> bool:
+        """True if the store did not answer or was busy, so that the same request may succeed later."""
+        return self.reason in ("unreachable", "server-error", "cut-short", "replaced")
+
 
 class NotThere(StoreTrouble):
     """The store has no file of that name."""
@@ -79,7 +84,7 @@ class Store(ABC):
 
     @abstractmethod
     def remove(self, name: str) -> None:
-        """Remove a file; do nothing if it does not exist."""
+        """Remove a file; do nothing if it does not exist. The reason is ``locked`` if retention forbids it."""
 
     def typed(self, verb: str, name: str = "", plan: str = "") -> str:
         """Return a command to type for this store, or for its snapshot of that name."""

@@ -7,27 +7,28 @@ unfinished upload is aborted and never visible. Measurements are in docs/dev/fig
 from __future__ import annotations
 
 import contextlib
+import time
 from collections.abc import Callable, Iterable, Iterator
 from datetime import timedelta
-from itertools import chain
 from typing import TYPE_CHECKING, TypeVar
 
+import google_crc32c
 import obstore
-from obstore.exceptions import AlreadyExistsError, BaseError, PreconditionError
+from obstore.exceptions import BaseError, PreconditionError
 from obstore.store import ObjectStore
 
 from runbook.base.background import Beside, Feed, ahead
 from runbook.model.backup_plan import Place
 from runbook.snapshots.stores.base import AlreadyThere, Entry, NotThere, Store, StoreTrouble
-from runbook.snapshots.stores.bucket import bucket
-from runbook.snapshots.stores.bucket_errors import is_missing, trouble
+from runbook.snapshots.stores.bucket import Bucket
+from runbook.snapshots.stores.bucket_errors import is_missing, is_taken, trouble
 from runbook.snapshots.stores.patience import Silence, Tell, nobody
 
 if TYPE_CHECKING:
-    from obstore import GetOptions, GetResult, PutResult  # the library has these for type checkers only
+    from obstore import GetOptions, GetResult, PutMode, PutResult  # the library has these for type checkers only
 
 T = TypeVar("T")
-_READ, _WRITE = "read {} in", "write {} into"
+_READ, _WRITE, _REMOVE = "read {} in", "write {} into", "remove {} from"
 PART = 8 << 20
 """Bytes per part of an upload. S3 allows 10,000 parts, which hold 80 GB; etcd holds a tenth of that."""
 AT_ONCE = 3
@@ -41,9 +42,44 @@ FIRST = timedelta(seconds=10)
 PATIENCE = timedelta(seconds=60)
 """How long each request of a transfer is retried: long enough for a server to restart."""
 SILENCE = timedelta(seconds=60)
-"""A request fails after this time without a response. A part takes less at 140 kB/s."""
+"""A request fails after this time without a response. Three parts at once take less at 420 kB/s."""
 _CLEANING = 10.0
 """Seconds for an interrupted upload to remove its parts."""
+
+_PAUSE = 0.8
+"""The longest pause before a request is repeated, in seconds: so short that the attempts count as one silence."""
+
+
+class _Source:
+    """The pieces of an upload, with their size and checksum so far.
+
+    The first pieces are kept until a refusal of the first parts must have arrived, so that the upload can begin again.
+    """
+
+    def __init__(self, pieces: Iterable[bytes]) -> None:
+        self._coming, self._kept = iter(pieces), list[bytes]()
+        self._spare = _DEPTH + 3  # pieces that are on their way to the library when it has all its parts in flight
+        self.size = self.crc = 0
+
+    def is_small(self) -> bool:
+        """Return True if one request is enough."""
+        return not any(self.size > PART for _ in self)
+
+    def can_repeat(self) -> bool:
+        """Return True if another iteration begins with the first piece."""
+        return self._spare >= 0
+
+    def __iter__(self) -> Iterator[bytes]:
+        yield from self._kept
+        for piece in self._coming:
+            if self.size > (AT_ONCE + 1) * PART:
+                self._spare -= 1
+            self.size, self.crc = self.size + len(piece), google_crc32c.extend(self.crc, bytes(piece))
+            if self.can_repeat():
+                self._kept.append(piece)
+            else:
+                self._kept.clear()
+            yield piece
 
 
 class Objects(Store):
@@ -56,8 +92,14 @@ class Objects(Store):
         """
         self.url, self.endpoint, self.region = place.url.rstrip("/"), place.endpoint, place.region
         self._silence = Silence(self.url, tell)
-        self._quick = bucket(place, FIRST, min(SILENCE, FIRST * 2))
-        self._store = bucket(place, PATIENCE, SILENCE)
+        self._bucket = Bucket(place)
+        self._conditional = True
+        """False once the store has said that it cannot refuse to overwrite."""
+        self._quick = self._bucket.client(FIRST, min(SILENCE, FIRST * 2))
+
+    @property
+    def _store(self) -> ObjectStore:
+        return self._bucket.client(PATIENCE, SILENCE)
 
     def trial(self) -> None:
         """Do nothing: the credentials may not allow deletion, and a bucket with versions would keep the object."""
@@ -103,15 +145,17 @@ class Objects(Store):
         """
         _checked(name)
         if not over:
-            self._absent(name, self._quick)
-        source = iter(pieces)
-        begin, ended = _first(source)
-        if ended:
-            tag, size = self._one(name, begin, over=over), len(begin)
-        else:
-            tag, size = self._parts(name, chain([begin], source), over=over)
+            self._absent(name)
+        source = _Source(pieces)
+        send = self._one if source.is_small() else self._parts
         try:
-            self._prove(name, tag, size, over=over)
+            tag = send(name, source, over=over)
+        except StoreTrouble as error:
+            if not (error.reason == "checksum" and source.can_repeat() and self._bucket.add_checksums()):
+                raise
+            tag = send(name, source, over=over)
+        try:
+            self._prove(name, tag, source, over=over)
         except KeyboardInterrupt:
             if not over:
                 self.remove(name)
@@ -121,7 +165,7 @@ class Objects(Store):
         """Remove an object; do nothing if it does not exist, which not every provider reports."""
         _checked(name)
         with contextlib.suppress(NotThere):
-            self._call("remove {} from", name, self._quick, lambda store: obstore.delete(store, name))
+            self._call(_REMOVE, name, self._quick, lambda store: obstore.delete(store, name))
 
     def _get(self, store: ObjectStore, name: str, at: int = 0, tag: str | None = None) -> GetResult:
         """Start to read at ``at``, from the version with that tag. Raises NotThere."""
@@ -132,41 +176,98 @@ class Objects(Store):
             options["if_match"] = tag
         return self._call(_READ, name, store, lambda store: obstore.get(store, name, options=options))
 
-    def _absent(self, name: str, store: ObjectStore) -> None:
+    def _absent(self, name: str) -> None:
         """Raise AlreadyThere if the name is taken. Uses GET, because a response to HEAD has no error text."""
-        with contextlib.suppress(NotThere):
-            self._get(store, name)
-            raise self._taken(name)
+        try:
+            self._get(self._quick, name)
+        except NotThere:
+            return
+        except StoreTrouble as error:
+            if error.reason != "archived":
+                raise
+        raise self._taken(name)
+
+    def _has(self, name: str, source: _Source) -> bool | None:
+        """Read the object, and return whether it is what was sent; None if the store does not tell."""
+        size = crc = 0
+        try:
+            for piece in self.read(name):
+                size, crc = size + len(piece), google_crc32c.extend(crc, piece)
+        except StoreTrouble:
+            return None
+        return (size, crc) == (source.size, source.crc)
 
     def _taken(self, name: str) -> AlreadyThere:
         return AlreadyThere(f"{self.url} already has {name}", "nothing was overwritten; remove the object first")
 
-    def _one(self, name: str, data: bytes, *, over: bool) -> str | None:
-        """Upload with one request. Return the object's tag."""
-        mode = "overwrite" if over else "create"
-        sending = Beside(lambda: obstore.put(self._store, name, data, mode=mode, use_multipart=False))  # type: ignore[arg-type]
+    def _one(self, name: str, source: _Source, *, over: bool) -> str | None:
+        """Upload with one request. Return the object's tag, if it is known."""
+        if self._conditional and not over:
+            try:
+                return self._create(name, source)
+            except StoreTrouble as error:
+                if error.reason != "not-implemented":
+                    raise
+            self._conditional = False
+        return self._put(name, source, self._store, "overwrite", over=over)
+
+    def _create(self, name: str, source: _Source) -> str | None:
+        """Upload with a request that fails if the name is taken, and repeat it until the store answers.
+
+        The library would not repeat it after a lost connection, and would repeat it for a minute after status 501.
+        """
+        once = self._bucket.client(timedelta(0), SILENCE)
+        until, pause, repeated = time.monotonic() + PATIENCE.total_seconds(), 0.1, False
+        while True:
+            try:
+                return self._put(name, source, once, "create", over=False)
+            except StoreTrouble as error:
+                if not (error.transient or error.reason == "no-credentials") or time.monotonic() > until:
+                    if repeated and self._has(name, source):
+                        return None  # an earlier request arrived, and only its answer was lost
+                    raise
+            self._silence.look()
+            time.sleep(pause)
+            pause, repeated = min(2 * pause, _PAUSE), True
+
+    def _put(self, name: str, source: _Source, store: ObjectStore, mode: PutMode, *, over: bool) -> str | None:
+        data = b"".join(source)
+        sending = Beside(lambda: obstore.put(store, name, data, mode=mode, use_multipart=False))
         with self._translated(_WRITE, name), self._undone(name, sending, over=over), self._taking():
             return sending.result(self._silence.look)["e_tag"]
 
-    def _parts(self, name: str, pieces: Iterable[bytes], *, over: bool) -> tuple[str | None, int]:
-        """Upload in parts, as the pieces arrive. Return the object's tag and the number of bytes sent."""
-        feed, size = Feed(_DEPTH), 0
+    def _parts(self, name: str, source: _Source, *, over: bool) -> str | None:
+        """Upload in parts, as the pieces arrive. Return the object's tag, if it is known."""
+        feed, store, whole = Feed(_DEPTH), self._store, False
         sending = Beside(
-            lambda: obstore.put(self._store, name, feed, use_multipart=True, chunk_size=PART, max_concurrency=AT_ONCE)
+            lambda: obstore.put(store, name, feed, use_multipart=True, chunk_size=PART, max_concurrency=AT_ONCE)
         )
         with self._undone(name, sending, feed, over=over):
-            for piece in pieces:
-                size += len(piece)
+            for piece in source:
                 with self._taking():
                     taken = feed.give(piece, sending, self._silence.look)
                 if not taken:
                     break
             else:
                 if not over:
-                    self._absent(name, self._store)
-                feed.give(None, sending)
-            with self._translated(_WRITE, name), self._taking():
-                return sending.result(self._silence.look)["e_tag"], size
+                    self._still_absent(name)
+                whole = feed.give(None, sending)
+            try:
+                with self._translated(_WRITE, name), self._taking():
+                    return sending.result(self._silence.look)["e_tag"]
+            except StoreTrouble:
+                if whole and self._has(name, source):
+                    return None  # the upload was completed, and only the answer was lost
+                raise
+
+    def _still_absent(self, name: str) -> None:
+        """Raise AlreadyThere if the name has been taken. A look that fails is not worth the upload."""
+        try:
+            self._absent(name)
+        except AlreadyThere:
+            raise
+        except StoreTrouble:
+            pass
 
     @contextlib.contextmanager
     def _undone(self, name: str, sending: Beside[PutResult], feed: Feed | None = None, *, over: bool) -> Iterator[None]:
@@ -182,13 +283,22 @@ class Objects(Store):
                     self.remove(name)
             raise
 
-    def _prove(self, name: str, tag: str | None, size: int, *, over: bool) -> None:
-        """Check that the stored object has ``size`` bytes. Raises StoreTrouble, and removes an incomplete object."""
-        seen = self._call(_WRITE, name, self._store, lambda store: obstore.head(store, name))
-        if tag and seen["e_tag"] and seen["e_tag"] != tag:
+    def _prove(self, name: str, tag: str | None, source: _Source, *, over: bool) -> None:
+        """Compare the stored object with what was sent. Raises StoreTrouble, and removes an incomplete object."""
+        size = source.size
+        try:
+            seen = self._call(_WRITE, name, self._store, lambda store: obstore.head(store, name))
+        except StoreTrouble as error:
+            if error.reason != "no-bucket":
+                return  # the store has confirmed the upload, and that is all that can be known
+            what = f"{self.url} accepted {name}, but does not have it"
+            raise StoreTrouble(what, "check the store, then try again") from None
+        if tag and seen["e_tag"] and _bare(seen["e_tag"]) != _bare(tag):
             if over:
                 return  # a later writer has replaced the object
-            raise self._taken(name)
+            # Some stores give one object different tags, so only the content shows another writer.
+            if seen["size"] != size or self._has(name, source) is False:
+                raise self._taken(name)
         if seen["size"] != size:
             self.remove(name)
             raise StoreTrouble(
@@ -225,28 +335,25 @@ class Objects(Store):
         """Turn errors of the library or provider into StoreTrouble, without the original, which may contain a key."""
         try:
             yield
-        except AlreadyExistsError:
-            raise self._taken(name) from None
-        except PreconditionError:
-            raise StoreTrouble(
-                f"{name} in {self.url} was replaced while it was being read", "try again", "replaced"
-            ) from None
+        except NotImplementedError:  # AWS_CONDITIONAL_PUT=disabled
+            raise trouble(self.url, what.format(name), "<Code>NotImplemented</Code>") from None
         except (BaseError, OSError, ValueError) as error:
-            if "<Code>InvalidBlockList" in str(error):  # Azure: another writer of that name was faster
+            said = str(error)
+            if failure := self._bucket.login_failure:
+                raise failure from None
+            if what == _WRITE and is_taken(said):
                 raise self._taken(name) from None
-            if isinstance(error, FileNotFoundError) and what != _WRITE and is_missing(str(error)):
+            if what == _READ and isinstance(error, PreconditionError):
+                replaced = f"{name} in {self.url} was replaced while it was being read"
+                raise StoreTrouble(replaced, "try again", "replaced") from None
+            if what != _WRITE and isinstance(error, FileNotFoundError) and is_missing(said):
                 raise NotThere(f"{self.url} has no {name}", f"list its snapshots: {self.typed('list')}") from None
-            raise trouble(self.url, what.format(name), str(error)) from None
+            raise trouble(self.url, what.format(name), said, removing=what == _REMOVE) from None
 
 
-def _first(source: Iterator[bytes]) -> tuple[bytes, bool]:
-    """Return the data for one part, or a little more, and whether this is all the data."""
-    begin = bytearray()
-    for piece in source:
-        begin += piece
-        if len(begin) > PART:
-            return bytes(begin), False
-    return bytes(begin), True
+def _bare(tag: str) -> str:
+    """Ceph sends a tag with quotes or without, depending on the request. A proxy may mark it as weak."""
+    return tag.removeprefix("W/").strip('"').lower()
 
 
 def _checked(name: str) -> None:

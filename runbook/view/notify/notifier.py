@@ -31,6 +31,8 @@ TRIES = 3
 """Maximum number of posts of one event to one webhook."""
 PAUSE = 1.0
 """Seconds between two tries."""
+LONGEST_PAUSE = 60.0
+"""A webhook that asks for a longer pause gets no more tries, because later events wait behind this one."""
 LAST = 5.0
 """Maximum time in seconds that a command waits for its posts when the run has ended."""
 
@@ -90,12 +92,11 @@ class Mailbox:
             return
         body = json.dumps(delivery.notification.document(self.webhook.form)).encode()
         while delivery.tries < TRIES and not self._closed:
-            if delivery.tries:
-                time.sleep(PAUSE)
             delivery.tries += 1
             delivery.answer = post(url, body)
-            if delivery.answer.fault is None:
+            if delivery.answer.final or delivery.answer.retry_after > LONGEST_PAUSE or delivery.tries == TRIES:
                 return
+            time.sleep(max(PAUSE, delivery.answer.retry_after))
 
 
 class Notifier:
@@ -135,7 +136,7 @@ class Notifier:
         for mailbox in self._mailboxes:
             mailbox.close()
         for place, delivery in self._deliveries():
-            fault, status = delivery.answer
+            fault, status, _ = delivery.answer
             if fault:
                 fields = {"webhook": place, "about": delivery.notification.event, "reason": str(fault)}
                 journal.append("undelivered", {**fields, "status": status, "tries": delivery.tries})

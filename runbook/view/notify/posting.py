@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import ssl
 import threading
+import time
+from email.utils import parsedate_to_datetime
 from queue import Empty, SimpleQueue
 from typing import NamedTuple
 from urllib.error import HTTPError, URLError
@@ -22,6 +24,7 @@ from urllib.request import (
 )
 
 from runbook import __version__
+from runbook.base.untrusted import whole
 from runbook.model.webhook import Fault
 
 SECONDS = 5.0
@@ -33,6 +36,14 @@ class Answer(NamedTuple):
 
     fault: Fault | None
     status: int = 0
+    retry_after: float = 0.0
+    """Seconds after which the server wants the next try."""
+
+    @property
+    def final(self) -> bool:
+        """True if another try would get the same answer."""
+        refused = 300 <= self.status < 500 and self.status not in (408, 425, 429)
+        return refused or self.fault in (None, Fault.UNTRUSTED)
 
 
 def post(url: str, body: bytes) -> Answer:
@@ -57,12 +68,22 @@ def _posted(url: str, body: bytes) -> Answer:
             return Answer(None)
     except HTTPError as error:
         error.close()
-        return Answer(Fault.REFUSED, error.code)
+        return Answer(Fault.REFUSED, error.code, _seconds(error.headers.get("Retry-After", "")))
     except Exception as error:
         reason = error.reason if isinstance(error, URLError) else error
         if isinstance(reason, ssl.SSLCertVerificationError):
             return Answer(Fault.UNTRUSTED)
         return Answer(Fault.SILENT if isinstance(reason, TimeoutError) else Fault.UNREACHABLE)
+
+
+def _seconds(retry_after: str) -> float:
+    """Parse the header Retry-After: seconds, or a date."""
+    if (seconds := whole(retry_after.strip())) is not None:
+        return seconds
+    try:
+        return max(0.0, parsedate_to_datetime(retry_after).timestamp() - time.time())
+    except (ValueError, OverflowError):
+        return 0.0
 
 
 def _opener(secure: bool) -> OpenerDirector:

@@ -120,9 +120,9 @@ def test_a_refused_post_is_a_line_in_the_journal(desk: Desk, tmp_path: Path, mon
     with serving(refusing(403), tmp_path / "ca.crt") as refuser:
         monkeypatch.setenv("HOOK", refuser.url)
         typed = desk.type("run", str(desk.plan_path), "--yes", "--output", "json")
-        assert refuser.events == ["outage"] * 3 + ["complete"] * 3
+        assert refuser.events == ["outage", "complete"]
     [run] = all_runs()
-    why = {"webhook": "spec.notify[0]", "reason": "webhook-refused", "status": 403, "tries": 3}
+    why = {"webhook": "spec.notify[0]", "reason": "webhook-refused", "status": 403, "tries": 1}
     assert undelivered(run) == [{**why, "about": "outage"}, {**why, "about": "complete"}]
     assert [json.loads(line)["event"] for line in typed.out.splitlines()[1:]].count("undelivered") == 2
     report = desk.type("report", run.id, "--output", "json").out

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import subprocess
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
@@ -123,6 +124,42 @@ def test_a_file_without_an_identity_shows_nothing_of_it(tmp_path: Path, text: st
         identities_of(file)
     assert str(file) in str(caught.value)
     assert "NONSENSE" not in str(caught.value)
+
+
+OTHER_KINDS = "AGE-SECRET-KEY-PQ-1NONSENSE\nAGE-PLUGIN-YUBIKEY-1NONSENSE\n"
+
+
+def test_keys_of_other_kinds_do_not_hide_an_identity(tmp_path: Path) -> None:
+    file = tmp_path / "keys.txt"
+    file.write_text(f"{OTHER_KINDS}AGE-SECRET-KEY-1CUT\n{IDENTITY}\n")
+    stored, told = seal(b"x")
+    assert b"".join(Opened([stored], told, identities_of(file))) == b"x"
+    file.write_text(OTHER_KINDS)
+    with pytest.raises(NoKey, match="post-quantum or plugin"):
+        identities_of(file)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["ed25519", "rsa", "age"])
+def test_a_passphrase_is_asked_for_once_and_only_on_a_terminal(tmp_path: Path, monkeypatch, kind: str) -> None:
+    file, public = tmp_path / "key", PUBLIC
+    if kind == "age":
+        file.write_bytes(pyrage.passphrase.encrypt(str(IDENTITY).encode(), "right"))
+    else:
+        form = ["-m", "PEM", "-b", "2048"] if kind == "rsa" else ["-a", "1"]
+        subprocess.run(["ssh-keygen", "-q", "-t", kind, *form, "-N", "right", "-f", file], check=True)
+        public = file.with_suffix(".pub").read_text().strip()
+    typed = ["right", "wrong"]
+    monkeypatch.setattr("getpass.getpass", lambda _: typed.pop())
+    monkeypatch.setattr("sys.stdin.isatty", lambda: False)
+    with pytest.raises(NoKey, match="COPY"):
+        identities_of(file)
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    with pytest.raises(NoKey, match="this passphrase"):
+        identities_of(file)
+    stored, told = seal(b"x", (public,))
+    for _ in range(2):
+        assert b"".join(Opened([stored], told, identities_of(file))) == b"x"
 
 
 class Gone(Exception):

@@ -125,11 +125,12 @@ class Failing(Files):
         )
 
 
-def test_without_its_sidecar_no_snapshot_stays(tmp_path: Path) -> None:
+def test_a_snapshot_stays_if_its_sidecar_cannot_be_written(tmp_path: Path) -> None:
     store = Failing(tmp_path)
-    with pytest.raises(StoreTrouble, match="gone"):
+    with pytest.raises(StoreTrouble, match="gone") as caught:
         ship(store, [GOOD], facts())
-    assert names(store) == []
+    (name,) = names(store)
+    assert name in caught.value.what
 
 
 @pytest.mark.parametrize("data", [GOOD, GOOD[:-1]], ids=["intact", "damaged"])

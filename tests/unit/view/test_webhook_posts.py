@@ -8,11 +8,13 @@ import time
 from collections.abc import Callable, Iterator
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from runbook.model.webhook import Fault
-from runbook.view.notify import posting
+from runbook.model.webhook import Fault, UrlFrom, Webhook
+from runbook.view.notify import notifier, posting
+from runbook.view.notify.events import Notification
 from runbook.view.notify.posting import Answer, post
 from tests.patience import patient
 from tests.support.webhook_server import SECRET, Hook, accepting, dripping, endless, refusing, serving, silent
@@ -69,6 +71,34 @@ def test_a_redirect_is_not_followed(ca: Path, status: int) -> None:
     with serving() as target, serving(refusing(status, target.url), ca) as source:
         assert post(source.url, BODY) == Answer(Fault.REFUSED, status)
         assert (len(source.paths), target.paths) == (1, [])
+
+
+@pytest.mark.parametrize(
+    ("status", "retry_after", "pauses"),
+    [
+        (403, "", []),
+        (302, "", []),
+        (500, "", [1, 1]),
+        (429, "7", [7, 7]),
+        (503, "Thu, 01 Jan 1970 00:00:20 GMT", [20, 20]),
+        (429, "soon", [1, 1]),
+        (429, "3600", []),
+    ],
+)
+def test_when_a_post_is_repeated(monkeypatch: pytest.MonkeyPatch, status: int, retry_after: str, pauses: list) -> None:
+    def answer(request: BaseHTTPRequestHandler) -> None:
+        request.send_response(status)
+        request.send_header("Retry-After", retry_after)
+        request.end_headers()
+
+    slept: list[float] = []
+    monkeypatch.setattr(notifier, "time", SimpleNamespace(sleep=slept.append))
+    monkeypatch.setattr(posting, "time", SimpleNamespace(time=lambda: 0))
+    with serving(answer) as hook:
+        monkeypatch.setenv("HOOK", hook.url)
+        delivery = notifier.Delivery(Notification("halted", "plan", "run", "", 0, ""))
+        notifier.Mailbox("", Webhook(UrlFrom("HOOK")))._deliver(delivery)
+    assert (slept, len(hook.posts)) == (pauses, len(pauses) + 1)
 
 
 def test_an_endless_body_is_not_read(ca: Path) -> None:

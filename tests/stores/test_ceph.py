@@ -1,0 +1,71 @@
+"""Snapshots on a real Ceph, whose answer to an upload in parts has another form of ETag than its other answers."""
+
+import hashlib
+import os
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from runbook.backup import pruning
+from runbook.model.retention import Keep
+from runbook.snapshots import catalogue
+from runbook.snapshots.stores.base import AlreadyThere
+from runbook.snapshots.stores.objects import PART, Objects
+from runbook.snapshots.upload import Facts, ship
+from tests.stores.ceph import Ceph
+from tests.stores.conftest import access
+from tests.stores.kit import NAME, pieces, told
+from tests.support.objects import answer
+from tests.support.snapshot_file import keyspace, snapshot
+
+pytestmark = [pytest.mark.stores, pytest.mark.long, pytest.mark.timeout(1800)]
+
+
+@pytest.fixture(scope="module")
+def server(tmp_path_factory):
+    ceph = Ceph(tmp_path_factory.mktemp("ceph"))
+    ceph.start()
+    try:
+        ceph.make_bucket()
+        ceph.make_locked_bucket("locked")
+        yield ceph
+    finally:
+        ceph.kill()
+
+
+@pytest.fixture
+def ceph(server, monkeypatch, tmp_path):
+    access(server, monkeypatch, tmp_path)
+    return server
+
+
+@pytest.mark.parametrize("bucket", ["snapshots", "locked"])
+def test_snapshots_are_stored_found_fetched_and_pruned(ceph, bucket):
+    place, now = ceph.place("prod", bucket), datetime.now(UTC)
+    store = Objects(place)
+    small = snapshot(keyspace([(7, b"/registry/secrets/default/a", b"x")]))
+    large = snapshot(keyspace([(7, b"/registry/secrets/default/a", os.urandom(2 * PART))]))
+    old = ship(store, [small], Facts("prod", now - timedelta(hours=1), 7))
+    new = ship(store, [large], Facts("prod", now, 7))
+    assert new.stored.size > PART
+    url = f"{place.url}?latest=verified"
+    assert answer("verify", url, "--endpoint", place.endpoint)["sha256"] == hashlib.sha256(large).hexdigest()
+    judged = pruning.judge(catalogue.read(store, now), "prod", Keep(last=1), now)
+    assert list(pruning.carry_out(store, judged)) == [old.name]
+    assert [entry.name for entry in store.entries()] == [new.name, f"{new.name}.json"]
+    assert ceph.unfinished(bucket) == []
+
+
+@pytest.mark.parametrize("size", [1, 20])
+def test_nothing_is_overwritten(ceph, size):
+    store = Objects(ceph.place(f"taken-{size}"))
+    store.write(NAME, [b"old"])
+    with pytest.raises(AlreadyThere):
+        store.write(NAME, pieces(size))
+    assert b"".join(store.read(NAME)) == b"old"
+
+
+def test_its_refusals(ceph, monkeypatch):
+    told(Objects(ceph.place("p", "no-such-bucket")).entries, "no-bucket")
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "wrong")
+    told(Objects(ceph.place("p")).entries, "wrong-credentials")
