@@ -68,6 +68,8 @@ def _warnings(found: catalogue.Catalogue, at: Where, now: datetime) -> list[str]
         warnings.append(f"the store has no verified snapshot{of}; to verify one: {how}")
     if newest and newest.sidecar and (later := found.suspects(newest.sidecar.cluster, newest.sidecar.taken)):
         warnings.append(str(passed_over(later)))
+    if newest and newest.sidecar and (hidden := found.unreadable(newest.sidecar.cluster, newest.sidecar.taken)):
+        warnings.append(f"?latest fails, because the sidecar file of the newer {hidden[0].name} cannot be read")
     if at.backup and newest and newest.sidecar:
         most = 2 * longest_gap(at.backup.schedule.when)
         if (now - newest.sidecar.taken).total_seconds() > most:

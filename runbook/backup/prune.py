@@ -31,6 +31,8 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
             for name in pruning.carry_out(at.store, judged, locked):
                 tell(f"removed {name}")
                 gone.append(name)
+    if judged.unreadable:
+        tell(f"warning: snapshots that stay because their sidecar files cannot be read: {len(judged.unreadable)}")
     if locked:
         tell(pruning.locked_note(locked))
     document = {

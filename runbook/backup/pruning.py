@@ -38,6 +38,8 @@ class Pruning:
     goes: tuple[Verdict, ...]
     orphans: tuple[str, ...] = ()
     segments: tuple[str, ...] = ()
+    unreadable: tuple[str, ...] = ()
+    """Snapshots that stay without a verdict, because the store did not deliver their sidecars."""
 
 
 def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
@@ -59,7 +61,8 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
     stay = {i.name for i in found.items} - {v.name for v in goes}
     baseless = (name for name in found.logs if cluster_of(name) == cluster and name not in stay)
     segments = tuple(segment for name in baseless for segment in found.segments(name))
-    return Pruning(tuple(v for v in verdicts if v.why), goes, orphans, segments)
+    unreadable = tuple(item.name for item in found.unreadable(cluster))
+    return Pruning(tuple(v for v in verdicts if v.why), goes, orphans, segments, unreadable)
 
 
 def carry_out(store: Store, pruning: Pruning, locked: list[str] | None = None) -> Iterator[str]:

@@ -24,7 +24,7 @@ from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_file
 from runbook.snapshots.provenance import is_signed
 from runbook.snapshots.sealing import Locked, Unsealable
-from runbook.snapshots.selection import Found, NoneFits, find
+from runbook.snapshots.selection import Found, NoneFits, find, refuse_gap
 from runbook.snapshots.sidecar import Sidecar, cluster_of
 from runbook.snapshots.stores.base import Store
 from runbook.snapshots.upload import rfc3339
@@ -189,6 +189,7 @@ def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
     if len({one.cluster for one in own}) != 1:
         return []
     own.sort(key=lambda one: (one.taken, one.name), reverse=True)
+    refuse_gap(store, listed, own[0], None)
     newer = [item for item in listed.items if cluster_of(item.name) == own[0].cluster and item.name > own[0].name]
     if newer:
         item = max(newer, key=lambda item: item.name)

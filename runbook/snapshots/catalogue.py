@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 
 from runbook.cluster.identity import described
-from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, NoSidecar, Sidecar, base_of, is_name
-from runbook.snapshots.stores.base import Entry, NotThere, Store
+from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, NoSidecar, Sidecar, base_of, cluster_of, is_name, named_time
+from runbook.snapshots.stores.base import Entry, NotThere, Store, StoreTrouble
 
 EVIDENCE = ".drill."
 """In the name of each file that a drill writes."""
 AHEAD = timedelta(minutes=5)
 """Tolerated clock difference: a snapshot may be dated this far in the future."""
+
+_FAILURES = 3
+"""After so many failed reads in a row, the older sidecars are not asked for: each may take ten seconds."""
+_NEVER = datetime.min.replace(tzinfo=UTC)
 
 
 @dataclass(frozen=True)
@@ -28,6 +32,8 @@ class Item:
     entry: Entry
     sidecar: Sidecar | None = None
     why: str = ""
+    trouble: StoreTrouble | None = field(default=None, kw_only=True, compare=False)
+    """Why the store did not deliver the sidecar."""
     ahead: bool = False
     suspect: bool = False
 
@@ -56,6 +62,15 @@ class Catalogue:
         """Return the names of a snapshot's segments, oldest first."""
         return [entry.name for entry in self.logs.get(base, ())]
 
+    def unreadable(self, cluster: str, since: datetime | None = None, until: datetime | None = None) -> list[Item]:
+        """Return the snapshots of ``cluster`` ("": of any) whose sidecar the store did not deliver, newest first.
+
+        Only the names show the cluster, and whether a snapshot is in the period.
+        """
+        own = [(_dated(i.name), i) for i in self.items if i.trouble and cluster in ("", cluster_of(i.name))]
+        own.sort(key=lambda pair: pair[0], reverse=True)
+        return [item for at, item in own if (since or at) <= at <= (until or at)]
+
     def followed(self, cluster: str) -> Item | None:
         """Return the cluster's newest snapshot that has a log, even if the snapshot is damaged."""
         own = [(i.sidecar, i) for i in self.items if i.sidecar and i.name in self.logs and not i.ahead]
@@ -76,8 +91,8 @@ class Catalogue:
 def read(store: Store, now: datetime) -> Catalogue:
     """Read the store's list and all sidecars. A problem with a sidecar is reported on its snapshot.
 
-    ``now`` must have a time zone. Raises StoreTrouble if the store does not answer: without the missing sidecar, an
-    older snapshot would look like the newest.
+    ``now`` must have a time zone. Raises StoreTrouble if the store fails before a cluster's newest good snapshot is
+    known. Whoever selects a snapshot must still look for newer ones that are :meth:`Catalogue.unreadable`.
     """
     entries = store.entries()
     sizes = {e.name: e.size for e in entries}
@@ -85,9 +100,8 @@ def read(store: Store, now: datetime) -> Catalogue:
     theirs = {e.name + SUFFIX for e in ours}
     lone = [e.name for e in entries if e.name.endswith(SUFFIX) and is_name(e.name[: -len(SUFFIX)])]
     lone = [name for name in lone if name not in theirs and sizes[name] <= MAX_BYTES]
-    with ThreadPoolExecutor(max(1, store.at_once)) as pool:
-        items = list(pool.map(lambda e: _item(store, e, sizes.get(e.name + SUFFIX), now), ours))
-        orphans = [s for s in pool.map(lambda name: _orphan(store, name), lone) if s]
+    items = _items(store, ours, sizes, now)
+    orphans = [s for name in lone if (s := _orphan(store, name))]
     known = {e.name for e in ours} | theirs | {o.name + SUFFIX for o in orphans}
     logs: dict[str, list[Entry]] = {}
     for entry in sorted(entries, key=lambda e: e.name):
@@ -96,6 +110,35 @@ def read(store: Store, now: datetime) -> Catalogue:
             known.add(entry.name)
     foreign = [e.name for e in entries if e.name not in known and EVIDENCE not in e.name]
     return Catalogue(tuple(_sorted(items)), tuple(orphans), tuple(foreign), logs)
+
+
+def _dated(name: str) -> datetime:
+    return named_time(name) or _NEVER
+
+
+def _items(store: Store, ours: Sequence[Entry], sizes: Mapping[str, int], now: datetime) -> list[Item]:
+    """Read the sidecars, newest first, so that no old file keeps a newer snapshot from being found."""
+    items: list[Item] = []
+    failures: list[StoreTrouble] = []
+    order = sorted(ours, key=lambda e: (_dated(e.name), e.name), reverse=True)
+    asked: list[Future[Item]] = []
+    with ThreadPoolExecutor(store.at_once) as pool:
+        for number, entry in enumerate(order):
+            try:
+                if len(failures) >= _FAILURES:
+                    raise failures[-1]
+                for one in order[len(asked) : number + store.at_once]:
+                    asked.append(pool.submit(_item, store, one, sizes.get(one.name + SUFFIX), now))
+                items.append(asked[number].result())
+                failures.clear()
+            except StoreTrouble as error:
+                if not error.of_one_file:
+                    if not any(item.good and cluster_of(item.name) == cluster_of(entry.name) for item in items):
+                        raise
+                    failures.append(error)
+                why = error.what if len(failures) <= _FAILURES else "the store failed on several newer ones"
+                items.append(Item(entry, None, f"unreadable sidecar file: {why}", trouble=error))
+    return items
 
 
 def _item(store: Store, entry: Entry, octets: int | None, now: datetime) -> Item:
@@ -133,13 +176,12 @@ def _orphan(store: Store, name: str) -> Sidecar | None:
     """Read a sidecar without a snapshot. Return None if it is not one of runbook's."""
     try:
         sidecar = Sidecar.from_json(store.read_small(name, MAX_BYTES))
-    except (NoSidecar, NotThere):
+    except (NoSidecar, StoreTrouble):
         return None
     return sidecar if sidecar.name + SUFFIX == name else None
 
 
 def _sorted(items: Sequence[Item]) -> list[Item]:
     """Sort by state (good, not verified, faulty), the newest first within each."""
-    never = datetime.min.replace(tzinfo=UTC)
-    newest = sorted(items, key=lambda i: (i.sidecar.taken if i.sidecar else never, i.name), reverse=True)
+    newest = sorted(items, key=lambda i: (i.sidecar.taken if i.sidecar else _NEVER, i.name), reverse=True)
     return sorted(newest, key=lambda i: (bool(i.why), not i.good))

@@ -14,7 +14,7 @@ from runbook.snapshots.followed.restoring import Base
 from runbook.snapshots.recovery.moment import rfc3339
 from runbook.snapshots.selection import Found
 from runbook.snapshots.sidecar import Sidecar
-from runbook.snapshots.stores.base import Store
+from runbook.snapshots.stores.base import Store, StoreTrouble
 
 
 def about(store: Store, reference: Reference, found: Found) -> Iterator[ChoiceWarning]:
@@ -28,7 +28,14 @@ def about(store: Store, reference: Reference, found: Found) -> Iterator[ChoiceWa
     moment = reference.moment
     if later := [one for one in listed.suspects(chosen.cluster, chosen.taken) if not moment or one.taken <= moment]:
         yield passed_over(later)
-    if not moment and (end := _newer_log(store, listed, chosen)):
+    if moment:
+        return
+    try:
+        end = _newer_log(store, listed, chosen)
+    except StoreTrouble as error:
+        yield ChoiceWarning("newer-log", f"the store's followed log may have newer writes: {error.what}", error.do)
+        return
+    if end:
         saw = f"the store has a followed log up to {rfc3339(end.at)} (revision {end.revision}), but ?latest=verified "
         saw += f"selects only the snapshot from {chosen.at} (revision {chosen.revision})"
         yield ChoiceWarning("newer-log", saw, f"to keep the later writes, restore from {store.url}?latest")

@@ -13,7 +13,7 @@ from datetime import datetime
 from runbook.base.text import duration, utc
 from runbook.model.snapshot_url import SEALED, Reference
 from runbook.snapshots import catalogue
-from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, NoSidecar, Sidecar
+from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, NoSidecar, Sidecar, cluster_of
 from runbook.snapshots.stores.base import NotThere, Store, StoreTrouble
 
 _TOLD = 3
@@ -75,6 +75,7 @@ def find(store: Store, reference: Reference, now: datetime, cluster: str = "") -
         return _named(store, reference.name)
     listed = catalogue.read(store, now)
     newest = usable(store, listed, reference.moment, now, cluster)[0]
+    refuse_gap(store, listed, newest, reference.moment)
     return Found(newest.name, newest, newest.stored.size, newest.taken, listed)
 
 
@@ -84,6 +85,8 @@ def usable(
     """Return the cluster's good snapshots up to a time, newest first. Raises NoneFits instead of returning none."""
     seen = _of_cluster(store, listed.items, cluster)
     good = [i.sidecar for i in seen if i.good and i.sidecar and (until is None or i.sidecar.taken <= until)]
+    if not good and (hidden := [i for i in listed.unreadable("", None, until) if i in seen]):
+        raise _unreadable(hidden[0], "")
     if not good:
         before = f" taken up to {utc(until)}" if until else ""
         what = f"{store.url} has no verified snapshot{before}; {_there(seen, now)}"
@@ -97,14 +100,28 @@ def usable(
     return sorted(good, key=lambda sidecar: (sidecar.taken, sidecar.revision, sidecar.name), reverse=True)
 
 
+def refuse_gap(store: Store, listed: catalogue.Catalogue, chosen: Sidecar, until: datetime | None) -> None:
+    """Raise StoreTrouble if a snapshot with an unreadable sidecar may fit better than the chosen one."""
+    if hidden := listed.unreadable(chosen.cluster, chosen.taken, until):
+        raise _unreadable(hidden[0], f"; or name the older snapshot from {chosen.at}: {store.url}/{chosen.name}")
+
+
+def _unreadable(item: catalogue.Item, otherwise: str) -> StoreTrouble:
+    cause = item.trouble or StoreTrouble(item.why, "")
+    return StoreTrouble(
+        f"{item.name} may be the snapshot that was asked for: {cause.what}", cause.do + otherwise, cause.reason
+    )
+
+
 def _of_cluster(store: Store, seen: Sequence[catalogue.Item], cluster: str) -> Sequence[catalogue.Item]:
     """Return the snapshots of the requested cluster. Raises NoneFits if it is unclear which one that is.
 
     Faulty snapshots count too: if the cluster has only faulty ones, another cluster's must not be used instead.
     """
-    clusters = sorted({i.sidecar.cluster for i in seen if i.sidecar})
+    owners = [i.sidecar.cluster if i.sidecar else cluster_of(i.name) if i.trouble else "" for i in seen]
+    clusters = sorted(set(owners) - {""})
     if cluster in clusters:
-        return [i for i in seen if i.sidecar is None or i.sidecar.cluster == cluster]
+        return [item for item, owner in zip(seen, owners, strict=True) if owner in ("", cluster)]
     if len(clusters) > 1:
         what = f"{store.url} has snapshots of {len(clusters)} clusters: {', '.join(clusters)}"
         raise NoneFits(

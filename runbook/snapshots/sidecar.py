@@ -25,7 +25,7 @@ MAX_BYTES = 1 << 20
 SUFFIX = ".json"
 _STAMP = "%Y%m%dt%H%M%Sz"
 CLUSTER = r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?"
-_NAME = re.compile(rf"(?P<cluster>{CLUSTER})-\d{{8}}t\d{{6}}z-[0-9a-f]{{4}}\.db(\.zst)?(\.age)?")
+_NAME = re.compile(rf"(?P<cluster>{CLUSTER})-(?P<at>\d{{8}}t\d{{6}}z)-[0-9a-f]{{4}}\.db(\.zst)?(\.age)?")
 
 
 class NoSidecar(ValueError):
@@ -62,6 +62,15 @@ def cluster_of(name: str) -> str:
     """Return the cluster from a snapshot's name; "" if the name is not one of runbook's."""
     found = _NAME.fullmatch(name)
     return found["cluster"] if found else ""
+
+
+def named_time(name: str) -> datetime | None:
+    """Return the time in a snapshot's name; None if it has none."""
+    found = _NAME.fullmatch(name)
+    try:
+        return datetime.strptime(found["at"], _STAMP).replace(tzinfo=UTC) if found else None
+    except ValueError:
+        return None
 
 
 @dataclass(frozen=True)

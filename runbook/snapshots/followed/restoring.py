@@ -22,9 +22,9 @@ from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.moment import rfc3339
 from runbook.snapshots.recovery.rebuild import Replay, opened, rebuild
 from runbook.snapshots.sealing import Unsealable
-from runbook.snapshots.selection import usable
+from runbook.snapshots.selection import refuse_gap, usable
 from runbook.snapshots.sidecar import Sidecar, segment_name
-from runbook.snapshots.stores.base import Store
+from runbook.snapshots.stores.base import Store, StoreTrouble
 from runbook.snapshots.wal import records
 from runbook.snapshots.wal.entries import Entries
 
@@ -46,7 +46,14 @@ class Base:
         """Return the end of the log if it reaches a later snapshot, and no restore is between. Raises StoreTrouble."""
         if later.cluster_id not in ("", self.sidecar.cluster_id):
             return None
-        end = segment.newest_header(self.store, self.segments)
+        try:
+            end = segment.newest_header(self.store, self.segments)
+        except StoreTrouble:
+            # An archived log must not hide a snapshot that was taken after its last segment was written.
+            written = [entry.at for entry in self.store.entries() if entry.name in self.segments[-1:]]
+            if written and written[0] < later.taken - catalogue.AHEAD:
+                return None
+            raise
         reaches = end and end.revision >= later.revision and end.at >= (later.taken - catalogue.AHEAD).timestamp()
         return end if reaches else None
 
@@ -70,6 +77,8 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
         oldest = every[-1].sidecar
         said = f"until={until} is before the oldest base in {store.url}, from {oldest.at}"
         raise Refused(f"{said}; the store has nothing from before that moment", reference="moment-outside-window")
+    if not name:
+        refuse_gap(store, listed, early[0].sidecar, _latest_base(until, every[: every.index(early[0])]))
     found = _not_covered(early)
     if until.startswith(BEFORE_DELETE):
         return list(found)
@@ -78,6 +87,13 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
         while moment(until) - tries[-1].sidecar.taken < catalogue.AHEAD and (older := next(found, None)):
             tries.append(older)
     return tries
+
+
+def _latest_base(until: str, too_new: Sequence[Base]) -> datetime | None:
+    """Return the time after which no snapshot can be a base for the moment; None if any can."""
+    if until.isdecimal():
+        return too_new[-1].sidecar.taken if too_new else None
+    return moment(until) if until and not until.startswith(BEFORE_DELETE) else None
 
 
 def _is_before(sidecar: Sidecar, until: str) -> bool:

@@ -31,6 +31,11 @@ class StoreTrouble(Exception):
         """True if the store did not answer or was busy, so that the same request may succeed later."""
         return self.reason in ("unreachable", "server-error", "cut-short", "replaced")
 
+    @property
+    def of_one_file(self) -> bool:
+        """True if the store works, and refuses this file."""
+        return self.reason in ("archived", "denied", "kms-key")
+
 
 class NotThere(StoreTrouble):
     """The store has no file of that name."""

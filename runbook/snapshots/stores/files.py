@@ -166,7 +166,10 @@ class Files(Store):
         try:
             yield
         except OSError as error:
-            raise StoreTrouble(f"cannot {what} {self.url}: {error.strerror or error}", self._do(error)) from error
+            reason = "denied" if isinstance(error, PermissionError) else ""
+            raise StoreTrouble(
+                f"cannot {what} {self.url}: {error.strerror or error}", self._do(error), reason
+            ) from error
 
     def _do(self, error: OSError) -> str:
         match error.errno:

@@ -51,7 +51,7 @@ def access(place: Place, env: Mapping[str, str]) -> Access:
     if not in_environment and profile.has_login():
         login = partial(profile.login, options["region"])
     elif not in_environment and env.get("AWS_EC2_METADATA_DISABLED", "").lower() == "true":
-        login = nowhere
+        login = None if env.get("AWS_SECRET_ACCESS_KEY") else nowhere  # the library names the missing half
     return Access(options, login, _certificate(place, env, profile))
 
 
