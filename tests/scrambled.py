@@ -38,7 +38,9 @@ CODE = re.compile(
 FOREIGN = (
     "required revision has been compacted",  # etcd
     "mapping values are not allowed",  # PyYAML
-    "host key verification failed",  # OpenSSH
+    r"the (\S+) key sent by the remote host is\s+(\S+?)\.?$",  # this and the next two: OpenSSH
+    r"connect to host \S+ port \d+: (.*)",
+    "Match final all\nUser runbook-unset\n",
     "context deadline exceeded",  # Go
     "regular empty file",  # stat
     "No such file",  # strerror

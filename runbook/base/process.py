@@ -90,14 +90,14 @@ _AT_EXIT: list[Callable[[], object]] = []
 
 
 def at_exit(act: Callable[[], object]) -> None:
-    """Call ``act`` when :func:`leave` ends the process. It must not block."""
+    """Call ``act`` when :func:`leave` ends the process. It must not block. The last one is called first."""
     _AT_EXIT.append(act)
 
 
 def leave(said: object) -> NoReturn:
     """Exit at once with the code of a :class:`SystemExit`; 2 instead of 0 if the last output could not be written."""
     code = said if isinstance(said, int) else int(said is not None)
-    for act in _AT_EXIT:
+    for act in reversed(_AT_EXIT):
         with contextlib.suppress(Exception):
             act()
     try:

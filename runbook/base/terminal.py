@@ -1,12 +1,84 @@
-"""What a stream can show."""
+"""What a stream can show, and questions on the terminal while other threads draw on it."""
 
 from __future__ import annotations
 
+import contextlib
 import os
+import select
+import termios
+import threading
+import time
+from collections.abc import Iterator
 from typing import TextIO
+
+from runbook.base import process
+
+ASKING = threading.Event()
+"""Set while a question is on the terminal. Nothing else may redraw it or read keys meanwhile."""
+SETTLE = 0.3
+"""Seconds for other threads to notice :data:`ASKING`."""
 
 
 def is_terminal(stream: TextIO) -> bool:
     """Return True if the stream is a terminal that supports redrawing."""
     dumb = os.environ.get("TERM", "") in ("", "dumb")
     return stream.isatty() and not os.environ.get("NO_COLOR") and not dumb
+
+
+def has_keyboard() -> bool:
+    """Return True if this process has a terminal, and is in its foreground."""
+    with contextlib.suppress(OSError), _terminal() as fd:
+        return os.tcgetpgrp(fd) == os.getpgrp()
+    return False
+
+
+def tell(text: str) -> None:
+    """Show a line on the terminal, if there is one."""
+    with contextlib.suppress(OSError), _terminal() as fd:
+        os.write(fd, f"\r{text}\n".encode())
+
+
+def ask_secret(question: str, seconds: float) -> bytes | None:
+    """Return a line that is typed without echo; None if nobody types one in time. One question at a time."""
+    if not has_keyboard():
+        return None
+    ASKING.set()
+    try:
+        time.sleep(SETTLE)
+        with _terminal() as fd, _without_echo(fd):
+            os.write(fd, f"\n{question}".encode())
+            line = os.read(fd, 4096) if select.select([fd], [], [], seconds)[0] else b""
+            os.write(fd, b"\n")
+    except (OSError, termios.error):
+        return None
+    finally:
+        ASKING.clear()
+    return line.rstrip(b"\r\n") if line else None
+
+
+@contextlib.contextmanager
+def _terminal() -> Iterator[int]:
+    fd = os.open("/dev/tty", os.O_RDWR | os.O_NOCTTY)
+    try:
+        yield fd
+    finally:
+        os.close(fd)
+
+
+@contextlib.contextmanager
+def _without_echo(fd: int) -> Iterator[None]:
+    """Read whole lines. The terminal is restored also if Ctrl-C ends the process in another thread."""
+    before = [termios.tcgetattr(fd)]
+
+    def restore() -> None:
+        if before:
+            termios.tcsetattr(fd, termios.TCSAFLUSH, before.pop())
+
+    modes = termios.tcgetattr(fd)
+    modes[3] = (modes[3] | termios.ICANON) & ~termios.ECHO
+    process.at_exit(restore)
+    termios.tcsetattr(fd, termios.TCSAFLUSH, modes)
+    try:
+        yield
+    finally:
+        restore()

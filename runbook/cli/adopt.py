@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-
 import click
 
 from runbook.cli.log_options import logged
+from runbook.cli.login_options import logs_in
 from runbook.cli.options import OUTPUT
 from runbook.cli.output import show
+from runbook.model.login_options import LoginOptions
 from runbook.restore.adopt import command as use_case
 
 
@@ -21,9 +21,7 @@ from runbook.restore.adopt import command as use_case
     metavar="[USER@]HOST[:PORT]",
     help="A host of the run (repeatable).",
 )
-@click.option("--identity-file", type=click.Path(path_type=Path), help="SSH key for this run from now on.")
-@click.option("--known-hosts-file", type=click.Path(path_type=Path), help="Known host keys for this run from now on.")
-@click.option("--jump", default="", metavar="[USER@]HOST[:PORT]", help="Jump host for this run from now on.")
+@logs_in
 @click.option(
     "--workspace", default="/var/lib/etcd-runbook", show_default=True, help="Directory of the runs on the hosts."
 )
@@ -32,9 +30,7 @@ from runbook.restore.adopt import command as use_case
 @logged
 def adopt(
     hosts: tuple[str, ...],
-    identity_file: Path | None,
-    known_hosts_file: Path | None,
-    jump: str,
+    login_options: LoginOptions,
     workspace: str,
     wanted: str,
     output: str,
@@ -42,6 +38,7 @@ def adopt(
     """Take over a run from a lost machine, with the copies of plan and journal on its hosts.
 
     One host is enough to find the run. No service is changed. The output ends with the next command.
+    The login options apply to this run from now on.
     """
-    document, text = use_case.adopt(hosts, identity_file, known_hosts_file, jump, workspace, wanted)
+    document, text = use_case.adopt(hosts, login_options, workspace, wanted)
     show(document, text, output)

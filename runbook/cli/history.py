@@ -11,10 +11,12 @@ import click
 from runbook.base.errors import Refused
 from runbook.base.layout import Screen
 from runbook.cli.explained import explain
+from runbook.cli.login_options import logs_in
 from runbook.cli.options import OUTPUT
 from runbook.discovery.init import Request, login, make
 from runbook.hosts.connecting import enter_lab
 from runbook.model.durations import parse_age
+from runbook.model.login_options import LoginOptions
 from runbook.model.plan import Plan
 from runbook.model.recovery_url import OBJECT
 from runbook.model.snapshot_url import moment
@@ -46,9 +48,7 @@ def parse_since(_ctx: click.Context, _param: click.Parameter, text: str | None) 
 @click.option("--since", callback=parse_since, metavar="AGE|TIME", help="Only changes with a later time.")
 @click.option("--deleted", is_flag=True, help="Only deletions.")
 @click.option("--all", "everything", is_flag=True, help="Also Leases, events, and each object of a deleted namespace.")
-@click.option("--identity-file", type=click.Path(path_type=Path), help="SSH key.")
-@click.option("--known-hosts-file", type=click.Path(path_type=Path), help="Known host keys.")
-@click.option("--jump", default="", metavar="[USER@]HOST[:PORT]", help="Jump host.")
+@logs_in
 @OUTPUT
 def history(
     plan: Path | None,
@@ -57,9 +57,7 @@ def history(
     since: float,
     deleted: bool,
     everything: bool,
-    identity_file: Path | None,
-    known_hosts_file: Path | None,
-    jump: str,
+    login_options: LoginOptions,
     output: str,
 ) -> None:
     """List recent changes from a member's write-ahead log, oldest first. etcd need not run.
@@ -73,7 +71,7 @@ def history(
     if plan:
         loaded = planfile.load(plan)
     else:
-        made = make(Request(hosts, login(identity_file, known_hosts_file, jump)))
+        made = make(Request(hosts, login(login_options)))
         loaded, _ = planfile.read(made.text.encode(), Path("plan.yaml"))
     try:
         _print(loaded, view.Selection(name, since, deleted, everything), output)

@@ -13,9 +13,11 @@ import yaml
 from runbook.base.errors import NextStep, UsageError, closing
 from runbook.base.text import as_json, plural, visible
 from runbook.cli.log_options import logged
+from runbook.cli.login_options import logs_in
 from runbook.discovery.init import Made, Request, login, make, tools_in
 from runbook.discovery.output_file import Again, may_write, write
 from runbook.drill import plan as drill_plan
+from runbook.model.login_options import LoginOptions
 
 
 @click.command(epilog="Example: runbook init --host root@10.0.1.10 --snapshot etcd.db -o plan.yaml")
@@ -40,9 +42,7 @@ from runbook.drill import plan as drill_plan
     metavar="DIR",
     help="Directory with etcdctl and etcdutl, to be copied to hosts without them.",
 )
-@click.option("--identity-file", type=click.Path(path_type=Path), help="SSH key.")
-@click.option("--known-hosts-file", type=click.Path(path_type=Path), help="Known host keys.")
-@click.option("--jump", default="", metavar="[USER@]HOST[:PORT]", help="Jump host.")
+@logs_in
 @click.option("-o", "out", type=click.Path(path_type=Path), help="Write the plan to this file. Default: print it.")
 @click.option("--force", is_flag=True, help="Overwrite an existing file.")
 @click.option("--output", type=click.Choice(["text", "json"]), default="text", show_default=True, help="Output format.")
@@ -52,9 +52,7 @@ def init(
     kind: str,
     snapshot: str | None,
     tools: Path | None,
-    identity_file: Path | None,
-    known_hosts_file: Path | None,
-    jump: str,
+    login_options: LoginOptions,
     out: Path | None,
     force: bool,
     output: str,
@@ -68,7 +66,7 @@ def init(
         return
     if not hosts:
         raise click.MissingParameter(param_hint="'--host'", param_type="option")
-    ssh, upload = login(identity_file, known_hosts_file, jump), tools_in(tools)
+    ssh, upload = login(login_options), tools_in(tools)
     asked = Request(hosts, ssh, snapshot or "", out, upload, kind)
     if kind == "backup" and snapshot:
         raise UsageError(

@@ -14,9 +14,11 @@ from runbook.base.text import as_json
 from runbook.cli.explained import explain
 from runbook.cli.history import parse_since
 from runbook.cli.log_options import logged
+from runbook.cli.login_options import logs_in
 from runbook.cli.options import OUTPUT
 from runbook.discovery.init import Request, login, tools_in
 from runbook.discovery.triage.run import run
+from runbook.model.login_options import LoginOptions
 from runbook.view.progress import waiting
 
 
@@ -44,9 +46,7 @@ from runbook.view.progress import waiting
     metavar="DIR",
     help="Directory with etcdctl and etcdutl, for a restore on hosts without them.",
 )
-@click.option("--identity-file", type=click.Path(path_type=Path), help="SSH key.")
-@click.option("--known-hosts-file", type=click.Path(path_type=Path), help="Known host keys.")
-@click.option("--jump", default="", metavar="[USER@]HOST[:PORT]", help="Jump host.")
+@logs_in
 @click.option(
     "-o",
     "out",
@@ -61,9 +61,7 @@ def triage(
     snapshot: str,
     since: float,
     tools: Path | None,
-    identity_file: Path | None,
-    known_hosts_file: Path | None,
-    jump: str,
+    login_options: LoginOptions,
     out: Path | None,
     output: str,
 ) -> None:
@@ -74,7 +72,7 @@ def triage(
     if snapshot.startswith("member://") or "until=" in snapshot.partition("?")[2]:
         allowed = "a snapshot without member:// and until=; triage chooses these itself"
         raise click.UsageError(f"--snapshot: found {snapshot!r}; allowed: {allowed}")
-    asked = Request(hosts, login(identity_file, known_hosts_file, jump), snapshot, tools=tools_in(tools), verb="triage")
+    asked = Request(hosts, login(login_options), snapshot, tools=tools_in(tools), verb="triage")
     try:
         if out:
             out.mkdir(parents=True, exist_ok=True)

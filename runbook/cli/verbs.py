@@ -19,6 +19,7 @@ HELPERS = {
     "installed",
     "known_names",
     "log_options",
+    "login_options",
     "main",
     "object_options",
     "options",

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 import socket
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -18,7 +18,7 @@ import yaml
 from runbook import __version__
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, command
 from runbook.base.text import visible
-from runbook.discovery import backup_writer
+from runbook.discovery import backup_writer, worker_logins
 from runbook.discovery.draft import StoredNodes, preview_command, run_command
 from runbook.discovery.duplicate_hosts import refuse_twins, twice
 from runbook.discovery.observations import survey
@@ -30,14 +30,16 @@ from runbook.discovery.validation import judge
 from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.fleet import connect
-from runbook.hosts.host_argument import targets_of
-from runbook.hosts.known_hosts import is_private_key, known_keys
-from runbook.hosts.login import Unreachable, ssh_config
+from runbook.hosts.host_argument import as_configured, targets_of
+from runbook.hosts.known_hosts import is_private_key
+from runbook.hosts.login import Unreachable
+from runbook.hosts.settings import look_up
+from runbook.model.login_options import LoginOptions, as_options
 from runbook.model.plan import Plan, Snapshot, Ssh
 from runbook.model.step import Binding, Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
-from runbook.planfile.characters import USER
+from runbook.planfile.characters import LOGIN
 from runbook.planfile.locations import host, host_key
 from runbook.planfile.locations import jump as jump_fault
 
@@ -62,10 +64,11 @@ class Made:
     warnings: tuple[str, ...]
 
 
-def login(identity_file: Path | None, known_hosts_file: Path | None, jump: str) -> Ssh:
+def login(given: LoginOptions) -> Ssh:
     """Return the login of the command line. Raises UsageError for a file that cannot be read."""
-    for option, path in (("--identity-file", identity_file), ("--known-hosts-file", known_hosts_file)):
-        if path:
+    identity_file, jump = given.identity_file, given.jump or ""
+    for option, path in (("--identity-file", identity_file), ("--known-hosts-file", given.known_hosts_file)):
+        if path and path.expanduser() != Ssh().known_hosts_file.expanduser():  # that one has alternatives
             try:
                 path.expanduser().open("rb").close()
             except OSError as error:
@@ -88,8 +91,7 @@ def login(identity_file: Path | None, known_hosts_file: Path | None, jump: str) 
             means="--jump takes one jump host; configure a chain of jump hosts in ~/.ssh/config",
             next=(NextStep("runbook init --help", "then run init again with a valid jump host"),),
         )
-    ssh = Ssh(identity_file=identity_file and identity_file.expanduser().absolute(), jump=jump or None)
-    return replace(ssh, known_hosts_file=known_hosts_file.expanduser().absolute()) if known_hosts_file else ssh
+    return given.ssh()
 
 
 def _refuse_no_key(path: Path) -> None:
@@ -138,12 +140,9 @@ class Request:
 
     def typed(self) -> str:
         """Return the same command, to be typed again; it overwrites the output file."""
-        known = self.ssh.known_hosts_file
         options = {
             "--kind": self.kind if self.kind != "restore" else "",
-            "--identity-file": str(self.ssh.identity_file or ""),
-            "--known-hosts-file": str(known) if known != Ssh().known_hosts_file else "",
-            "--jump": self.ssh.jump or "",
+            **as_options(LoginOptions.of(self.ssh).in_plan()),
             "--snapshot": self.snapshot,
             "--tools": self.tools,
             "-o": str(self.out or ""),
@@ -197,7 +196,8 @@ def plan_from(asked: Request, seen: Sequence[Seen], found: Source) -> Made:
     """Judge the answers, write the plan, and parse it again. Raises Refused and HostLocked."""
     has_workers = (asked.verb, asked.kind) == ("init", "restore")
     stored = asked.node_reader.read(seen, found.url) if has_workers else StoredNodes()
-    draft = judge(seen, found, _resolved(seen), _known(seen, stored, asked.ssh), stored)
+    draft = judge(seen, found, _resolved(seen), worker_logins.known(seen, stored), stored)
+    draft.workers = worker_logins.configured(draft.workers, seen, asked.hosts)
     if asked.kind == "restore":
         _mind_snapshot(draft, found, seen)
     if asked.tools:
@@ -290,7 +290,7 @@ def _places(words: Sequence[str], ssh: Ssh, again: Callable[[Sequence[str]], str
     found: dict[str, Node] = {}
     first: dict[tuple[str, int], str] = {}
     for word, place in [(w, _place(w, words, ssh, again)) for w in words]:
-        if fault := host(place.host) or USER(place.ssh.user):
+        if fault := host(place.host) or LOGIN(place.ssh.user):
             raise _bad_host(f"--host {word!r} {fault}; it should be [user@]HOST[:PORT]", word, words, again)
         key = (host_key(place.host), place.ssh.port)
         if key in first:
@@ -331,13 +331,7 @@ def _bad_host(message: str, word: str, words: Sequence[str], again: Callable[[Se
 
 def _ported(place: Node) -> Node:
     """Add the port from ``~/.ssh/config`` if the command line has none: a plan states it explicitly."""
-    port = place.ssh.port
-    if not port:
-        try:
-            port = int(ssh_config(Address.to(place.name, place.host, place.ssh))[1].get("port", 22))
-        except (Unreachable, ValueError):
-            port = 22
-    return replace(place, ssh=replace(place.ssh, port=port))
+    return place if place.ssh.port else replace(place, ssh=as_configured(place.host, place.ssh, keep_user=True))
 
 
 def _resolved(seen: Sequence[Seen]) -> dict[str, set[str]]:
@@ -346,7 +340,7 @@ def _resolved(seen: Sequence[Seen]) -> dict[str, set[str]]:
 
     def ask(word: str, place: Node) -> None:
         try:
-            name = ssh_config(Address.to(place.name, place.host, place.ssh))[1].get("hostname", place.host)
+            name = look_up(Address.to(place.name, place.host, place.ssh)).host
             rows = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
             found[word] = {name, *(str(row[4][0]) for row in rows)}
         except (OSError, UnicodeError, Unreachable):
@@ -358,14 +352,3 @@ def _resolved(seen: Sequence[Seen]) -> dict[str, set[str]]:
     for thread in threads:
         thread.join(LOOKUP)
     return dict(found)
-
-
-def _known(seen: Sequence[Seen], stored: StoredNodes, ssh: Ssh) -> dict[str, bool]:
-    """Return which names and addresses of the cluster's nodes have a key in known_hosts."""
-    lists = (*(s.nodes for s in seen), *stored.found.values())
-    places: Iterable[str] = {p for nodes in lists for n in nodes for p in (n.name, n.internal) if p}
-    port = next((s.place.ssh.port for s in seen), 22)
-    try:
-        return {p: bool(known_keys(ssh.known_hosts_file, p, port).keys) for p in places}
-    except OSError:
-        return {}

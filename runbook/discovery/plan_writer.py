@@ -11,6 +11,7 @@ from runbook.base.text import size
 from runbook.discovery.draft import Draft, Source, preview_command, run_command
 from runbook.discovery.observations import NO_TOOL, Seen
 from runbook.discovery.settings import etcd_version
+from runbook.model.durations import format_duration
 from runbook.model.plan import Node, Worker
 from runbook.model.snapshot_url import is_reference
 from runbook.planfile.builder import FIELDS
@@ -85,7 +86,8 @@ def ssh(draft: Draft) -> dict[str, Any]:
         "knownHostsFile": str(draft.ssh.known_hosts_file),
         "jump": draft.ssh.jump or "",
         "sudo": Noted("auto", behind="auto: sudo -n, only if the user is not root"),
-        "connectTimeout": "10s",
+        "connectTimeout": format_duration(draft.ssh.connect_timeout),
+        **({"transport": draft.ssh.transport} if draft.ssh.transport != "auto" else {}),
     }
 
 
@@ -189,6 +191,8 @@ def _settings(value: Any) -> dict[str, Any]:
 
 
 def _plain(value: Any) -> Any:
+    if isinstance(value, float):
+        return format_duration(value)
     return value if isinstance(value, int) else str(value or "")
 
 

@@ -1,16 +1,21 @@
 """Access to the hosts over SSH: the only place that uses Fabric. Implements :mod:`runbook.model.transport`.
 
-==================  ================================================================================
-``address``         a host's address and login settings, as plain data
-``known_hosts``     a host's keys in known_hosts
-``login``           one hop: socket, host key, login; the only import of Fabric
-``connection``      one connection per host, kept open; ``keepalive`` monitors it behind a jump host
-``session``         one exec: a script in, framed answers out (``framing``)
-``remote_script``   the shell scripts: asking, running detached, settling, receiving a file
-``remote_command``  one host's command from the connection to the result, reconnecting if needed
-``upload``          uploads; ``openssh`` sends large ones with the system's ``ssh``, and
-                    ``upload_process`` is our own sender process for all other cases
-``fleet``           all hosts in parallel
-``traffic``         what the connections do at this moment, for progress displays
-==================  ================================================================================
+====================  ==============================================================================
+``address``           a host's address and login settings in the plan, as plain data
+``settings``          its settings in the SSH configuration: from ``ssh -G``, else from ``ssh_config``
+``route``             the hops to a host, each with its settings and its ``known_hosts``
+``transport_choice``  whether Fabric or the system's ``ssh`` logs in
+``fabric_login``      one hop with Fabric: socket, host key, ``identities``
+``ssh_master``        one hop with ``ssh``: ``ssh_command`` has its options, ``prompts`` its questions
+``login``             how a login fails; ``host_keys`` and ``ssh_errors`` explain it
+``connection``        one connection per host, kept open; ``keepalive`` monitors it behind a jump host
+``channel``           the streams of one program, over Fabric or (``ssh_channel``) over ``ssh``
+``session``           one exec: a script in, framed answers out (``framing``)
+``remote_script``     the shell scripts: asking, running detached, settling, receiving a file
+``remote_command``    one host's command from the connection to the result, reconnecting if needed
+``upload``            uploads; ``openssh`` sends large ones with the system's ``ssh``, and
+                      ``upload_process`` is our own sender process for all other cases
+``fleet``             all hosts in parallel
+``traffic``           what the connections do at this moment, for progress displays
+====================  ==============================================================================
 """

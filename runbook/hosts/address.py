@@ -25,6 +25,7 @@ class Address:
     jump: str | None = None
     sudo: str = "auto"
     connect_timeout: float = 10.0
+    transport: str = "auto"
     named_by: str = "`host` in the plan"
     """The place where a person wrote ``host``, for messages."""
 
@@ -48,13 +49,14 @@ class Address:
             jump=ssh.jump,
             sudo=ssh.sudo,
             connect_timeout=ssh.connect_timeout,
+            transport=ssh.transport,
         )
 
     def hop(self, word: str) -> Address:
         """Return the jump host ``[user@]host[:port]``, reached with the same key and known hosts.
 
         If ``word`` has no user or port, they come from ``~/.ssh/config``, as with ``ssh -J``. A hop has an empty
-        ``jump``, so that a wildcard in ``~/.ssh/config`` cannot route it through itself.
+        ``jump``; :mod:`runbook.hosts.route` finds the way to it.
         """
         user, _, rest = word.rpartition("@")
         host, port = rest, ""
@@ -64,7 +66,7 @@ class Address:
         elif rest.count(":") == 1:
             host, _, port = rest.partition(":")
         named_by = "--jump" if self.named_by == COMMAND_LINE else "`jump` in the plan"
-        if self.jump is None:
+        if not self.jump:
             named_by = "`ProxyJump` in ~/.ssh/config"
         name, number = f"jump host {host}", int(port or 0) or None
         return replace(self, name=name, host=host, user=user or None, port=number, jump="", named_by=named_by)

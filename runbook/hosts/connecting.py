@@ -9,7 +9,12 @@ from typing import TYPE_CHECKING
 
 from runbook.base.errors import UsageError
 from runbook.hosts import fleet as hosts
+from runbook.hosts import ssh_master
+from runbook.hosts.address import Address
 from runbook.hosts.fleet import connect
+from runbook.hosts.login import Unreachable
+from runbook.hosts.route import Hop
+from runbook.hosts.settings import look_up
 from runbook.lab import Lab
 from runbook.lab.layout import is_known_hosts
 from runbook.model.command_lines import adoption
@@ -77,9 +82,20 @@ def missing_files(plan: Plan, run: str = "", copy: str = "") -> list[Finding]:
     found = []
     for key, path, places in _files(plan):
         why = _unreadable(path)
-        if why:
+        if why and not (key.endswith("knownHostsFile") and all(map(_has_other_host_keys, places))):
             found.append(_missing(key, path, places, why, _correction(plan, key, places, run, copy)))
     return found
+
+
+def _has_other_host_keys(place: Node | Worker) -> bool:
+    """Return True if the SSH configuration has a source of host keys that counts for this host."""
+    address = Address.to(place.name, place.host, place.ssh)
+    try:
+        hop = Hop(address, look_up(address))
+    except Unreachable:
+        return False
+    elsewhere = hop.settings.changed & {"knownhostscommand", "verifyhostkeydns"} or ssh_master.exists(hop)
+    return not hop.pins_host_keys and bool(elsewhere or not hop.known.unreadable)
 
 
 def _files(plan: Plan) -> list[tuple[str, Path, list[Node | Worker]]]:

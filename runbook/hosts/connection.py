@@ -8,19 +8,32 @@ import socket
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeVar
 
+from runbook.base.debug_log import logger
+from runbook.hosts import prompts, settings, ssh_command, ssh_master
 from runbook.hosts.address import Address
+from runbook.hosts.channel import Channel, FabricChannel
+from runbook.hosts.fabric_login import open_hop
 from runbook.hosts.keepalive import EVERY, Pulse
-from runbook.hosts.login import Again, Unreachable, connection_errors, jumps, open_hop, quiet_paramiko, said
+from runbook.hosts.login import Again, NeedsSsh, Unreachable, connection_errors, said
+from runbook.hosts.route import Hop, route
+from runbook.hosts.ssh_channel import SshChannel
+from runbook.hosts.ssh_master import Master
 from runbook.hosts.traffic import Upload, received
-from runbook.model.trouble import Trouble
+from runbook.hosts.transport_choice import needs_ssh
+from runbook.model.trouble import Cause, Trouble
 
 if TYPE_CHECKING:
     import paramiko
 
+T = TypeVar("T")
+REFUSED = (60.0, 900.0)
+"""Seconds without a login after a refused one: the first pause, and the longest. Each is twice the last."""
 WINDOW = 4 * 1024 * 1024
 """Bytes that a host may send before we must have read them."""
 
@@ -43,10 +56,16 @@ class Link:
         self._sockets: list[socket.socket] = []
         self._connections: list[Any] = []
         self._pulse: Pulse | None = None
-        self._shell: tuple[str, paramiko.Channel] | None = None
+        self._shell: list[tuple[str, Channel]] = []
         self._helpers: list[subprocess.Popen[bytes]] = []
         self._begun: Future[None] | None = None
         self._cut = False
+        self.uses_ssh = address.transport == "openssh"
+        """True once the system's ``ssh`` is known to be this host's transport."""
+        self._master: Master | None = None
+        self._ssh: list[str] = []
+        """The words before a command for the master."""
+        self._refusal: _Refusal | None = None
 
     def dial(self) -> None:
         """Start connecting before the connection is needed. The first caller that needs it gets any error."""
@@ -66,12 +85,16 @@ class Link:
     @property
     def alive(self) -> bool:
         """True if connected, as far as can be known without asking the host."""
+        if master := self._master:
+            return master.alive
         connections = self._connections  # another thread may drop them at any moment
         transport = connections[-1].transport if connections else None
         return bool(transport and transport.is_active() and not (self._pulse and self._pulse.stopped))
 
     def heard(self) -> float | None:
         """Return how many seconds ago the host gave a sign of life; None if no connection shows it."""
+        if master := self._master:  # ssh does not tell more than its end
+            return 0.0 if master.alive else None
         if self._pulse:  # its questions have their own pace, and the answers a long way
             return max(0.0, self._pulse.ago - EVERY)
         sockets = self._sockets
@@ -79,11 +102,17 @@ class Link:
             return None
         return received(sockets[-1]) or 0.0  # some systems do not tell
 
-    def channel(self) -> paramiko.Channel:
-        """Open a new session channel. Raises :class:`Unreachable`."""
+    def prolong(self) -> None:
+        """Allow the time for a login. Its phases have their own deadlines; this one is for a thread that is stuck."""
+        self.expires = time.monotonic() + 6 * self.address.connect_timeout
+
+    def start(self, command: str) -> Channel:
+        """Start ``command`` in a new channel. Raises :class:`Unreachable`; then nothing was started."""
         for attempt in (1, 2):
             fresh = not self._begun and not self.alive
             self._arrive()
+            if self._master:
+                return self._over_ssh(command)
             connections = self._connections
             if not connections:
                 break
@@ -97,8 +126,25 @@ class Link:
                 if fresh or attempt == 2:
                     raise Unreachable(self.address, Trouble(f"cannot open an SSH session: {said(error)}")) from error
             else:
-                return channel
+                return self._over_fabric(channel, command)
         raise Unreachable(self.address, Trouble("the connection was closed while it was being opened"))
+
+    def _over_fabric(self, channel: paramiko.Channel, command: str) -> Channel:
+        try:
+            channel.exec_command(command)
+        except connection_errors() as error:
+            self.drop()
+            raise Unreachable(self.address, Trouble(f"cannot start a shell on the host: {said(error)}")) from error
+        return FabricChannel(channel)
+
+    def _over_ssh(self, command: str) -> Channel:
+        try:
+            questions = prompts.environment()
+            batch = () if questions else ("-o", "BatchMode=yes")
+            argv = [self._ssh[0], *batch, *self._ssh[1:], command]
+            return SshChannel(argv, settings.environment() | questions, self.helped)
+        except OSError as error:
+            raise Unreachable(self.address, Trouble(f"cannot start ssh: {error}", Cause.SETTINGS)) from error
 
     def _arrive(self) -> None:
         """Ensure a connection. Wait for one that :meth:`dial` started; if that failed some time ago, try once more."""
@@ -114,35 +160,29 @@ class Link:
             self.drop()
             self._dial()
 
-    def leave(self, command: str, channel: paramiko.Channel) -> None:
+    def leave(self, command: str, channel: Channel) -> None:
         """Keep the channel in which the shell ``command`` waits for its next script: one per host."""
-        self._shell = command, channel
+        self._shell.append((command, channel))
 
-    def left(self, command: str) -> paramiko.Channel | None:
+    def left(self, command: str) -> Channel | None:
         """Return the channel in which the shell ``command`` waits, as far as can be known, or None.
 
         Another command's shell is closed, because a host may allow only one session at a time (``MaxSessions``).
         """
-        shell, self._shell = self._shell, None
-        if not shell:
+        started, channel = self._take_shell()
+        if not channel:
             return None
-        started, channel = shell
-        waits = not (channel.closed or channel.eof_received or channel.exit_status_ready())
-        if started == command and waits and self.alive:
+        if started == command and channel.running and self.alive:
             return channel
-        with contextlib.suppress(*connection_errors()):
-            channel.close()
+        channel.close()
         return None
 
-    def start(self, command: str) -> paramiko.Channel:
-        """Start ``command`` in a new channel. Raises :class:`Unreachable`; then nothing was started."""
-        channel = self.channel()
+    def _take_shell(self) -> tuple[str, Channel | None]:
+        """Hand the waiting shell to exactly one thread."""
         try:
-            channel.exec_command(command)
-        except connection_errors() as error:
-            self.drop()
-            raise Unreachable(self.address, Trouble(f"cannot start a shell on the host: {said(error)}")) from error
-        return channel
+            return self._shell.pop()
+        except IndexError:
+            return "", None
 
     def pulse_lost(self) -> bool:
         """Return True if the far end of a tunnelled connection has stopped answering."""
@@ -151,11 +191,18 @@ class Link:
     def drop(self) -> None:
         """Cut the connection at once and wake up all threads that wait for it. Never blocks; safe from any thread."""
         self._cut = True
-        if self._pulse:
-            self._pulse.stop()
-        for helper in self._helpers:
+        for helper in list(self._helpers):
             helper.kill()
-        sockets, self._sockets, self._connections, self._shell = self._sockets, [], [], None
+        self._hang_up()
+
+    def _hang_up(self) -> None:
+        pulse, self._pulse = self._pulse, None
+        if pulse:
+            pulse.stop()
+        self._master = None  # other links may share it; it notices a dead connection itself
+        sockets, self._sockets, self._connections = self._sockets, [], []
+        if isinstance(left := self._take_shell()[1], SshChannel):
+            left.close()
         for sock in sockets:
             with contextlib.suppress(OSError):
                 sock.shutdown(socket.SHUT_RDWR)
@@ -170,34 +217,103 @@ class Link:
             self._helpers.remove(helper)
 
     def _dial(self) -> None:
-        """Connect, through the jump hosts if there are any."""
-        quiet_paramiko()
-        target, direct = self.address, True
-        through: Any = None
-        for hop in jumps(target):
-            through = self._reach(target.hop(hop), through)
-            direct = False
-        connection = self._reach(target, through)
-        if not direct or connection.proxied:
-            self._pulse = Pulse(connection.transport)
+        """Connect. After a refused login, pause: callers poll, and hosts ban a machine that keeps trying."""
+        last = self._refusal
+        if last and time.monotonic() < last.until:
+            raise last.error.with_traceback(None)
+        try:
+            self._log_in(route(self.address))
+        except Unreachable as error:
+            if error.again is Again.NEVER and error.trouble.cause in (Cause.LOGIN_REFUSED, Cause.PROXY):
+                pause = min(2 * last.pause, REFUSED[1]) if last else REFUSED[0]
+                self._refusal = _Refusal(error, pause, time.monotonic() + pause)
+            raise
+        self._refusal = None
 
-    def _reach(self, address: Address, through: Any) -> Any:
-        """Open one connection. If the server is only too busy, retry within the time limit."""
-        until = time.monotonic() + address.connect_timeout
-        pause = 0.1
-        while True:
+    def _log_in(self, hops: Sequence[Hop]) -> None:
+        """Choose the transport for the whole way, and log in to each hop."""
+        missing = next(filter(None, (hop.settings.without_ssh for hop in hops)), "")
+        alone = bool(missing) or self.address.transport == "fabric"
+        if self.uses_ssh and missing:
+            trouble = Trouble(f"this host needs the system's ssh, but {missing}", Cause.SETTINGS)
+            raise Unreachable(self.address, trouble, Again.NEVER)
+        if alone and not missing and any(hop.settings.get("revokedhostkeys") for hop in hops):
+            trouble = Trouble("only ssh can check RevokedHostKeys, but the transport is fabric", Cause.SETTINGS)
+            raise Unreachable(self.address, trouble, Again.NEVER)
+        if not self.uses_ssh:
             try:
-                connection = open_hop(address, through, until, self._sockets.append)
-            except Unreachable as error:
-                # random, so that hosts behind one jump host do not all retry at once
-                pause = min(1.0, pause * 1.7)
-                rest = random.uniform(0.5, 1.0) * pause  # noqa: S311 - no secret depends on it
-                if error.again is not Again.AT_ONCE or time.monotonic() + rest >= until:
-                    raise
-                time.sleep(rest)
+                if not alone and (why := next(filter(None, map(_reason_for_ssh, hops)), "")):
+                    raise NeedsSsh(why)
+                self._with_fabric(hops, alone=alone)
+            except NeedsSsh as why:
+                logger().debug("the system's ssh logs in", host=self.address.name, why=str(why))
+                self._hang_up()
+                self.uses_ssh = True
+                _NEED_SSH.add(_identity(hops[-1]))
             else:
-                self._connections.append(connection)
-                return connection
+                return
+        self._with_ssh(hops)
+
+    def _with_fabric(self, hops: Sequence[Hop], *, alone: bool) -> None:
+        through: Any = None
+        for hop in hops:
+            self.prolong()
+            through = _retried(hop, partial(open_hop, hop, through, opened=self._sockets.append, alone=alone))
+            self._connections.append(through)
+        if hops[-1].behind or hops[-1].proxy_command:
+            self._pulse = Pulse(through.transport)
+
+    def _with_ssh(self, hops: Sequence[Hop]) -> None:
+        *jumps, target = hops
+        before, name = None, ""
+        for hop in jumps:
+            before, name = self._master_of(hop, before, name), hop.settings.host
+        master = self._master_of(target, before, name)
+        self._ssh = ssh_command.session(target, before.socket if before else None, master.socket)
+        self._master = master
+
+    def _master_of(self, hop: Hop, before: Master | None, jump_host: str) -> Master:
+        self.prolong()
+        return _retried(hop, lambda _: ssh_master.reach(hop, before, jump_host, self.prolong))
+
+
+@dataclass(frozen=True)
+class _Refusal:
+    """A refused login, which is not tried again for ``pause`` seconds, until a time of ``time.monotonic``."""
+
+    error: Unreachable
+    pause: float
+    until: float
+
+
+def _retried(hop: Hop, attempt: Callable[[float], T]) -> T:
+    """Open one connection by a deadline. If the server is only too busy, retry until then."""
+    until = time.monotonic() + hop.address.connect_timeout
+    pause = 0.1
+    while True:
+        try:
+            return attempt(until)
+        except Unreachable as error:
+            # random, so that hosts behind one jump host do not all retry at once
+            pause = min(1.0, pause * 1.7)
+            rest = random.uniform(0.5, 1.0) * pause  # noqa: S311 - no secret depends on it
+            if error.again is not Again.AT_ONCE or time.monotonic() + rest >= until:
+                raise
+            time.sleep(rest)
+
+
+_NEED_SSH: set[str] = set()
+"""Logins for which Paramiko was not enough. A second link does not make the host refuse it again."""
+
+
+def _identity(hop: Hop) -> str:
+    return repr((replace(hop.address, name="", named_by=""), hop.settings.values))
+
+
+def _reason_for_ssh(hop: Hop) -> str:
+    if _identity(hop) in _NEED_SSH:
+        return "an earlier login needed it"
+    return "there is a control master" if ssh_master.exists(hop) else needs_ssh(hop)
 
 
 _DIALED: dict[Address, Link] = {}

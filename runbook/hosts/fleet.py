@@ -71,6 +71,7 @@ class Fleet:
         self._targets = {t.name: t for t in targets}
         self._links = {t.name: link_to(Address.of(t)) for t in targets}
         self._claim = claim
+        self._fetched: dict[tuple[str, str, str], bytes | None] = {}
 
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
         """See :meth:`runbook.model.transport.Hosts.ask`."""
@@ -85,6 +86,23 @@ class Fleet:
 
         An exception from the witness is raised once all hosts have ended.
         """
+        self._fetched = self._small_files(actions)
+        try:
+            return self._act(actions, key, witness)
+        finally:
+            self._fetched = {}
+
+    def _small_files(self, actions: Mapping[str, Sequence[Action]]) -> dict[tuple[str, str, str], bytes | None]:
+        """Read the small files that go from one host to others: once, and without a new process and its logins."""
+        uploads = [(name, a) for name, each in actions.items() for a in each if isinstance(a, Upload)]
+        wanted = {(u.source_node, u.source, u.sha256) for name, u in uploads if u.source_node and u.source_node != name}
+
+        def read(node: str, path: str, sha256: str) -> bytes | None:
+            return self._each([node], lambda link, _: transfer.small_file(link, path, sha256), lambda *_: None)[node]
+
+        return {file: read(*file) for file in wanted if file[0] in self._links}
+
+    def _act(self, actions: Mapping[str, Sequence[Action]], key: str, witness: Witness) -> dict[str, Result]:
         return self._each(
             [name for name in actions if actions[name]],
             lambda link, call: self._sequence(link, actions[link.address.name], key, witness, call),
@@ -211,6 +229,8 @@ class Fleet:
                 return transfer.deliver(link, what, None, call.stop, inline=text)
             return transfer.deliver(link, what, transfer.Bytes(upload.content), call.stop)
         if what.origin:
+            if content := self._fetched.get((what.origin.name, upload.source, upload.sha256)):
+                return transfer.deliver(link, what, transfer.Bytes(content), call.stop)
             return transfer.by_process(link, what, call.stop)
         if _size(upload.source) >= transfer.LARGE:
             return openssh.by_client(link, what, call.stop) or transfer.by_process(link, what, call.stop)

@@ -8,6 +8,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.base.errors import UsageError
+from runbook.hosts.address import Address
+from runbook.hosts.login import Unreachable
+from runbook.hosts.settings import explicit_user, look_up
+from runbook.model.durations import LONGEST
 from runbook.model.plan import Node, Plan, Snapshot, Ssh
 from runbook.model.step import Binding, Target
 
@@ -20,7 +24,8 @@ PLACE = re.compile(
 def targets_of(words: Sequence[str], ssh: Ssh) -> list[Target]:
     """Return hosts from the command line, ``[user@]host[:port]``, as targets without a plan. Raises UsageError.
 
-    Port 0 means that ``~/.ssh/config`` decides, as for ``ssh`` itself, because there is no plan with a port yet.
+    User and time limit are those of the SSH configuration, unless they were typed. Port 0 means that
+    ``~/.ssh/config`` decides, as for ``ssh`` itself, because there is no plan with a port yet.
     """
     nodes = []
     for word in words:
@@ -33,6 +38,25 @@ def targets_of(words: Sequence[str], ssh: Ssh) -> list[Target]:
                 true="nothing was changed",
             )
         host, port = found[1] or found[2] or found[4], int(found[3] or 0)
-        nodes.append(Node(host, host, (), (), ssh=replace(ssh, user=user or ssh.user, port=port)))
+        own = replace(ssh, user=user or ssh.user, port=port)
+        configured = as_configured(host, own, keep_user=bool(user))
+        nodes.append(Node(host, host, (), (), ssh=replace(configured, port=port)))
     plan = Plan("adopt", Snapshot("", Path("/")), tuple(nodes))
     return [Target(plan, Binding(run="adopt"), node) for node in nodes]
+
+
+def as_configured(host: str, ssh: Ssh, *, keep_user: bool = False) -> Ssh:
+    """Add what the SSH configuration sets and a plan must state: the user, the port if it is 0, a longer time limit.
+
+    A configuration that cannot be used is reported by the login.
+    """
+    address = replace(Address.to(host, host, ssh), user=ssh.user if keep_user else None)
+    try:
+        settings = look_up(address)
+    except Unreachable:
+        return replace(ssh, port=ssh.port or 22)
+    limit, seconds = ssh.connect_timeout, settings.get("connecttimeout")
+    if limit == Ssh().connect_timeout and seconds.isdecimal():
+        limit = min(max(limit, float(seconds)), LONGEST)
+    user = ssh.user if keep_user or settings.user == ssh.user else explicit_user(address, settings) or ssh.user
+    return replace(ssh, user=user, port=settings.port, connect_timeout=limit)

@@ -7,10 +7,11 @@ server key types that are not in the file, so that a known host looks unknown.
 from __future__ import annotations
 
 import base64
-import binascii
+import contextlib
 import hashlib
 import hmac
 import re
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -34,9 +35,10 @@ def is_private_key(file: Path) -> bool:
 
 @dataclass(frozen=True)
 class KnownKeys:
-    """The keys of one host: pairs of type and blob, and the blobs that the file revokes.
+    """The keys of one host: pairs of type and blob, and the blobs that are revoked.
 
-    ``certified``: the file also has a certificate authority for the host, which only ``ssh`` itself can check.
+    ``file`` is the first file with an entry for the host, else the first of all. ``certified``: there is also a
+    certificate authority for the host, which only ``ssh`` itself can check. ``unreadable``: why no file could be read.
     """
 
     file: Path
@@ -44,6 +46,7 @@ class KnownKeys:
     keys: tuple[tuple[str, bytes], ...]
     revoked: frozenset[bytes]
     certified: bool = False
+    unreadable: str = ""
 
     @property
     def algorithms(self) -> tuple[str, ...]:
@@ -67,30 +70,36 @@ def lookup_name(host: str, port: int) -> str:
     return host if port == 22 else f"[{host}]:{port}"
 
 
-def known_keys(file: Path, host: str, port: int) -> KnownKeys:
-    """Return all keys that ``file`` has for the host. Malformed lines are skipped. Raises OSError."""
+def known_keys(files: Sequence[Path], host: str, port: int) -> KnownKeys:
+    """Return all keys that the files have for the host. Malformed lines and unreadable files are skipped."""
     name = lookup_name(host, port)
-    keys: list[tuple[str, bytes]] = []
-    revoked: set[bytes] = set()
-    certified = False
+    entries: list[tuple[Path, str, str, bytes]] = []
+    failures = []
+    for file in files:
+        try:
+            entries += ((file, *entry) for entry in _entries(file, name))
+        except OSError as error:
+            failures.append(error.strerror or str(error))
+    return KnownKeys(
+        entries[0][0] if entries else files[0],
+        name,
+        tuple(dict.fromkeys((kind, blob) for _, marker, kind, blob in entries if not marker)),
+        frozenset(blob for _, marker, _, blob in entries if marker == REVOKED),
+        any(marker == AUTHORITY for _, marker, _, _ in entries),
+        failures[0] if len(failures) == len(files) else "",
+    )
+
+
+def _entries(file: Path, name: str) -> Iterator[tuple[str, str, bytes]]:
+    """Yield marker, type and blob of each line for this name."""
     for line in file.expanduser().read_text(encoding="utf-8", errors="replace").splitlines():
         words = line.split()
         if not words or words[0].startswith("#"):
             continue
         marker = words.pop(0) if words[0].startswith("@") else ""
-        if marker not in ("", REVOKED, AUTHORITY) or len(words) < 3 or not _matches(words[0], name):
-            continue
-        try:
-            blob = base64.b64decode(words[2], validate=True)
-        except binascii.Error:
-            continue
-        if marker == AUTHORITY:
-            certified = True
-        elif marker:
-            revoked.add(blob)
-        elif (words[1], blob) not in keys:
-            keys.append((words[1], blob))
-    return KnownKeys(file, name, tuple(keys), frozenset(revoked), certified)
+        if marker in ("", REVOKED, AUTHORITY) and len(words) >= 3 and _matches(words[0], name):
+            with contextlib.suppress(ValueError):
+                yield marker, words[1], base64.b64decode(words[2], validate=True)
 
 
 def _matches(patterns: str, name: str) -> bool:

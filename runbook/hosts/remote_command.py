@@ -14,7 +14,7 @@ from runbook.base.untrusted import CUT, whole
 from runbook.hosts import remote_script
 from runbook.hosts.connection import Link
 from runbook.hosts.login import Again, Unreachable
-from runbook.hosts.session import Dialogue, Ended, Frame, Lost, Opening, Session, Silent
+from runbook.hosts.session import Ended, Frame, Lost, Opening, Session, Silent
 from runbook.model.recorded_words import words
 from runbook.model.step import Action, Command, Result
 from runbook.model.trouble import Cause, Trouble
@@ -40,7 +40,7 @@ LOGGED = 20
 """Lines of a failed command's output in the log."""
 LOST = "the command was killed, or the host restarted, before the exit code was recorded"
 
-Streaming = Callable[[Dialogue], None]
+Streaming = Callable[[Session], None]
 
 
 def nonce() -> str:
@@ -180,7 +180,11 @@ class Errand:
 
     doubt = "the command may have run, or may still be running on the host"
 
-    def __init__(self, link: Link, timeout: float, stop: threading.Event, opens: Opening = Session) -> None:
+    def __init__(
+        self, link: Link, timeout: float, stop: threading.Event, opens: Opening = Session, *, counted: bool = False
+    ) -> None:
+        """``counted``: the script knows where its data ends, so the open shell can run it."""
+        self._counted = counted
         self._link = link
         self._stop = stop
         self._opens = opens
@@ -234,7 +238,8 @@ class Errand:
         word = nonce()
         text = script(word)
         elevates = self._link.address.elevates
-        shell = remote_script.streaming_shell(elevates, len(text)) if stream else remote_script.shell(elevates)
+        own = stream and not self._counted
+        shell = remote_script.streaming_shell(elevates, len(text)) if own else remote_script.shell(elevates)
         with self._opens(self._link, shell, word, remote_script.TAIL * 2) as session:
             if self._stop.is_set():  # a caller that left before this session was open could not cut it
                 raise Lost("interrupted")
@@ -253,11 +258,11 @@ class Errand:
             except Ended as error:
                 why = Trouble(f"the shell on the host exited with code {error.code}: {error.said}", Cause.LOST)
                 return unanswered(why, seconds=self._seconds)
-            if not stream:
+            if not stream or (self._counted and frame.code == "0"):
                 session.leave()
         return self._judge(frame, where)
 
-    def _end(self, session: Dialogue, gap: float) -> Frame:
+    def _end(self, session: Session, gap: float) -> Frame:
         """Return the first frame that is not a heartbeat."""
         while True:
             frame = session.next(min(gap, self._left()))

@@ -80,6 +80,11 @@ def _script(nonce: str, words: Sequence[str], *texts: str, lines: bytes = b"") -
     return b"{ (\n" + _body(nonce, words, texts, lines) + b") </dev/null || exit\n}\n"
 
 
+def _reading(nonce: str, words: Sequence[str], *texts: str) -> bytes:
+    """Return a script that asks for data, and fails unless it has read all of it: the rest would run as commands."""
+    return b"{ (\n" + _body(nonce, words, texts) + b") || exit\n}\n"
+
+
 def streaming(nonce: str, words: Sequence[str], *texts: str) -> bytes:
     """Return a script that reads the data after it. It has its own shell, which ends with it."""
     return b"{\n" + _body(nonce, words, texts) + b"}\n"
@@ -161,11 +166,13 @@ class Guarded:
         origin: str,
         timeout: float,
         inline: str | None = None,
+        *,
+        counted: bool = False,
     ) -> bytes:
         """Receive a file of ``size`` bytes after the frame ``go``.
 
         ``origin`` is a file on this host to copy instead. ``inline`` is the content of a small file, sent inside the
-        script.
+        script. ``counted``: the data ends after ``size`` bytes and not with the input, so an open shell can take it.
         """
         words = [
             checked_key(key),
@@ -179,8 +186,9 @@ class Guarded:
             str(STALL),
             *([] if inline is None else [inline]),
         ]
-        kind = _script if origin or inline is not None else streaming
-        return kind(nonce, [*self._guard, *words], _numbers(WAIT), GUARD, RECEIVE)
+        kind = _script if origin or inline is not None else _reading if counted else streaming
+        numbers = f"counted={'yes' if counted else ''} {_numbers(WAIT)}"
+        return kind(nonce, [*self._guard, *words], numbers, GUARD, RECEIVE)
 
 
 def read(nonce: str, path: str) -> bytes:

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 import contextlib
-import threading
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from io import FileIO
 from types import TracebackType
-from typing import Protocol, Self
+from typing import Self
 
 from runbook.base.text import duration
+from runbook.hosts.channel import Channel
 from runbook.hosts.connection import Link
 from runbook.hosts.framing import Frames
-from runbook.hosts.login import connection_errors, said
+from runbook.hosts.ssh_channel import SshChannel
 
-READ = 1 << 24  # more than any window, so that each read empties the buffer; otherwise reading would be quadratic
 PULSE = 2.0
 ERRORS = 4 * 1024 * 1024
 """Bytes kept of a command's errors, even if its answer may be larger."""
@@ -50,39 +50,6 @@ class Frame:
     err_dropped: int = 0
 
 
-class Dialogue(Protocol):
-    """One program on one host, over any kind of connection. The exceptions are those of :class:`Session`."""
-
-    def __enter__(self) -> Self: ...
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None: ...
-
-    def send(self, script: bytes) -> None:
-        """Send the script. Data for it may follow."""
-
-    def push(self, data: bytes, patience: float) -> bool:
-        """Send all data. Return False if the program has ended; :meth:`next` then has the reason."""
-
-    def finish(self) -> None:
-        """Close the program's input."""
-
-    def leave(self) -> None:
-        """Finish, while nothing runs that could still print: another script may follow on the same channel."""
-
-    def next(self, patience: float) -> Frame:
-        """Return the next answer, waiting at most ``patience`` seconds."""
-
-    @property
-    def packet(self) -> int:
-        """The ideal number of bytes for one push."""
-
-
-Opening = Callable[[Link, str, str, int], Dialogue]
-"""Opens a dialogue, as :class:`Session` does, with a link, a command, a nonce, and the number of bytes to keep."""
-
-
 def paired(out: Frames, err: Frames) -> Frame | None:
     """Return the next answer once both streams have its mark. Raises Lost if the data does not answer our script."""
     if broken := out.broken or err.broken:
@@ -91,32 +58,6 @@ def paired(out: Frames, err: Frames) -> Frame | None:
         return None
     one, other = out.pieces.popleft(), err.pieces.popleft()
     return Frame(one.name, one.code, one.body, other.body, one.dropped, other.dropped)
-
-
-class Bell:
-    """One event for a channel's two buffers. Only the waiting thread clears it, not a buffer that is empty."""
-
-    def __init__(self) -> None:
-        self._event = threading.Event()
-
-    def set(self) -> None:
-        """Signal new data, or the end of the channel."""
-        self._event.set()
-
-    def clear(self) -> None:
-        """Do nothing: this buffer is empty, but the other one may not be."""
-
-    def is_set(self) -> bool:
-        """Return True if there is news."""
-        return self._event.is_set()
-
-    def rearm(self) -> None:
-        """Discard earlier news."""
-        self._event.clear()
-
-    def wait(self, seconds: float) -> bool:
-        """Wait for news."""
-        return self._event.wait(seconds)
 
 
 class Session:
@@ -129,16 +70,15 @@ class Session:
     def __init__(self, link: Link, command: str, nonce: str, cap: int, *, again: bool = True) -> None:
         self._link = link
         self._out, self._err = Frames(nonce, cap), Frames(nonce, min(cap, ERRORS))
-        # every phase has its own deadline; this one is for a thread that is stuck in spite of them
-        link.expires = time.monotonic() + 6 * link.address.connect_timeout
+        link.prolong()
         left = link.left(command if again else "")
         self._command, self._over, self._used = command, False, bool(left)
-        self._channel = left or link.start(command)
-        self._bell = Bell()
-        self._channel.in_buffer.set_event(self._bell)  # type: ignore[arg-type]  # only set and clear are called
-        self._channel.in_stderr_buffer.set_event(self._bell)  # type: ignore[arg-type]
+        self._channel = left or self._start()
 
-    def __enter__(self) -> Session:
+    def _start(self) -> Channel:
+        return self._link.start(self._command)
+
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(
@@ -147,8 +87,7 @@ class Session:
         if self._over and kind is None:
             self._link.leave(self._command, self._channel)
         else:
-            with contextlib.suppress(*connection_errors()):
-                self._channel.close()
+            self._channel.close()
         self._link.expires = float("inf")
 
     def leave(self) -> None:
@@ -157,8 +96,8 @@ class Session:
 
     @property
     def packet(self) -> int:
-        """The number of bytes that fits one packet exactly. Paramiko would split more, and copy the rest."""
-        return self._channel.out_max_packet_size - 64
+        """The ideal number of bytes for one push."""
+        return self._channel.packet
 
     def send(self, script: bytes) -> None:
         """Send the script. The input stays open, because the shell then waits for another script."""
@@ -166,28 +105,26 @@ class Session:
 
     def push(self, data: bytes, patience: float) -> bool:
         """Send all data. Return False if the program has ended; :meth:`next` then has the reason."""
-        self._channel.settimeout(patience)
-        try:
-            while data:
-                # each call sends one packet at most; a chunk of the right size is not copied
-                data = data[self._channel.send(data) :]
-        except TimeoutError as error:
-            raise Silent(f"the host accepted no data for {duration(patience)}") from error
-        except connection_errors() as error:
-            return self._broken(error)
-        return True
+        with _sending(patience):
+            return self._channel.send(data, patience)
+
+    def pour(self, file: FileIO, count: int, patience: float) -> bool:
+        """Push ``count`` bytes of a file through the system's ``ssh``. Raises OSError, or EOFError if it is shorter."""
+        if not isinstance(self._channel, SshChannel):
+            raise TypeError("only ssh takes a file")
+
+        def sent(more: int) -> None:
+            self._link.upload.sent += more
+            self._link.expires = time.monotonic() + 3 * patience
+
+        sent(0)
+        with _sending(patience):
+            return self._channel.pour(file, count, patience, sent)
 
     def finish(self) -> None:
         """Close the program's input."""
-        try:
-            self._channel.shutdown_write()
-        except connection_errors() as error:
-            self._broken(error)
-
-    def _broken(self, error: Exception) -> bool:
-        if self._channel.exit_status_ready() and self._channel.exit_status >= 0:
-            return False
-        raise Lost(f"the connection was lost while data was being sent: {said(error)}") from error
+        with _sending(0):
+            self._channel.finish()
 
     def next(self, patience: float) -> Frame:
         """Return the next answer. Raises :class:`Ended`, or :class:`Lost` also after ``patience`` seconds of silence.
@@ -199,51 +136,53 @@ class Session:
         patience = min(patience, self._link.address.connect_timeout) if used else patience
         until = time.monotonic() + patience
         self._link.expires = until + 5
-        while True:
-            self._bell.rearm()
-            ended = self._channel.closed or bool(self._channel.eof_received)
-            self._drain()
-            if frame := paired(self._out, self._err):
-                return frame
-            if ended:
-                raise Lost("the shell on the host has exited") if used else self._end()
+        while not (frame := paired(self._out, self._err)):
             left = until - time.monotonic()
+            news = self._channel.receive(max(0.0, min(left, PULSE)))
+            if news is None:
+                raise Lost("the shell on the host has exited") if used else self._end()
+            self._out.feed(news[0])
+            self._err.feed(news[1])
+            if self._out.pieces and self._err.pieces:
+                continue
             if left <= 0:
                 raise (Lost if used else Silent)(f"no answer for {duration(patience)}")
             if self._link.pulse_lost():
                 raise Lost("the host stopped answering")
-            self._bell.wait(min(left, PULSE))
+        return frame
 
     def raw(self, patience: float) -> Iterator[bytes]:
         """Yield standard output from here to its end, unframed, in blocks. Raises :class:`Silent`."""
         until = time.monotonic() + patience
-        while True:
-            self._link.expires = until + 5
-            self._bell.rearm()
-            ended = self._channel.closed or bool(self._channel.eof_received)
-            while self._channel.recv_stderr_ready():
-                self._err.feed(self._channel.recv_stderr(READ))
-            if self._channel.recv_ready():
-                yield self._channel.recv(READ)
+        self._link.expires = until + 5
+        while (news := self._channel.receive(PULSE)) is not None:
+            self._err.feed(news[1])
+            if news[0]:
+                yield news[0]
                 until = time.monotonic() + patience
-            elif ended:
-                return
+                self._link.expires = until + 5
             elif time.monotonic() > until or self._link.pulse_lost():
                 raise Silent(f"no answer for {duration(patience)}")
-            else:
-                self._bell.wait(PULSE)
-
-    def _drain(self) -> None:
-        while self._channel.recv_ready():
-            self._out.feed(self._channel.recv(READ))
-        while self._channel.recv_stderr_ready():
-            self._err.feed(self._channel.recv_stderr(READ))
 
     def _end(self) -> Exception:
-        """Return the exception for the end of output. The exit code may come later; −1: unknown, as after a signal."""
-        self._channel.status_event.wait(5)
-        code = self._channel.exit_status
-        if code < 0 or 128 < code <= 128 + 64:
-            return Lost("the connection was lost, or the command was killed, before there was an exit code")
-        said = (self._err.rest() or self._out.rest())[-2000:]
-        return Ended(code, said.decode(errors="replace").strip())
+        """Return the exception for the end of output."""
+        code = self._channel.exit_code()
+        said = (self._err.rest() or self._out.rest())[-2000:].decode(errors="replace").strip()
+        if code is None or 128 < code <= 128 + 64:
+            own = f": {said}" if said and isinstance(self._channel, SshChannel) else ""
+            return Lost(f"the connection was lost, or the command was killed, before there was an exit code{own}")
+        return Ended(code, said)
+
+
+Opening = Callable[[Link, str, str, int], Session]
+"""Opens a session with a link, a command, a nonce, and the number of bytes to keep."""
+
+
+@contextlib.contextmanager
+def _sending(patience: float) -> Iterator[None]:
+    try:
+        yield
+    except TimeoutError as error:
+        raise Silent(f"the host accepted no data for {duration(patience)}") from error
+    except ConnectionError as error:
+        raise Lost(f"the connection was lost while data was being sent: {error}") from error

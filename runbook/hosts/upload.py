@@ -22,21 +22,21 @@ from pathlib import Path
 from typing import Protocol
 
 from runbook.base.untrusted import whole
-from runbook.hosts import remote_script
+from runbook.hosts import remote_script, ssh_master
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.hosts.login import Unreachable
 from runbook.hosts.remote_command import MARGIN, START, Errand, Streaming, nonce
-from runbook.hosts.session import Dialogue, Ended, Lost, Opening, Session
+from runbook.hosts.session import Ended, Lost, Opening, Session
 from runbook.hosts.traffic import Upload
 from runbook.model.step import Result
 from runbook.model.transport import Claim
 from runbook.model.trouble import Cause, Trouble
 
 SMALL = 64 * 1024
-"""Files up to this size are sent inside the script, because a separate channel costs more."""
+"""Texts up to this size are sent inside the script, which saves a round trip."""
 LARGE = 32 * 1024 * 1024
-"""Files from this size on are sent by a separate process. For smaller ones, starting it costs more than it saves."""
+"""Files from this size on are sent by a separate process. Smaller ones go through the host's open shell."""
 
 
 class SourceTrouble(Exception):
@@ -245,19 +245,31 @@ def deliver(
     source; ``err`` says which. Only a complete, verified file ever appears under its name.
     """
     guarded = remote_script.Guarded(what.run_dir, what.run, what.claim, what.void)
+    # only where the number of bytes is certain: a node could send more than it has announced
+    counted = stream is None and isinstance(source, Bytes | LocalFile)
 
     def script(word: str) -> bytes:
         size = source.open() if source else len((inline or "").encode("utf-8", "surrogateescape"))
         own = "" if source else what.path
         link.upload = Upload(size if source else 0)
         return guarded.receive(
-            word, what.key, what.intent, what.dest, size, what.sha256, what.mode, own, what.timeout, inline
+            word,
+            what.key,
+            what.intent,
+            what.dest,
+            size,
+            what.sha256,
+            what.mode,
+            own,
+            what.timeout,
+            inline,
+            counted=counted,
         )
 
-    errand = Errand(link, what.timeout, stop, opens)
+    errand = Errand(link, what.timeout, stop, opens, counted=counted)
     where = f"{what.run_dir}/commands/{what.key}"
     if source and stream is None:
-        stream = partial(_stream, link, source)
+        stream = partial(_stream, link, source, counted)
     try:
         # the host is silent while it computes a checksum, so silence does not mean that it is lost
         result = errand.run(script, where, stream, gap=what.timeout)
@@ -273,14 +285,32 @@ def deliver(
     return result
 
 
-def _stream(link: Link, source: Source, session: Dialogue) -> None:
-    """Send all chunks."""
+def _stream(link: Link, source: Source, counted: bool, session: Session) -> None:
+    """Send all chunks, and close the input unless the host counts them."""
     for chunk in source.chunks(session.packet):
         link.expires = time.monotonic() + 3 * remote_script.STALL
         if not session.push(chunk, remote_script.STALL):
             return  # the script ended early; its answer has the reason
         link.upload.sent += len(chunk)
-    session.finish()
+    if not counted:
+        session.finish()
+
+
+def small_file(link: Link, path: str, sha256: str) -> bytes | None:
+    """Read a file over a host's open connection; None if it is large or in any way wrong. A sender then says why."""
+    file, content = NodeFile(link, path), bytearray()
+    try:
+        if (size := file.open()) >= LARGE:
+            return None
+        for chunk in file.chunks(LARGE):
+            content += chunk
+            if len(content) > size:
+                return None
+    except SourceTrouble:
+        return None
+    finally:
+        file.close()
+    return bytes(content) if hashlib.sha256(content).hexdigest() == sha256 else None
 
 
 def by_process(link: Link, what: Delivery, stop: threading.Event) -> Result:
@@ -296,7 +326,7 @@ def by_process(link: Link, what: Delivery, stop: threading.Event) -> Result:
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,
         start_new_session=True,  # Ctrl-C is handled by the parent
-        env={**os.environ, "PYTHONPATH": paths},
+        env={**ssh_master.environment(), "PYTHONPATH": paths},
     )
     link.expires = time.monotonic() + what.timeout + remote_script.KILL + 2 * MARGIN
     link.upload = Upload()

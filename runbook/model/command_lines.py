@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from runbook.base.errors import NextStep, command
+from runbook.model.login_options import LoginOptions, as_options
 from runbook.model.plan import Cluster, Node, Paths, Plan, Ssh, Timeouts, Tools, Verify, Worker
 from runbook.model.step import Binding
 
@@ -70,7 +71,7 @@ def keys_to_copy(plan: Plan) -> list[str]:
         "spec.cluster.markCompacted": cluster.mark_compacted != usual.mark_compacted,
         "spec.workers": plan.workers,
         "spec.ssh.sudo": any(n.ssh.sudo != Ssh().sudo for n in plan.nodes),
-        "spec.ssh.connectTimeout": any(n.ssh.connect_timeout != Ssh().connect_timeout for n in plan.nodes),
+        "spec.ssh.connectTimeout": len({n.ssh.connect_timeout for n in plan.nodes}) > 1,
         "spec.tools": replace(plan.tools, upload=None) != Tools(),
         "spec.paths.workspace": any(n.paths.workspace != Paths().workspace for n in plan.nodes),
         "spec.restore.owner": plan.owner != Plan.owner,
@@ -93,12 +94,8 @@ def _login(place: Node | Worker) -> dict[str, str]:
     ssh, host = place.ssh, place.host
     if ssh.port not in (0, 22):
         host = f"[{host}]:{ssh.port}" if ":" in host else f"{host}:{ssh.port}"
-    return {
-        "--host": f"{ssh.user}@{host}",
-        "--identity-file": str(ssh.identity_file or ""),
-        "--known-hosts-file": str(ssh.known_hosts_file),
-        "--jump": ssh.jump or "",
-    }
+    given = LoginOptions.of(ssh).in_plan() | {"knownHostsFile": str(ssh.known_hosts_file)}
+    return {"--host": f"{ssh.user}@{host}", **as_options(given)}
 
 
 def typed(plan: Plan, bound: Binding) -> str:

@@ -16,6 +16,7 @@ from urllib.parse import urlsplit
 from runbook.model.webhook import Webhook
 
 Sudo = Literal["auto", "always", "never"]
+Transport = Literal["auto", "fabric", "openssh"]
 ServerSide = Literal["", "AES256", "aws:kms"]
 
 
@@ -30,6 +31,7 @@ class Ssh:
     jump: str | None = None
     sudo: Sudo = "auto"
     connect_timeout: float = 10.0
+    transport: Transport = "auto"
 
 
 @dataclass(frozen=True)
@@ -311,6 +313,9 @@ class Plan:
             del plain["notify"]
         if self.strategy == "swap":
             del plain["strategy"]
+        for place in (*plain["nodes"], *plain["workers"]):
+            if place["ssh"]["transport"] == "auto":
+                del place["ssh"]["transport"]
         if (recovery := plain["snapshot"]["recovery"]) and not recovery["member_dir"]:
             del recovery["member_dir"]
         if (base := plain["snapshot"]["base"]) and not base["warnings"]:

@@ -14,12 +14,13 @@ class Cause(StrEnum):
     SSH_UNAVAILABLE = "ssh-unavailable"
     """The host answers, but its sshd does not, or is too busy."""
     JUMP_HOST = "jump-host-unreachable"
+    PROXY = "proxy-command-failed"
     NAME_UNKNOWN = "host-name-unknown"
     KEY_UNKNOWN = "host-key-unknown"
     KEY_CHANGED = "host-key-changed"
     KEY_REVOKED = "host-key-revoked"
     KEY_CERTIFIED = "host-key-certified"
-    """known_hosts trusts the host through a certificate authority, which runbook cannot check."""
+    """known_hosts trusts the host through a certificate authority, which only ``ssh`` can check."""
     LOGIN_REFUSED = "login-refused"
     SUDO_REFUSED = "sudo-refused"
     SETTINGS = "ssh-settings-unusable"
@@ -42,6 +43,10 @@ MEANINGS: Mapping[Cause, tuple[str, str]] = {
         "On the host's console, start sshd or read its log.",
     ),
     Cause.JUMP_HOST: ("The jump host does not answer, or cannot reach the host.", "Check the jump host first."),
+    Cause.PROXY: (
+        "The `ProxyCommand` in your SSH configuration did not connect to the host.",
+        "Read the proxy's own words in the message. Log in to it again if your login has expired.",
+    ),
     Cause.NAME_UNKNOWN: ("The host's name cannot be resolved.", "Correct the name in the plan, or check DNS."),
     Cause.KEY_UNKNOWN: (
         "known_hosts has no key for this host.",
@@ -53,8 +58,8 @@ MEANINGS: Mapping[Cause, tuple[str, str]] = {
     ),
     Cause.KEY_REVOKED: ("known_hosts marks the host's key as revoked.", "Do not connect."),
     Cause.KEY_CERTIFIED: (
-        "known_hosts trusts the host only through a certificate authority, which runbook cannot check.",
-        "Add the host's own key to known_hosts, as the message shows.",
+        "known_hosts trusts the host only through a certificate authority, which only the system's `ssh` can check.",
+        "Install OpenSSH's client and leave `spec.ssh.transport` at `auto`, or add the host's own key to known_hosts.",
     ),
     Cause.LOGIN_REFUSED: ("The host refuses the login.", "Check `spec.ssh.user` and `spec.ssh.identityFile`."),
     Cause.SUDO_REFUSED: ("The user may not run commands as root.", "Allow sudo without a password, or log in as root."),

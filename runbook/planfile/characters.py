@@ -42,5 +42,7 @@ def word(good: str, longest: int, first: str = "A-Za-z0-9") -> Check:
 
 USER = word(r"A-Za-z0-9._\-", 64, "A-Za-z0-9_")
 """A user or group, by name or number."""
+LOGIN = word(r"A-Za-z0-9._@+:\-", 128, "A-Za-z0-9_")
+"""A login name. Directory services and SSH gateways have names such as ann@example.org and ann:cp1."""
 MEMBER = word(r"A-Za-z0-9._\-", 253)
 """The name of an etcd member, without the separators of ``--initial-cluster``: , and =."""

@@ -15,7 +15,7 @@ from runbook.base import age_keys
 from runbook.base.redaction.typed import holds_identity
 from runbook.model.cron import cron
 from runbook.model.durations import parse_age, parse_duration
-from runbook.planfile.characters import MEMBER, USER, Check, strange, word
+from runbook.planfile.characters import LOGIN, MEMBER, USER, Check, strange, word
 from runbook.planfile.locations import (
     endpoint_url,
     etcd_url,
@@ -259,7 +259,7 @@ FORMATS: dict[str, Format] = {
     "member-or-place": Format("local, all, or a node's name", MEMBER),
     "host": Format("a host name or an IP address", host),
     "etcd-url": Format("https://HOST:PORT or http://HOST:PORT, without a path", etcd_url),
-    "user": Format(f"{_NAME}, at most 64 characters", USER),
+    "user": Format("letters, digits and . _ - @ + :, at most 128 characters", LOGIN),
     "jump": Format("[user@]host[:port]", jump),
     "owner": Format("keep, or user:group by name or ID", owner),
     "program": Format("the name of a program on PATH (letters, digits, . _ + -), or an absolute path", program),

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from runbook.hosts import ssh_master
 from runbook.hosts.fleet import Fleet, connect
 from runbook.lab import Lab
 from runbook.lab.guest import kernel
@@ -43,13 +44,14 @@ class Witness:
 class Bench:
     """A lab and connections to it. The test's thread, and with it every connection, is in the operator's network."""
 
-    def __init__(self, lab: Lab) -> None:
-        self.lab = lab
+    def __init__(self, lab: Lab, transport: str = "auto") -> None:
+        self.lab, self.transport = lab, transport
         self.fleets: list[Fleet] = []
         self.number = 0
 
     def target(self, name: str = "m1", host: str = "", **ssh: Any) -> Target:
         how = {"identity_file": self.lab.identity, "known_hosts_file": self.lab.known_hosts, "connect_timeout": 5.0}
+        how["transport"] = self.transport
         node = Node(name, host or self.lab.host(name).ip, ("https://10.0.1.10:2380",), (), ssh=Ssh(**{**how, **ssh}))
         return Target(Plan("prod", Snapshot("x", Path("x")), (node,)), Binding(run=RUN), node)
 
@@ -100,6 +102,7 @@ class Bench:
         for fleet in self.fleets:
             fleet.close()
         self.fleets.clear()
+        ssh_master.end_all()
         for node in self.lab.nodes:
             self.lab.plug(node.name)
             self.cut(node.name)
@@ -177,9 +180,9 @@ def quiet_lab() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def bench(quiet_lab: Lab) -> Iterator[Bench]:
-    """The lab, clean, with this test's thread in the operator's network."""
-    made = Bench(quiet_lab)
+def bench(quiet_lab: Lab, request: pytest.FixtureRequest) -> Iterator[Bench]:
+    """The lab, clean, with this test's thread in the operator's network. A module may set ``TRANSPORT``."""
+    made = Bench(quiet_lab, getattr(request.module, "TRANSPORT", "auto"))
     made.reset()
     with operator(quiet_lab):
         try:

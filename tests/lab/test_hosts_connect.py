@@ -116,7 +116,7 @@ def test_the_type_that_the_file_holds_is_asked_for(bench: Bench, hosts_file: Pat
 
 
 def test_a_host_with_a_certificate_is_trusted_after_one_command(bench: Bench, hosts_file: Path, tmp_path: Path) -> None:
-    """Its key is nowhere but in the certificate; the message has the command that fetches it, checked by ssh."""
+    """Its key is nowhere but in the certificate. For Fabric alone, the message has a command that fetches it."""
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(tmp_path / "ca")], check=True)
     (tmp_path / "host.pub").write_text(bench.sh("cat /etc/ssh/ssh_host_ed25519_key.pub"))
     sign = ["ssh-keygen", "-q", "-s", "ca", "-I", "m1", "-h", "-n", "10.0.1.10", "-V", "-1d:+1d", "host.pub"]
@@ -125,13 +125,15 @@ def test_a_host_with_a_certificate_is_trusted_after_one_command(bench: Bench, ho
     bench.lab.exec("m1", ["tee", "/root/host-cert.pub"], input=cert, check=True)
     bench.sshd(2222, "HostKey /etc/ssh/ssh_host_ed25519_key", "HostCertificate /root/host-cert.pub")
     hosts_file.write_text(f"@cert-authority [10.0.1.*]:2222 {(tmp_path / 'ca.pub').read_text()}")
-    answer = only(bench.connect(known_hosts_file=hosts_file, port=2222).ask({"m1": [ID]}))
+    assert only(bench.connect(known_hosts_file=hosts_file, port=2222).ask({"m1": [ID]})).out == "root\n"
+    fabric = {"known_hosts_file": hosts_file, "port": 2222, "transport": "fabric"}
+    answer = only(bench.connect(**fabric).ask({"m1": [ID]}))
     assert answer.unknown
     assert "@cert-authority" in answer.err
     assert "ssh-keyscan" not in answer.err, "what that says is nobody's word"
     command = answer.err[answer.err.index("ssh -o") :]
     subprocess.run(["sh", "-c", command], check=True, stdin=subprocess.DEVNULL, timeout=patient(20))
-    assert only(bench.connect(known_hosts_file=hosts_file, port=2222).ask({"m1": [ID]})).out == "root\n"
+    assert only(bench.connect(**fabric).ask({"m1": [ID]})).out == "root\n"
 
 
 # --- logins and sudo ------------------------------------------------------------------------------------------------
@@ -301,7 +303,7 @@ def test_a_fabric_file_changes_nothing_and_a_broken_ssh_config_is_named(
     answer = only(bench.connect().ask({"m1": [ID]}))
     assert answer.unknown
     assert cause(answer) is Cause.SETTINGS
-    assert "~/.ssh/config" in answer.err
+    assert f"{tmp_path}/.ssh/config" in answer.err
 
 
 def test_nobody_answers_nobody_listens_no_such_name(bench: Bench) -> None:

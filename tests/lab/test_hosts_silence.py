@@ -13,7 +13,8 @@ import pytest
 
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
-from runbook.hosts.login import _tcp
+from runbook.hosts.fabric_login import tcp
+from runbook.hosts.route import route
 from runbook.hosts.traffic import SILENT, silence, watched
 from tests.patience import patient
 
@@ -54,8 +55,7 @@ def test_a_pulled_cable_shows_within_three_seconds() -> None:
     address = Address("m3", THEIRS)
     link = Link(address)
     with host():
-        connection = type("Connection", (), {"host": THEIRS, "port": 22})
-        link._sockets = [_tcp(connection, address, time.monotonic() + 10)]
+        link._sockets = [tcp(route(address)[0], time.monotonic() + 10)]
         with watched("m3", link), link._sockets[0]:
             until = time.monotonic() + 7
             while time.monotonic() < until:

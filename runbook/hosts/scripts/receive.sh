@@ -1,7 +1,7 @@
 # Receives a file, or copies one on this host, and puts it in place once its SHA-256 is verified.
 # shellcheck disable=SC2015 # without a complete record, there must be none
 # shellcheck disable=SC2016 # `feed` is a script for another shell
-# shellcheck disable=SC2154 # remote_script sets `wait`, prelude.sh sets `nonce`
+# shellcheck disable=SC2154 # remote_script sets `wait` and `counted`, prelude.sh sets `nonce`
 
 key=$1 intent=$2 dest=$3 size=$4 sha=$5 mode=$6 from=$7 limit=$8 stall=$9
 shift 9
@@ -23,22 +23,23 @@ finish() {
   report
 }
 # Writes standard input to the part file. A sender that is cut off leaves this side waiting for hours, so a watcher in
-# the background ends cat (whose pid is $$) when the file stops growing. A pipe holds 64 KiB, so that sshd and cat wait
+# the background ends the reader (pid $$) when the file stops growing. A pipe holds 64 KiB, so that sshd and cat wait
 # for each other at every packet; one of 1 MiB (1031 is F_SETPIPE_SZ) took a seventh off the time of a large file.
 feed='
-part=$1 stall=$2
-[ "$3" -lt 33554432 ] || {
+part=$1 stall=$2 size=$3
+shift 3
+[ "$size" -lt 33554432 ] || {
   perl -e "fcntl(STDIN, 1031, 1 << 20) or exit 1" || python3 -c "import fcntl; fcntl.fcntl(0, 1031, 1 << 20)"
 } >/dev/null 2>&1
 (
   old=none
   while sleep "$stall"; do
-    now=$(stat -c %s "$part") && read -r name <"/proc/$$/comm" && [ "$name" = cat ] || exit
+    now=$(stat -c %s "$part") && read -r name <"/proc/$$/comm" && [ "$name" = "$1" ] || exit
     [ "$now" != "$old" ] || { kill $$; exit; }
     old=$now
   done
 ) </dev/null >/dev/null 2>&1 9>&- &
-exec cat >"$part"'
+exec "$@" >"$part"'
 [ ! -e "$f.rc" ] || report
 if ! await_flock "$wait"; then
   [ -e "$f.intent" ] || busy
@@ -62,12 +63,18 @@ if [ -f "$dest" ] && [ ! -L "$dest" ] && [ "$(stat -c %s "$dest")" = "$size" ]; 
   fi
 fi
 if [ -n "$from" ]; then
-  /bin/sh -c "$feed" sh "$part" "$stall" 0 <"$from"
+  /bin/sh -c "$feed" sh "$part" "$stall" 0 cat <"$from"
 elif [ $# -gt 0 ]; then
   printf '%s' "$1" >"$part"
+elif [ -n "$counted" ]; then
+  # The data comes where the shell reads its next script. Unless every byte is read here, the shell must exit.
+  trap '[ "$got" = "$size" ] || exit 1' EXIT
+  got=
+  frame go 0
+  /bin/sh -c "$feed" sh "$part" "$stall" "$size" head -c "$size"
 else
   frame go 0
-  /bin/sh -c "$feed" sh "$part" "$stall" "$size"
+  /bin/sh -c "$feed" sh "$part" "$stall" "$size" cat
 fi
 fed=$?
 # Hash from the page cache while the disk is written. Hashing the incoming data through tee took four times as long.

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from runbook.base.errors import closing
 from runbook.guidance import explanation, run_commands
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.fleet import connect
-from runbook.model.plan import Ssh
+from runbook.model.login_options import LoginOptions
 from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.restore.adopt import takeover
@@ -23,27 +21,14 @@ if TYPE_CHECKING:
     from runbook.restore.adopt.takeover import Adopted
 
 
-def adopt(
-    hosts: Sequence[str],
-    identity_file: Path | None,
-    known_hosts_file: Path | None,
-    jump: str,
-    workspace: str,
-    wanted: str,
-) -> tuple[dict[str, Any], str]:
+def adopt(hosts: Sequence[str], login: LoginOptions, workspace: str, wanted: str) -> tuple[dict[str, Any], str]:
     """Take over a run on this machine. Return the result as a document and as text."""
-    files = {"identityFile": identity_file, "knownHostsFile": known_hosts_file}
-    given = {key: str(path.expanduser().absolute()) for key, path in files.items() if path}
-    given |= {"jump": jump} if jump else {}
-    ssh = Ssh(identity_file=identity_file, jump=jump or None)
-    if known_hosts_file:
-        ssh = replace(ssh, known_hosts_file=known_hosts_file)
 
     def connected(there: Sequence[Target], claim: Claim) -> RunHosts:
         enter_lab(there[0].plan)
         return connect(there, claim)
 
-    done = takeover.take_over(AdoptRequest(tuple(hosts), given, workspace, wanted), ssh, connected)
+    done = takeover.take_over(AdoptRequest(tuple(hosts), login.in_plan(), workspace, wanted), login.ssh(), connected)
     document = status.document(done.run.lines(), done.past)
     document |= {"from": done.choice.source, "differs": list(done.choice.differs)}
     document |= {"informed": list(done.informed), "not_informed": dict(done.silent)}

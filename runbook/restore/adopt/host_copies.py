@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from runbook.base.errors import Halted, NextStep, UsageError, command
 from runbook.base.shell import load
 from runbook.hosts.small_files import TIME, Wanted, bad, decoded, files, number
+from runbook.model.login_options import as_options
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK, Hosts
@@ -47,9 +48,7 @@ class AdoptRequest:
         """Return the same command for this run."""
         workspace = workspace or self.workspace
         options = {
-            "--identity-file": self.given.get("identityFile", ""),
-            "--known-hosts-file": self.given.get("knownHostsFile", ""),
-            "--jump": self.given.get("jump", ""),
+            **as_options(self.given),
             "--workspace": workspace if workspace != Paths().workspace else "",
             "--run": run,
         }

@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import IO, Any, TypeVar
 
 from runbook.base.text import duration, so_far
+from runbook.hosts import ssh_master
 from runbook.hosts.address import Address
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import WRITTEN, Changed, Content, NotWhole, touched
@@ -196,7 +197,7 @@ def _process(module: str, order: Mapping[str, Any], seconds: float = LONGEST, pr
         timeout=seconds,
         check=False,
         pass_fds=() if progress is None else (progress,),
-        env={**os.environ, "PYTHONPATH": paths},
+        env={**(ssh_master.environment() if "address" in order else os.environ), "PYTHONPATH": paths},
     )
     said = done.stderr.strip().rpartition("\n")[2][:500]
     kind = {DAMAGED: NotBolt, WRITTEN_TO: Changed, NOT_WHOLE: NotWhole}.get(done.returncode)

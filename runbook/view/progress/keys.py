@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable, Iterator
 
 from runbook.base import process
+from runbook.base.terminal import ASKING
 
 LOOK = 0.2
 """Seconds between two looks at the terminal's settings. A shell may change them when it suspends this program."""
@@ -50,11 +51,11 @@ class Keys:
     def _read(self) -> None:
         with _unstoppable(), contextlib.suppress(OSError, termios.error):
             while not self._over.is_set():
-                if not self._ours():
+                if ASKING.is_set() or not self._ours():
                     self._over.wait(LOOK)
                     continue
                 self._quiet()
-                if select.select([self._terminal], [], [], LOOK)[0] and self._ours():
+                if select.select([self._terminal], [], [], LOOK)[0] and self._ours() and not ASKING.is_set():
                     typed = os.read(self._terminal, 64)
                     if not typed:  # the terminal is gone
                         return

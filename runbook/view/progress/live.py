@@ -17,6 +17,7 @@ from rich.text import Text
 
 from runbook.base.clock import SteadyTime, between
 from runbook.base.layout import Screen
+from runbook.base.terminal import ASKING
 from runbook.base.text import duration, printable, utc, visible
 from runbook.view.progress.activity import activity, if_interrupted, phase
 from runbook.view.progress.keys import Keys
@@ -140,7 +141,8 @@ class Live:
 
     def _refresh(self) -> None:
         while not self._over.wait(1 / PER_SECOND):
-            self.redraw()
+            if not ASKING.is_set():
+                self.redraw()
 
     def view(self) -> RenderableType:
         """Return the current view. Never raises."""

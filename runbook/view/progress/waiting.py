@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import TextIO
 
 from runbook.base.layout import Screen
-from runbook.base.terminal import is_terminal
+from runbook.base.terminal import ASKING, is_terminal
 from runbook.base.text import printable
 from runbook.snapshots.format.reader import coming
 
@@ -65,7 +65,9 @@ def _tell(stream: TextIO, over: threading.Event, says: Callable[[], str]) -> Non
             return
         while True:
             text = printable(says())
-            if drawn:
+            if ASKING.is_set():
+                pass
+            elif drawn:
                 stream.write(f"{CLEAR}{Screen.current().cut(text)}")  # a second row could not be cleared
             elif text and time.monotonic() - spoke >= EVERY:
                 spoke = time.monotonic()

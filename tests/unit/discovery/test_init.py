@@ -138,6 +138,21 @@ def test_the_usual_known_hosts_need_not_be_named(desk: Desk) -> None:
     assert {n.ssh.known_hosts_file for n in plan.nodes} == {Path("~/.ssh/known_hosts").expanduser()}
 
 
+def test_the_configured_login_and_the_options_are_written_into_the_plan(
+    desk: Desk, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOME", str(desk.home))
+    (desk.home / ".ssh").mkdir()
+    (desk.home / ".ssh/config").write_text("Host 10.0.1.12\n User ann@example.org\n Port 2222\nHost *\n User ops\n")
+    hosts = [word.removeprefix("root@") for word in ALL]
+    done = desk.init(*hosts, "--snapshot", "etcd.db", "--connect-timeout", "1m", "--ssh-transport", "openssh")
+    plan, _ = planfile.read(done.stdout.encode(), Path("plan.yaml"))
+    assert [(n.ssh.user, n.ssh.port) for n in plan.nodes] == [("ops", 22), ("ops", 22), ("ann@example.org", 2222)]
+    assert {(n.ssh.connect_timeout, n.ssh.transport) for n in plan.nodes} == {(60, "openssh")}
+    assert [t.node.ssh.user for t in desk.asked] == [n.ssh.user for n in plan.nodes]
+    assert "--connect-timeout" in desk.init(*ALL, "--connect-timeout", "60", code=2).stderr
+
+
 def test_the_plan_goes_to_a_file_once(desk: Desk) -> None:
     done = desk.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml")
     assert planfile.load(desk.out).name == "kubernetes"

@@ -118,7 +118,7 @@ def test_what_failed_ahead_some_time_ago_is_tried_once_more(monkeypatch: pytest.
     while not (link._begun and link._begun.done()):
         time.sleep(0.01)
     with pytest.raises(Unreachable, match="attempt 2" if again is Again.LATER else "attempt 1"):
-        link.channel()
+        link.start("true")
 
 
 def test_a_link_that_is_cut_while_it_is_dialed_is_not_left_open(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -156,5 +156,5 @@ def test_a_connection_that_is_reset_while_it_is_made_is_made_again(monkeypatch: 
 
     monkeypatch.setattr(socket, "create_connection", connect)
     with pytest.raises(Unreachable, match="Connection refused"):
-        Link(Address("m1", "127.0.0.1", known_hosts_file="/dev/null")).channel()
+        Link(Address("m1", "127.0.0.1", known_hosts_file="/dev/null")).start("true")
     assert len(attempts) == 3

@@ -22,7 +22,7 @@ OTHER = base64.b64encode(b"another key").decode()
 def keys(tmp_path: Path, text: str, host: str = "m1", port: int = 22) -> list[str]:
     file = tmp_path / "known_hosts"
     file.write_text(text)
-    found = known_keys(file, host, port)
+    found = known_keys([file], host, port)
     return [base64.b64encode(blob).decode() for _, blob in found.keys if found.accepts(blob)]
 
 
@@ -53,7 +53,7 @@ def test_lines(tmp_path: Path, line: str, host: str, port: int, expected: list[s
 )
 def test_a_certificate_authority_is_noticed(tmp_path: Path, patterns: str, certified: bool) -> None:
     (tmp_path / "known_hosts").write_text(f"@cert-authority {patterns} ssh-ed25519 {ED}\n")
-    found = known_keys(tmp_path / "known_hosts", "m1", 22)
+    found = known_keys([tmp_path / "known_hosts"], "m1", 22)
     assert (found.certified, found.keys) == (certified, ())
 
 
@@ -66,7 +66,7 @@ def test_hashed_entries_and_fingerprints_agree_with_openssh(tmp_path: Path) -> N
     subprocess.run(["ssh-keygen", "-q", "-H", "-f", str(file)], check=True, capture_output=True)
     assert "cp1" not in file.read_text()
     for host, port, count in (("cp1.internal", 22, 1), ("cp1.internal", 2222, 1), ("cp2.internal", 22, 0)):
-        assert len(known_keys(file, host, port).keys) == count
+        assert len(known_keys([file], host, port).keys) == count
     said = subprocess.run(["ssh-keygen", "-lf", str(tmp_path / "k.pub")], capture_output=True, text=True, check=True)
     assert fingerprint(base64.b64decode(blob)) == said.stdout.split()[1]
 
@@ -74,7 +74,7 @@ def test_hashed_entries_and_fingerprints_agree_with_openssh(tmp_path: Path) -> N
 def test_the_algorithms_to_ask_for_are_those_that_can_be_compared(tmp_path: Path) -> None:
     file = tmp_path / "known_hosts"
     file.write_text(f"m1 ssh-rsa {RSA}\nm1 ecdsa-sha2-nistp256 {ED}\n")
-    assert known_keys(file, "m1", 22).algorithms == ("rsa-sha2-512", "rsa-sha2-256", "ecdsa-sha2-nistp256")
+    assert known_keys([file], "m1", 22).algorithms == ("rsa-sha2-512", "rsa-sha2-256", "ecdsa-sha2-nistp256")
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,9 @@ from pathlib import Path
 import pytest
 
 from runbook.hosts.address import Address
-from runbook.hosts.login import Unreachable, open_hop
+from runbook.hosts.fabric_login import open_hop
+from runbook.hosts.login import Unreachable
+from runbook.hosts.route import route
 from runbook.model.plan import Node, Plan, Snapshot
 from runbook.model.step import Binding, Target
 from tests.support.golden_errors import raises_golden
@@ -49,7 +51,7 @@ def test_a_name_that_nobody_knows_is_checked_where_it_was_written(
 ) -> None:
     address = replace(Address.of(target(snapshot)), known_hosts_file=str(nameless), jump=hop)
     with raises_golden(Unreachable) as caught:
-        open_hop(address.hop(hop) if hop else address, None, time.monotonic() + 1, lambda _: None)
+        open_hop(route(address)[0], None, time.monotonic() + 1, lambda _: None)
     assert check in str(caught.value)
 
 

@@ -1,4 +1,4 @@
-"""``Include`` in the ssh configuration: what applies to a host is what OpenSSH itself says."""
+"""The SSH configuration: what applies to a host is what OpenSSH itself says, also on a machine without it."""
 
 from __future__ import annotations
 
@@ -8,9 +8,14 @@ from pathlib import Path
 
 import pytest
 
+from runbook.hosts import settings
 from runbook.hosts import ssh_config as sshconfig
 from runbook.hosts.address import Address
-from runbook.hosts.login import Unreachable, jumps, ssh_config
+from runbook.hosts.connecting import missing_files
+from runbook.hosts.host_argument import targets_of
+from runbook.hosts.login import Unreachable
+from runbook.hosts.route import route
+from runbook.model.plan import Node, Plan, Snapshot, Ssh
 from tests.support.golden_errors import raises_golden
 
 KEYS = ("hostname", "port", "user", "proxyjump")
@@ -57,6 +62,8 @@ CASES: dict[str, dict[str, str]] = {
         ONE: "User one\n",
         TWO: "Port 2222\n",
     },
+    "comments": {MAIN: "Host m1 # m2\n HostName a#b # rack 4\n Port 2 # moved\n # User x\n"},
+    "final": {MAIN: "Match final all\n Port 3\nHost m1\n User u\n"},
     "none there": {MAIN: "Include HOME/nothing/*.conf HOME/nothing\nHost m1\n User there\n"},
 }
 
@@ -68,7 +75,7 @@ def test_what_applies_is_what_openssh_says(home: Path, files: dict[str, str], ho
     write(home, files)
     said = subprocess.run(["ssh", "-G", "-F", str(home / MAIN), host], capture_output=True, text=True, check=True)
     theirs = dict(line.split(" ", 1) for line in said.stdout.splitlines() if " " in line)
-    ours = ssh_config(Address("m", host))[1]
+    ours = {key: values[0] for key, values in sshconfig.values(host, {}).items()}
     usual = {"hostname": host, "port": "22", "user": theirs["user"] if "user" not in ours else None}
     assert {key: ours.get(key, usual.get(key)) for key in KEYS} == {key: theirs.get(key) for key in KEYS}
 
@@ -77,15 +84,69 @@ def test_paths_begin_at_the_folder_of_the_configuration(home: Path) -> None:
     write(home, {MAIN: "Include conf.d/*.conf\nInclude ~/.ssh/x-%h\n", ONE: "Host m1\n  ProxyJump a,b\n"})
     write(home, {".ssh/x-m1": "Port 2222\n", "etc/ssh/ssh_config": "Include ssh_config.d/*.conf\n"})
     write(home, {"etc/ssh/ssh_config.d/10.conf": "Port 1\nUser ops\n"})
-    address = Address("m1", "m1", jump=None)
-    assert jumps(address) == ["a", "b"]
-    found = ssh_config(address)[1]
-    assert (found["port"], found["user"]) == ("2222", "ops")
+    found = sshconfig.values("m1", {})
+    assert (found["proxyjump"], found["port"], found["user"]) == (["a,b"], ["2222"], ["ops"])
 
 
-@pytest.mark.parametrize("text", ["Include config\n", "Include x-%C\n", 'Include "x\n'], ids=["loop", "token", "quote"])
-def test_what_cannot_be_followed_is_told(home: Path, text: str) -> None:
-    write(home, {MAIN: text})
+@pytest.mark.parametrize(
+    "text",
+    ["Include conf.d/1.conf\n", "Include x-%C\n", 'Include "x\n', "Match nonsense\n", "Port twenty\n"],
+    ids=["loop", "token", "quote", "match", "port"],
+)
+def test_what_cannot_be_followed_is_told(home: Path, monkeypatch: pytest.MonkeyPatch, text: str) -> None:
+    monkeypatch.setenv("PATH", str(home))
+    write(home, {MAIN: "Include conf.d/1.conf\n", ONE: text})
     with raises_golden(Unreachable) as caught:
-        ssh_config(Address("m1", "m1"))
-    assert "~/.ssh/config" in str(caught.value)
+        settings.look_up(Address("m1", "m1"))
+    assert str(home / ONE) in str(caught.value)
+
+
+def test_a_configuration_that_only_ssh_refuses_is_read_without_it(home: Path) -> None:
+    write(home, {MAIN: "NoSuchKeyword yes\nHostName 10.0.1.10\n"})
+    found = settings.look_up(Address("m1", "m1"))
+    assert (found.host, found.ssh) == ("10.0.1.10", ())
+    assert "nosuchkeyword" in found.without_ssh
+
+
+@pytest.mark.parametrize("with_ssh", [True, False])
+@pytest.mark.parametrize(
+    ("config", "word", "user", "limit"),
+    [
+        ("", "cp1", "root", 10),
+        ("Host other\n User ops\n", "cp1", "root", 10),
+        ("Host cp1\n User ops\n ConnectTimeout 45\n", "cp1", "ops", 45),
+        ("Host cp1\n User ops\n ConnectTimeout 1\n", "ann@cp1", "ann", 10),
+    ],
+)
+def test_a_bare_host_takes_a_user_that_is_set_else_root(
+    home: Path, monkeypatch: pytest.MonkeyPatch, config: str, word: str, user: str, limit: int, *, with_ssh: bool
+) -> None:
+    write(home, {MAIN: config})
+    if not with_ssh:
+        monkeypatch.setenv("PATH", str(home))
+    ssh = targets_of([word], Ssh())[0].node.ssh
+    assert (ssh.user, ssh.connect_timeout) == (user, limit)
+
+
+@pytest.mark.parametrize("is_set", [True, False])
+def test_the_local_name_counts_only_if_a_line_sets_it(home: Path, *, is_set: bool) -> None:
+    write(home, {MAIN: f"Host cp1\n User {settings.local_user()}\n" if is_set else ""})
+    address = Address("m1", "cp1", user=None)
+    assert settings.explicit_user(address, settings.look_up(address)) == (settings.local_user() if is_set else "")
+
+
+def test_a_plan_without_user_and_port_means_root_and_22(home: Path) -> None:
+    write(home, {MAIN: "Host cp1\n ProxyJump a,b\nHost *\n User ops\n Port 2222\nHost a\n ProxyJump c:7\n"})
+    hops = route(Address.to("m1", "cp1", Ssh()))
+    way = [(hop.settings.user, hop.settings.host, hop.settings.port) for hop in hops]
+    assert way == [("ops", "c", 7), ("ops", "a", 2222), ("ops", "b", 2222), ("root", "cp1", 22)]
+
+
+def test_the_default_known_hosts_file_may_be_missing_if_another_one_counts(home: Path) -> None:
+    def missing(ssh: Ssh) -> int:
+        return len(missing_files(Plan("p", Snapshot("x", Path("x")), (Node("m1", "cp1", (), (), ssh=ssh),))))
+
+    write(home, {MAIN: "GlobalKnownHostsFile HOME/site\n"})
+    assert missing(Ssh()) == 1
+    (home / "site").touch()
+    assert (missing(Ssh()), missing(Ssh(known_hosts_file=home / "own"))) == (0, 1)

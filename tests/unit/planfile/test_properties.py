@@ -335,7 +335,7 @@ SAFE = {
     "host": r"[A-Za-z0-9._:][A-Za-z0-9._:-]*",
     "member-name": r"[A-Za-z0-9][A-Za-z0-9._-]*",
     "token": r"[A-Za-z0-9$][A-Za-z0-9._$-]*",
-    "user": r"[A-Za-z0-9_][A-Za-z0-9._-]*",
+    "user": r"[A-Za-z0-9_][A-Za-z0-9._@+:-]*",
     "jump": r"([A-Za-z0-9_\[:.][A-Za-z0-9_.@:\[\]-]*)?",
     "owner": r"[A-Za-z0-9_][A-Za-z0-9_.:-]*",
     "program": r"[A-Za-z0-9/][A-Za-z0-9./_+@:=,%-]*",

@@ -11,7 +11,6 @@ import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from unittest.mock import Mock
 
 import click.testing
 import pytest
@@ -19,9 +18,10 @@ from click.testing import CliRunner
 
 from runbook.base.errors import Halted, UsageError
 from runbook.cli.main import cli
-from runbook.hosts import host_argument, login, remote_script, small_files
+from runbook.hosts import host_argument, host_keys, remote_script, small_files
 from runbook.hosts.address import Address
-from runbook.hosts.known_hosts import KnownKeys
+from runbook.hosts.route import Hop
+from runbook.hosts.settings import Settings
 from runbook.model.plan import Ssh
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK, Claim, Copy
@@ -234,11 +234,10 @@ def test_which_run() -> None:
 
 def test_a_host_that_answers_and_lets_nobody_in_is_not_called_silent() -> None:
     """What can be mended on this machine is said, each command on a line of its own."""
-    known = KnownKeys(Path("/k"), "10.0.1.10", (), frozenset())
     address = Address.to("10.0.1.10", "10.0.1.10", Ssh(known_hosts_file=Path("/k")))
-    key = Mock(asbytes=lambda: b"x", get_name=lambda: "ssh-ed25519")
+    hop = Hop(address, Settings("10.0.1.10", {}, frozenset(), Path("/")))
     with raises_golden(Halted) as caught:
-        run_of({"m1": login._bad_key(Mock(host="10.0.1.10", port=22), address, known, key)}, RUN, "root@10.0.1.10")
+        run_of({"m1": host_keys.bad_key(hop, "ssh-ed25519", b"x")}, RUN, "root@10.0.1.10")
     again = "runbook adopt --host root@10.0.1.10"
     assert [command.partition("   # ")[0] for command in caught.value.next] == [
         "ssh-keyscan -p 22 10.0.1.10 | ssh-keygen -lf -",

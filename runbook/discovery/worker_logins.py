@@ -1,0 +1,59 @@
+"""How to log in to the workers that the cluster names, according to the SSH configuration."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from runbook.hosts.address import Address
+from runbook.hosts.host_argument import as_configured
+from runbook.hosts.known_hosts import known_keys
+from runbook.hosts.login import Unreachable
+from runbook.hosts.route import Hop
+from runbook.hosts.settings import look_up
+from runbook.model.plan import Ssh, Worker
+
+if TYPE_CHECKING:
+    from runbook.discovery.draft import StoredNodes
+    from runbook.discovery.observations import Seen
+
+MOST = 100
+"""Workers for which ``ssh`` is asked. Each question starts a process, and a cluster can have thousands."""
+
+
+def known(seen: Sequence[Seen], stored: StoredNodes) -> dict[str, bool]:
+    """Return which names and addresses of the workers SSH knows. A name with a ``HostName`` hides the address."""
+    lists = (*(s.nodes for s in seen), *stored.found.values())
+    workers = dict.fromkeys((n.name, n.internal) for nodes in lists for n in nodes if not n.control_plane)
+    first = _hop(seen[0].place.host, seen[0].place.ssh) if seen and workers else None
+    if first is None:
+        return {}
+    ssh, found = seen[0].place.ssh, {}
+    for number, (name, internal) in enumerate(workers):
+        hops = {place: _hop(place, ssh) if number < MOST else None for place in (name, internal) if place}
+        for place, hop in hops.items():
+            keys = hop.known if hop else known_keys(first.known_hosts, place, ssh.port)
+            found[place] = bool(keys.keys or keys.certified)
+        if internal and found[name] and (hop := hops[name]) and hop.settings.host != name.lower():
+            found[internal] = False
+    return found
+
+
+def configured(workers: Sequence[Worker], seen: Sequence[Seen], typed: Sequence[str]) -> list[Worker]:
+    """Give the workers their own configured user and port. They have the control planes' otherwise."""
+    named, keep_user = {s.place.host for s in seen}, any("@" in word for word in typed)
+
+    def own(worker: Worker) -> Worker:
+        ssh = as_configured(worker.host, replace(worker.ssh, port=0), keep_user=keep_user)
+        return replace(worker, ssh=replace(ssh, port=worker.ssh.port) if ssh.port == 22 else ssh)
+
+    return [own(w) if number < MOST and w.host not in named else w for number, w in enumerate(workers)]
+
+
+def _hop(host: str, ssh: Ssh) -> Hop | None:
+    address = Address.to(host, host, ssh)
+    try:
+        return Hop(address, look_up(address))
+    except Unreachable:
+        return None

@@ -1,0 +1,59 @@
+"""The options with which a command logs in to hosts when there is no plan."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, fields
+from pathlib import Path
+from typing import Any
+
+from runbook.model.durations import format_duration
+from runbook.model.plan import Ssh, Transport
+
+OPTIONS = {
+    "identityFile": "--identity-file",
+    "knownHostsFile": "--known-hosts-file",
+    "jump": "--jump",
+    "connectTimeout": "--connect-timeout",
+    "transport": "--ssh-transport",
+}
+"""The option for each key of ``spec.ssh`` that has one."""
+
+
+@dataclass(frozen=True)
+class LoginOptions:
+    """The values as typed, in the order of :data:`OPTIONS`; None for an option that was not given."""
+
+    identity_file: Path | None = None
+    known_hosts_file: Path | None = None
+    jump: str | None = None
+    connect_timeout: float | None = None
+    transport: Transport | None = None
+
+    @classmethod
+    def of(cls, ssh: Ssh) -> LoginOptions:
+        """Return the options that lead to these settings."""
+        values = {field.name: getattr(ssh, field.name) for field in fields(cls)}
+        return cls(**{name: value for name, value in values.items() if value != getattr(Ssh(), name)})
+
+    def ssh(self) -> Ssh:
+        """Return the settings, with absolute paths."""
+        given: dict[str, Any] = {name: value for name, value in vars(self).items() if value}
+        given |= {name: _absolute(value) for name, value in given.items() if isinstance(value, Path)}
+        return Ssh(**given)
+
+    def in_plan(self) -> dict[str, str]:
+        """Return the given options as keys and values of ``spec.ssh``."""
+        timeout = self.connect_timeout and format_duration(self.connect_timeout)
+        files = (file and _absolute(file) for file in (self.identity_file, self.known_hosts_file))
+        values = (*files, self.jump, timeout, self.transport)
+        return {key: str(value) for key, value in zip(OPTIONS, values, strict=True) if value}
+
+
+def as_options(in_plan: Mapping[str, str]) -> dict[str, str]:
+    """Return keys and values of ``spec.ssh`` by their options; "" for an option that is not needed."""
+    return {option: in_plan.get(key, "") for key, option in OPTIONS.items()}
+
+
+def _absolute(path: Path) -> Path:
+    return path.expanduser().absolute()

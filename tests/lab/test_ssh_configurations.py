@@ -1,0 +1,207 @@
+"""If `ssh HOST` logs in, runbook logs in as the same user: one configuration after the other, against a real sshd."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from dataclasses import dataclass, field
+
+import pytest
+
+from tests.lab import ssh_kit
+from tests.lab.ssh_kit import BASTION, KEY, KNOWN, NODE, Laptop, ask
+
+pytestmark = pytest.mark.lab
+server, laptop = ssh_kit.server, ssh_kit.laptop
+
+
+@dataclass(frozen=True)
+class Case:
+    """``by``: the client that `auto` chooses. ``alone``: it also works on a machine without ssh."""
+
+    config: str
+    by: str = "fabric"
+    alone: bool = True
+    word: str = "ops@cp1"
+    user: str = "ops"
+    files: dict[str, str] = field(default_factory=dict)
+    agent: str = ""
+    variable: str = "SSH_AUTH_SOCK"
+    asked: int = 0
+    master: str = ""
+
+
+def key(name: str, more: str = "") -> str:
+    return f"{NODE} IdentityFile {{keys}}/{name}\n{more}"
+
+
+INNER = "Host cp1\n HostName inner.invalid\n"
+RED_HAT = """\
+Match final all
+ Include {home}/.ssh/policy
+ GSSAPIAuthentication yes
+ ForwardX11Trusted yes
+"""
+POLICY = """\
+Ciphers aes256-gcm@openssh.com,chacha20-poly1305@openssh.com,aes256-ctr
+MACs hmac-sha2-256-etm@openssh.com,hmac-sha2-512
+KexAlgorithms curve25519-sha256,ecdh-sha2-nistp256
+PubkeyAcceptedAlgorithms ssh-ed25519,ssh-ed25519-cert-v01@openssh.com,rsa-sha2-512
+"""
+AUTHORITY = {"known_hosts": "@cert-authority * {hostca}\n"}
+CROWD = "o1 o2 o3 o4 o5 o6"
+SECOND_FACTOR = "Host bastion\n HostName 127.0.0.1\n Port {twice}\n"
+CASES = {
+    "plain": Case(NODE + KEY),
+    "include, hashed hosts, two jumps": Case(
+        "Include conf.d/*\n" + KEY, files={"conf.d/a": NODE + " ProxyJump bastion,bastion\n" + BASTION}
+    ),
+    "agent": Case(NODE, agent="o1 good"),
+    "public key as identity": Case(key("good.pub", " IdentitiesOnly yes\n"), agent="good"),
+    "certificate beside the key": Case(key("beside")),
+    "proxy command": Case(INNER + " ProxyCommand {keys}/relay {node} %h inner.invalid\n" + KEY),
+    "foreign certificate in the agent": Case(NODE, agent="foreign good"),
+    "match final all": Case(NODE + KEY, files={"system": "Match final all\n GSSAPIAuthentication no\n"}),
+    "red hat": Case(NODE + KEY, "ssh", files={"system": RED_HAT, "policy": POLICY}),
+    "user": Case(NODE + KEY, word="cp1"),
+    "comments": Case("Host cp1 # first\n HostName 127.0.0.1 # rack 4\n Port {node} # moved\n" + KEY),
+    "identities only": Case(key("locked", " IdentitiesOnly yes\n"), agent=f"{CROWD} good"),
+    "identity agent": Case(NODE + " IdentityAgent {home}/agent\n", agent="good", variable="UNUSED"),
+    "passphrase": Case(key("locked"), "ssh", alone=False, asked=1),
+    "certificate file": Case(key("certified", " CertificateFile {keys}/issued.pub\n")),
+    "certificate in the agent": Case(NODE, "ssh", agent="beside"),
+    "host authority": Case(NODE + KEY, "ssh", alone=False, files=AUTHORITY),
+    "user known hosts file": Case(
+        NODE + " UserKnownHostsFile {home}/.ssh/prod\n" + KEY, files={"known_hosts": "", "prod": KNOWN}
+    ),
+    "bastion behind a proxy": Case(
+        NODE + " ProxyJump hidden\nHost hidden\n HostName inner.invalid\n ProxyCommand {keys}/relay {node} a a\n" + KEY
+    ),
+    "login in the proxy command": Case(INNER + " IdentityFile {keys}/good\n ProxyCommand {keys}/relay {node} %r ops\n"),
+    "bastion behind a bastion": Case(
+        NODE + " ProxyJump inner\nHost inner\n HostName 127.0.0.1\n Port {single}\n ProxyJump bastion\n" + BASTION + KEY
+    ),
+    "jump as a url": Case(NODE + " ProxyJump ssh://root@127.0.0.1:{bastion}\n" + KEY),
+    "proxy jump none": Case(NODE + " ProxyJump none\nHost *\n ProxyCommand false\n" + KEY, alone=False),
+    "match exec": Case('Match exec "test %n = cp1"\n HostName 127.0.0.1\n Port {node}\n' + KEY, alone=False),
+    "match user": Case(NODE + "Match user ops\n IdentityFile {keys}/good\n"),
+    "negated pattern": Case("Host * !cp1\n Port 1\n" + NODE + KEY),
+    "equals and case": Case('HOST=cp1\n hostname = "127.0.0.1"\n PORT={node}\n' + KEY),
+    "token in the host name": Case("Host 1\n HostName 127.0.0.%h\n Port {node}\n" + KEY, word="ops@1"),
+    "token in the identity": Case(key("for-%r")),
+    "variable in the identity": Case(NODE + " IdentityFile ${{HOME}}/.ssh/id\n"),
+    "blank in the identity": Case(NODE + ' IdentityFile "{keys}/with blank"\n'),
+    "default identity": Case(NODE),
+    "rsa": Case(key("rsa")),
+    "ecdsa after a missing and a wrong key": Case(key("none", " IdentityFile {keys}/o1\n IdentityFile {keys}/ecdsa\n")),
+    "many wrong files, the right key in the agent": Case(
+        NODE + "".join(f" IdentityFile {{keys}}/{name}\n" for name in CROWD.split()), "ssh", alone=False, agent="good"
+    ),
+    "locked key without its public half": Case(
+        key("lonely", " IdentitiesOnly yes\n"), "ssh", alone=False, agent="good"
+    ),
+    "agent in a variable": Case(NODE + " IdentityAgent $TEAM_AGENT\n", agent="good", variable="TEAM_AGENT"),
+    "no agent": Case(key("good", " IdentityAgent none\n"), agent=CROWD),
+    "host key alias": Case(NODE + " HostKeyAlias first\n" + KEY, files={"known_hosts": "first {host}\n"}),
+    "global known hosts file": Case(
+        NODE + " GlobalKnownHostsFile {home}/.ssh/site\n" + KEY, files={"known_hosts": "", "site": KNOWN}
+    ),
+    "two known hosts files": Case(
+        NODE + ' UserKnownHostsFile {home}/none "{home}/.ssh/my hosts"\n' + KEY,
+        files={"known_hosts": "", "my hosts": KNOWN},
+    ),
+    "known without its port": Case(NODE + KEY, "ssh", alone=False, files={"known_hosts": "127.0.0.1 {host}\n"}),
+    "known hosts command": Case(
+        NODE + " KnownHostsCommand /bin/cat {home}/.ssh/site\n" + KEY,
+        "ssh",
+        alone=False,
+        files={"known_hosts": "", "site": KNOWN},
+    ),
+    "authority behind a bastion": Case(
+        NODE + " ProxyJump bastion\n" + BASTION + KEY, "ssh", alone=False, files=AUTHORITY
+    ),
+    "cipher that paramiko lacks": Case(NODE + " Ciphers chacha20-poly1305@openssh.com\n" + KEY, "ssh"),
+    "cipher that paramiko has": Case(NODE + " Ciphers aes256-ctr\n" + KEY),
+    "bind address": Case(NODE + " BindAddress 127.0.0.1\n AddressFamily inet\n" + KEY, "ssh"),
+    "settings for an interactive shell": Case(
+        NODE
+        + " RequestTTY force\n RemoteCommand tmux attach\n ForwardAgent yes\n LocalForward {node} 127.0.0.1:1\n"
+        + " ExitOnForwardFailure yes\n ControlMaster auto\n ControlPath {home}/%C\n ControlPersist 1\n SetEnv TEAM=a\n"
+        + KEY,
+        "ssh",
+    ),
+    "keyword of another system": Case("IgnoreUnknown UseKeychain\n" + NODE + " UseKeychain yes\n" + KEY),
+    "user of a directory service": Case(NODE + " User ann@example.org\n" + KEY, word="cp1", user="ann@example.org"),
+    "password": Case(NODE.replace("node", "password") + KEY, "ssh", alone=False, asked=1),
+    "bastion with a second factor": Case(
+        NODE + " ProxyJump bastion\n" + SECOND_FACTOR + KEY, "ssh", alone=False, asked=1
+    ),
+    "open master": Case(
+        NODE.replace("node", "twice") + " ControlPath {home}/%C\n" + KEY, "ssh", alone=False, master="cp1"
+    ),
+    "open master of the bastion": Case(
+        NODE + " ProxyJump bastion\n" + SECOND_FACTOR + " ControlPath {home}/%C\n" + KEY,
+        "ssh",
+        alone=False,
+        master="bastion",
+    ),
+}
+SAMPLE = (
+    "red hat",
+    "user",
+    "identities only",
+    "passphrase",
+    "authority behind a bastion",
+    "open master of the bastion",
+)
+"""The cases that CI runs."""
+
+
+def prepare(laptop: Laptop, name: str) -> Case:
+    case = CASES[name]
+    for file, text in {"config": case.config, **case.files}.items():
+        laptop.write(file, text)
+    if "hashed" in name:
+        subprocess.run(["ssh-keygen", "-q", "-H", "-f", laptop.home / ".ssh/known_hosts"], check=True)
+    shutil.copy(laptop.server.keys / "good", laptop.home / ".ssh" / ("id_ed25519" if "default" in name else "id"))
+    if case.agent:
+        laptop.agent(case.agent, case.variable)
+    if case.asked:
+        laptop.answers()
+    if case.master:
+        printed = subprocess.run([*laptop.ssh(), "-G", case.master], capture_output=True, text=True, check=True).stdout
+        path = next(line.split()[1] for line in printed.splitlines() if line.startswith("controlpath"))
+        answers = (f"SSH_ASKPASS={laptop.server.keys}/ask", "SSH_ASKPASS_REQUIRE=force")
+        laptop.start("env", *answers, *laptop.ssh(), "-M", "-N", case.master, socket=laptop.home / path)
+    return case
+
+
+@pytest.mark.parametrize("name", [pytest.param(n, marks=() if n in SAMPLE else pytest.mark.long) for n in CASES])
+def test_it_logs_in_as_ssh_does(laptop: Laptop, name: str) -> None:
+    case = prepare(laptop, name)
+    interactive = ("-T", "-o", "RemoteCommand=none", "-o", "ClearAllForwardings=yes", "-o", "ControlMaster=no")
+    theirs = subprocess.run(
+        [*laptop.ssh(), *interactive, case.word, "id -un"],
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        check=False,
+        start_new_session=True,
+    )
+    assert theirs.stdout == f"{case.user}\n", theirs.stderr
+
+    before = laptop.asked()
+    link = laptop.link(case.word)
+    ours = ask(link)
+    assert ours.out == theirs.stdout, ours.err
+    assert ("ssh" if link.uses_ssh else "fabric") == case.by
+    assert laptop.who(case.word).out == theirs.stdout, "a second link"
+    assert laptop.asked() - before == case.asked
+
+    if case.by == "fabric":
+        forced = laptop.who(case.word, transport="openssh")
+        assert forced.out == theirs.stdout, forced.err
+    if case.alone:
+        laptop.without_ssh()
+        alone = laptop.who(case.word)
+        assert alone.out == theirs.stdout, alone.err
