@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from runbook.lab.layout import OPERATOR
+from runbook.lab.handle import OPERATOR
 from tests.lab.conftest import eventually
 from tests.lab.kit import BUMP, Desk
 from tests.lab.test_ssh_configurations import POLICY, RED_HAT
