@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from runbook.model.step import Target
 
 MARKS = {"ok": "✓", "warns": "!", "blocks": "✗", "held": "✗"}
-NOT_ASKED = "?"
+NOT_ASKED, UNUSED = "?", "-"
 _WORST = ("held", "blocks", "warns", "ok")
 _IN_THE_WAY = ("held", "blocks")
 
@@ -80,7 +80,12 @@ def well(findings: Iterable[Finding]) -> list[str]:
     """Return lines for findings that are shown even if all is well."""
     worth = telling()
     seen = [f for f in findings if f.severity == "ok" and f.check in worth]
-    return list(dict.fromkeys(printable(f"{MARKS['ok']} {_on([f.host], f.saw)}") for f in seen))
+    return list(dict.fromkeys(printable(f"{_mark(f)} {_on([f.host], f.saw)}") for f in seen))
+
+
+def _mark(passed: Finding) -> str:
+    """A disk that cannot be used gets no tick. If the restore loses something by it, a warning says so."""
+    return UNUSED if passed.data.get("intact") is False else MARKS["ok"]
 
 
 def telling() -> set[str]:

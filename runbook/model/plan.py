@@ -208,6 +208,8 @@ class Snapshot:
         return replace(self, path=NOWHERE, name="", trouble="", fingerprints=(), account="", warnings=())
 
 
+BY_TRIAGE = "`runbook triage` chose this source after reading the disks."
+"""A comment in the plans that triage writes."""
 NOWHERE = Path("/dev/null/not-fetched")
 """The path of a snapshot that is still in its store. No file can exist there."""
 
@@ -265,6 +267,12 @@ class Plan:
     def moves(self) -> bool:
         """True if the restored data gets a new directory; see ``runbook.model.data_places``."""
         return self.strategy == "new-directory"
+
+    @property
+    def compared_with_disks(self) -> bool:
+        """True if the source was chosen by triage, or is a member's own data. Only advice depends on this."""
+        how = self.snapshot.recovery
+        return bool(how and how.member) or BY_TRIAGE.encode() in self.text
 
     @property
     def initial_cluster(self) -> str:

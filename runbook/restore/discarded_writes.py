@@ -7,7 +7,6 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from runbook.base.clock import uptime
 from runbook.base.errors import RunbookError
 from runbook.checks.preflight.data_loss import WhatIsLost, living, written
 from runbook.checks.words import is_node
@@ -48,10 +47,9 @@ def counted(plan: Plan, bound: Binding, past: Replay) -> Writes:
     """Return what clients wrote to the current data. Reads only. No answer is no reason to refuse the question."""
     there = [n for n in targets(plan, bound) if n.name not in past.absent and is_node(n)]
     waiting.say(sys.stderr, "counting the writes that would be discarded")
-    since = uptime()
     with (
         suppress(RunbookError),
-        waiting.told(sys.stderr, lambda: f"counting, {uptime() - since:.0f} s so far"),
+        waiting.busy(sys.stderr, "waiting for etcd's list of keys"),
         closing(hosts_of(plan, Claim(0))(bound)) as hosts,
     ):
         if began := restored_revision(hosts, there, past.back, plan.cluster.bump_revision):

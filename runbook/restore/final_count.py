@@ -34,7 +34,9 @@ def final_count(directory: Path, nodes: Sequence[Target], past: Replay) -> dict[
             disks = [held.enter_context(contextlib.closing(_set_aside(n))) for n in nodes]
             present = [(n, disk) for n, disk in zip(nodes, disks, strict=True) if n.name not in past.absent]
             at_the_stop.read_ends([disk for _, disk in present])
-            loss = at_the_stop.count(disks, lambda: _snapshot(*present[0], held), past.header.get(RECOVERED))
+            how, account = nodes[0].plan.snapshot.recovery, past.header.get(RECOVERED)
+            set_aside = bool(how and how.member_dir)
+            loss = at_the_stop.count(disks, lambda: _snapshot(*present[0], held), account, set_aside=set_aside)
     except (RunbookError, SourceTrouble, OSError) as error:
         return {"why": error.message if isinstance(error, RunbookError) else str(error), "failed": True}
     beside = [{"hosts": list(b.hosts), "writes": b.writes, **changes.named(b.keys)} for b in loss.beside if b.writes]

@@ -68,12 +68,21 @@ def _fault(backup: Backup, chain: Chain, last: str) -> str:
     return "" if chain.base.stored.recipients == backup.recipients else "the recipients have changed"
 
 
-def begin(backup: Backup, store: Store, key: Key | None, member: Member, status: Status, admit: Admit) -> Chain:
+def begin(
+    backup: Backup,
+    store: Store,
+    key: Key | None,
+    member: Member,
+    status: Status,
+    described: tuple[str, dict[str, str]],
+    admit: Admit,
+) -> Chain:
     """Store a new base. Unlike `snapshot save`, this needs no file on the host.
 
+    ``described`` is from :meth:`Member.describe`.
     Raises the errors of the member, of the store and of ``admit``, and Refused for an empty database.
     """
-    kubernetes, fingerprints = member.describe(backup)
+    kubernetes, fingerprints = described
     store.trial()
     at = datetime.now(UTC)
     with scratch.held(0, runs.state_dir) as (file, path):

@@ -196,9 +196,10 @@ class Follower:
         self._ship(new, tail, status)
 
     def _new_base(self, tail: Tail, status: Status, why: str, *, needs_proof: bool = False) -> Chain:
+        described = tail.member.describe(self._backup)  # first: this raises while a run has the lock
         self._tell(f"taking a base snapshot from {tail.member.name}: {why}")
         admit = partial(self._admit, needs_proof)
-        self.chain = chains.begin(self._backup, self._store, self._key, tail.member, status, admit)
+        self.chain = chains.begin(self._backup, self._store, self._key, tail.member, status, described, admit)
         self._intended = False
         self._tell(f"stored {self.chain.base.name} at revision {self.chain.base.revision}")
         return self.chain

@@ -26,6 +26,8 @@ from runbook.snapshots.changes import VERBS, Changes, Stamp
 from runbook.snapshots.format import inventory
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.format.object_names import RESTLESS
+from runbook.snapshots.recovery.election import Standing
+from runbook.snapshots.wal.summary import Tail
 
 SECONDS = 15
 """Maximum seconds for a host to list its objects."""
@@ -173,6 +175,7 @@ class WhatIsLost(OfContent):
             yield self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": node.name})
         for note in (note for note in notes if note["id"] not in ("changes", *VERBS)):
             data = {"note": note["id"], **note["data"]}
+            data |= {"intact": _is_intact(data)} if note["id"] == "disk" else {}
             yield self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
 
     def _compared(self, node: Node, now: Living, content: Content, source: _Source) -> Iterator[Finding]:
@@ -249,6 +252,12 @@ def _moment(notes: Mapping[str, Mapping[str, Any]], content: Content, now: float
     if not 0 < at < now + 86_400:  # a node's clock may be far off
         return _Source("the restored data has no Lease that shows its time", 0)
     return _Source(f"the restored data is from {_ago(at, now, how)}", at)
+
+
+def _is_intact(disk: Mapping[str, Any]) -> bool:
+    """Return True if a disk's figures show a readable database and a whole log, of the history that is restored."""
+    whole_log = disk.get("tail", Tail.CORRUPT) != Tail.CORRUPT
+    return whole_log and bool(disk.get("revision")) and disk.get("standing") in (Standing.SAME, Standing.BEHIND)
 
 
 def _is_apart(node: Node, now: Living, notes: Sequence[Mapping[str, Any]], content: Content) -> bool:

@@ -77,4 +77,6 @@ class FollowedLogEnd(Check):
             f"{duration(max(later.values()))}: the follower had stopped, or the last segments were removed"
         )
         do = "run `runbook triage`: unless these members have started again empty, member://freshest has newer data"
+        if plan.compared_with_disks:
+            do = "find out why the log ends early; if another disk can be brought back, it may have the later writes"
         yield self.warns("", saw, do, {"end": ends[0], "hosts": list(later)})

@@ -55,7 +55,7 @@ class RestoreNeeded(Check):
         answered = list(heard(answers, plan.nodes))
         held = {node.name: identity_keys.answered(results[4:]) for node, results in answered}
         seen = answers[""][0]
-        if foreign := list(self._foreign(held, Content.from_json(seen.out) if seen.ok else None)):
+        if foreign := list(self._foreign(plan, held, Content.from_json(seen.out) if seen.ok else None)):
             yield from foreign
             return
         failing = [node.name for node in plan.nodes if node.name not in held]
@@ -70,7 +70,7 @@ class RestoreNeeded(Check):
         else:
             yield self._serving(plan, known=any(held.values()))
 
-    def _foreign(self, held: dict[str, Identity | None], content: Content | None) -> Iterator[Finding]:
+    def _foreign(self, plan: Plan, held: dict[str, Identity | None], content: Content | None) -> Iterator[Finding]:
         """Report the hosts whose etcd does not hold the snapshot's cluster, once for each reason."""
         snapshot = Profile(content.identity, content.kinds) if content else None
         reasons = {host: identity.running_mismatch(own, snapshot) for host, own in held.items() if own}
@@ -80,6 +80,8 @@ class RestoreNeeded(Check):
                 saw = f"etcd answers on {', '.join(hosts)}, but seems to have started again empty: "
                 saw += "the ConfigMap kube-system/kubeadm-config is missing"
                 do = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
+                if plan.compared_with_disks:
+                    do = "if clients wrote there what you need, save it first: the restore replaces that cluster"
             else:
                 saw = f"etcd on {', '.join(hosts)} holds another Kubernetes cluster than the snapshot: the namespace "
                 saw += "kube-system is not the same. A restore replaces that whole cluster"

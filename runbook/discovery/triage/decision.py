@@ -14,9 +14,10 @@ from runbook.base.errors import NextStep
 from runbook.base.text import listed
 from runbook.discovery.triage.deletions import last_burst
 from runbook.discovery.triage.diagnosis import Diagnosis, clock_of, diagnose, held_back
-from runbook.discovery.triage.facts import Cluster, Data, Deletion, Member, names
+from runbook.discovery.triage.facts import EMPTIED, Cluster, Data, Deletion, Member, names
+from runbook.guidance import measured_outage
 
-RESTORE_OUTAGE = "the API is down for about a minute, and longer with a large database; pods keep running"
+RESTORE_OUTAGE = f"the API is down, but pods keep running: {measured_outage.IN_TESTS}"
 CLOCKS_AGREE = 5
 """Seconds by which a host's clock may differ from this machine's without a warning."""
 
@@ -217,7 +218,7 @@ def _unusable(m: Member) -> str:
     if m.bare and m.data is Data.MISSING:
         return f"{m.name} answers, but has lost its manifests and its data"
     states = {
-        Data.MISSING: "has lost its data",
+        Data.MISSING: "has lost its data" + ": its database is empty" * (m.fault == EMPTIED),
         Data.DAMAGED: "has damaged data",
         Data.EMPTY: "has started a new, empty cluster",
         Data.FOREIGN: "has the data of another cluster",

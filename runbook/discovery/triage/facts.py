@@ -17,6 +17,10 @@ BACKDATED = 300
 """Seconds by which kubeadm dates a new certificate back. A clock that is further off makes a useless one."""
 
 
+EMPTIED = "emptied"
+"""The fault of a member without data, whose disk has only an empty database file."""
+
+
 class Data(StrEnum):
     """The state of a member's data. Only verified data is INTACT.
 

@@ -107,7 +107,7 @@ def member(node: Node, seen: Seen, first: Answers, second: Answers, asked: tuple
     m = Member(
         node,
         revision=own[0].revision if own else 0,
-        has_database=bool(seen.disk.get(f"{node.paths.data_dir}/member/snap/db", seen.pod)),
+        has_database=_has_database(seen, f"{node.paths.data_dir}/member/snap/db"),
         answers=bool(own),
         serves=any(status.leader for status in own),
         learner=any(status.is_learner for status in own),
@@ -202,3 +202,11 @@ def _invalid(result: Result) -> tuple[list[str], list[str]]:
                 elif found.not_before > files.now:
                     premature.append(path)
     return expired, premature
+
+
+def _has_database(seen: Seen, path: str) -> bool:
+    """A file without any content is none. If the host was not asked, a member is taken to have one."""
+    if path not in seen.disk:
+        return bool(seen.pod)
+    stat = seen.disk[path]
+    return stat is not None and stat.kind != "regular empty file"

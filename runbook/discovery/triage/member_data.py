@@ -10,7 +10,7 @@ from runbook.base.errors import Refused
 from runbook.discovery.triage import hashes
 from runbook.discovery.triage.deletions import deletions
 from runbook.discovery.triage.exits import Cause
-from runbook.discovery.triage.facts import ETCD, KUBELET, Cluster, Data, Listed, Member, Salvage, names
+from runbook.discovery.triage.facts import EMPTIED, ETCD, KUBELET, Cluster, Data, Listed, Member, Salvage, names
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.recovery.candidate import Candidate, Relation, relation
 from runbook.snapshots.recovery.disks import Disk, State, Verdict, in_parallel
@@ -41,7 +41,8 @@ def judge(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool
     members = []
     for m, disk in zip(cluster.members, disks, strict=True):
         data = Data.EMPTY if disk.name in empty else _state(m, disk, chosen, verdicts[disk])
-        members.append(_with_exit(_with_disk(m, disk, data, verdicts[disk], chosen)))
+        judged = _with_exit(_with_disk(m, disk, data, verdicts[disk], chosen))
+        members.append(_emptied(judged) if data is Data.DAMAGED and disk.is_blank() else judged)
     cluster = replace(cluster, members=tuple(members), survivor="")
     if not chosen:
         return cluster
@@ -166,6 +167,11 @@ def _with_disk(member: Member, disk: Disk, data: Data, verdict: Verdict, chosen:
         revision=member.revision or disk.revision,
         serves=member.serves and not apart,
     )
+
+
+def _emptied(m: Member) -> Member:
+    """On an emptied disk, etcd creates a database before it finds out that it cannot start."""
+    return replace(m, data=Data.MISSING, fault=EMPTIED, why="its database is empty, and it has no log", revision=0)
 
 
 def _with_exit(m: Member) -> Member:

@@ -10,7 +10,7 @@ from runbook.base.errors import NextStep
 from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.text import columns, listed, printable, visible
 from runbook.discovery.triage.decision import Kind, Way
-from runbook.discovery.triage.facts import Cluster, Member
+from runbook.discovery.triage.facts import EMPTIED, Cluster, Data, Member
 
 TITLES = {
     Kind.NOTHING: "do nothing",
@@ -88,9 +88,11 @@ def _evidence(c: Cluster, screen: Screen) -> Iterator[str]:
 
 def _row(m: Member) -> tuple[str, ...]:
     etcd = "serves" if m.serves else "?" if m.silent else "outside quorum" if m.answers else "no answer"
+    etcd = "in another cluster" if m.answers and m.data in (Data.EMPTY, Data.FOREIGN) else etcd
     etcd = "never started" if not m.started else "learner" if m.learner and m.serves else etcd
     api = "?" if m.silent else "ready" if m.api_ready else "not ready"
-    return printable(m.name), printable(m.node.host), etcd, api, m.data, str(m.revision or "-")
+    data = "empty" if m.fault == EMPTIED else m.data
+    return printable(m.name), printable(m.node.host), etcd, api, data, str(m.revision or "-")
 
 
 def _details(m: Member) -> Iterator[str]:
@@ -127,6 +129,9 @@ def _verdict(way: Way, screen: Screen) -> list[str]:
     count = next((at for at, step in enumerate(way.steps, 1) if step.command), len(way.steps))
     if screen.rows(_steps(way.steps[:count], screen, "  ")) > screen.room - 6:
         count = 1
-    heading = "Next:" if count == len(way.steps) else f"Next, of the {len(way.steps)} steps above:"
+    first = "this is the first" if count == 1 else f"these are the first {count}"
+    heading = (
+        "Next:" if count == len(way.steps) else f'Next ({first} of the {len(way.steps)} steps under "Recommended"):'
+    )
     steps = [heading, *_steps(way.steps[:count], screen, "  ")] if way.steps else []
     return [*verdict, *screen.shortened(cause, screen.room - screen.rows([*verdict, *steps])), *steps]

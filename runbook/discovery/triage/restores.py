@@ -17,6 +17,7 @@ from runbook.discovery.output_file import free_name, write
 from runbook.discovery.triage.decision import Way
 from runbook.discovery.triage.facts import Cluster, Data, names
 from runbook.discovery.triage.repairs import by_hand, precautions, services
+from runbook.model.plan import BY_TRIAGE
 
 
 def with_plan(way: Way, cluster: Cluster, asked: Request, seen: Sequence[Seen], out: Path | None) -> Way:
@@ -43,7 +44,8 @@ def with_plan(way: Way, cluster: Cluster, asked: Request, seen: Sequence[Seen], 
     file = (out or Path()) / f"{way.id}.yaml"
     file = free_name(file) if os.path.lexists(file) else file
     init, there = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file), list(kept.values())
-    made = plan_from(init, there, cluster.snapshot if way.source == cluster.snapshot.url else Source(way.source))
+    source = cluster.snapshot if way.source == cluster.snapshot.url else Source(way.source)
+    made = plan_from(init, there, replace(source, hints=(BY_TRIAGE, *source.hints)))
 
     def again(other: Path) -> str:
         return replace(init, out=other).typed().removesuffix(" --force")

@@ -9,6 +9,8 @@ from dataclasses import dataclass, field
 
 from runbook.snapshots.format.bolt import Database
 
+_BLANK_PAGES = 16
+"""A larger file has held data, even if none can be found in it."""
 _SERIES = re.compile(rb"(\d{1,4}\.\d{1,4})\.\d{1,6}")
 
 
@@ -49,6 +51,12 @@ def position_of(database: Database) -> Position:
         known = {}, frozenset()
     numbers = database.applied(), database.term(), database.revision(), database.compacted()
     return Position(*numbers, *known, version[1].decode() if version else "")
+
+
+def is_blank(database: Database) -> bool:
+    """Return True for the file that etcd leaves if it starts on an empty disk and cannot join. Raises NotBolt."""
+    small = database.meta.pages <= _BLANK_PAGES
+    return small and not database.applied() and next(database.newest_first(b"key"), None) is None
 
 
 def _peer(key: bytes, value: bytes) -> tuple[int, Peer]:

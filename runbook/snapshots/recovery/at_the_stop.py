@@ -54,11 +54,18 @@ class _Keys:
     unfinished: set[bytes]
 
 
-def count(disks: Sequence[Disk], snapshot: Callable[[], IO[bytes]], account: Mapping[str, Any] | None = None) -> Loss:
+def count(
+    disks: Sequence[Disk],
+    snapshot: Callable[[], IO[bytes]],
+    account: Mapping[str, Any] | None = None,
+    *,
+    set_aside: bool = False,
+) -> Loss:
     """Count the loss. ``disks``: all members, also unread ones; the others have their positions and the logs' ends.
 
-    ``snapshot`` opens the restored snapshot, and ``account`` is its own if it was built from a log. Raises Refused,
-    SourceTrouble and OSError.
+    ``snapshot`` opens the restored snapshot, and ``account`` is its own if it was built from a log. ``set_aside``:
+    that log was in a directory that had been set aside, and so is none of these. Raises Refused, SourceTrouble and
+    OSError.
     """
     restored: list[_Keys] = []
 
@@ -71,6 +78,7 @@ def count(disks: Sequence[Disk], snapshot: Callable[[], IO[bytes]], account: Map
         return restored[0]
 
     loss, rest = Loss(), list(disks)
+    source = account["member"] if account and set_aside else ""
     for hosts in _empty_clusters(disks):
         if not _is_in_account(hosts[0], account) and (own := _read(hosts)) and not _continues(own[1], keys()):
             loss.beside.append(Beside([d.name for d in hosts], own[1].revision - 1, sorted(own[1].stamps)))
@@ -79,7 +87,8 @@ def count(disks: Sequence[Disk], snapshot: Callable[[], IO[bytes]], account: Map
     history = [disk for disk in rest if chosen and chosen.standing[disk.name] is Standing.SAME]
     history.sort(key=lambda disk: disk.candidate().log_end, reverse=True)
     if not chosen or not history:
-        loss.why = "no host had the old cluster's data any more"
+        other = f"no host had any data of the old cluster but that which was set aside on {source}"
+        loss.why = other if source else "no host had the old cluster's data any more"
         return loss
     if account and _is_in_account(history[0], account) and _is_unchanged(history[0], account):
         loss.changes, loss.member, loss.revision = Changes(), history[0].name, account["revision"]
@@ -97,8 +106,16 @@ def count(disks: Sequence[Disk], snapshot: Callable[[], IO[bytes]], account: Map
     others = [name for name, standing in chosen.standing.items() if standing is Standing.OTHER]
     if not chosen.complete or others or chosen.winner not in {disk.name for disk in history}:
         missing = [d.name for d in disks if d not in history or not d.candidate().intact]
-        loss.why = f"writes that only {listed(missing) or 'other members'} had"
+        loss.why = _uncounted(missing, source if account and not _is_cut(account) else "")
     return loss
+
+
+def _uncounted(missing: Sequence[str], source: str) -> str:
+    """``source`` is the member whose set-aside data was restored in full, so only its later writes can be lost."""
+    others = [name for name in missing if name != source]
+    parts = [f"writes that only {listed(others) or 'other members'} had"] if others or not missing else []
+    parts += [f"any writes that {source} took after its data was set aside"] if source in missing else []
+    return ", and ".join(parts)
 
 
 def read_ends(disks: Sequence[Disk]) -> None:
@@ -138,8 +155,12 @@ def _is_in_account(disk: Disk, account: Mapping[str, Any] | None) -> bool:
 
 def _is_unchanged(disk: Disk, account: Mapping[str, Any]) -> bool:
     """Return True if the snapshot has all of this log. Then nothing needs to be copied."""
-    cut = any(note["id"] in ("window", "uncertain") for note in account["notes"])
-    return not cut and disk.entries.last == account.get("last_index")
+    return not _is_cut(account) and disk.entries.last == account.get("last_index")
+
+
+def _is_cut(account: Mapping[str, Any]) -> bool:
+    """Return True if the snapshot may end before its log does."""
+    return any(note["id"] in ("window", "uncertain") for note in account["notes"])
 
 
 def _continues(own: _Keys, restored: _Keys) -> bool:

@@ -28,7 +28,7 @@ from runbook.hosts.upload import NodeFile, SourceTrouble
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots import scratch, scripts
 from runbook.snapshots.format.bolt import Database, NotBolt
-from runbook.snapshots.format.position import Position, position_of
+from runbook.snapshots.format.position import Position, is_blank, position_of
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.format.verification import verified_changes
 from runbook.snapshots.recovery import comparison
@@ -136,6 +136,13 @@ class Disk(ABC):
             self.why = f"the database {error}"
         except Unreadable as error:
             self.why, self.silent = str(error), isinstance(error, Unanswered)
+
+    def is_blank(self) -> bool:
+        """Return True if there is no usable log, and a database that has never held anything. Both were read."""
+        try:
+            return not (self.silent or self.log or self.applied) and is_blank(self._database())
+        except (NotBolt, Unreadable):
+            return False
 
     def read_log(self, after: int = 0) -> None:
         """Read the log, without files that end before the entry ``after``. Raises OSError for this machine's disk."""

@@ -17,6 +17,7 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.guidance import findings as finding_text
+from runbook.guidance import measured_outage
 from runbook.guidance.host_facts import together
 from runbook.snapshots import changes
 from runbook.snapshots.changes import EFFECTS, VERBS
@@ -32,7 +33,7 @@ KINDS = 3
 """Rows for each effect."""
 NAMES = 4
 """Names in a row about Jobs, access, namespaces or volumes."""
-OUTAGE = "begins when every host is prepared; took 12 s on a healthy test cluster, 40 s on a dead one"
+OUTAGE = f"once all hosts are prepared: {measured_outage.IN_TESTS}"
 BACK = "`runbook rollback`, until you type `runbook finish`"
 DOUBTFUL = "but perhaps only until the restored API servers start: see the warning above"
 NAMED = {

@@ -383,6 +383,8 @@ def _first(reasons: Mapping[str, str]) -> str:
 
 
 def _some(hosts: Sequence[str]) -> str:
+    """A long host name loses its domain, so that there is room for the reason."""
+    hosts = [host.partition(".")[0] if len(host) > PHRASE // 4 else host for host in hosts]
     many = hosts[1:] and len(listed(hosts)) > PHRASE // 3
     return f"{hosts[0]} and {len(hosts) - 1} more" if many else listed(hosts)
 

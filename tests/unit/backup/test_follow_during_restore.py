@@ -6,14 +6,16 @@ from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest import mock
 
 import pytest
 
 from runbook.backup.follow import service
 from runbook.base.errors import HostLocked, RunbookError, Unavailable
 from tests.support.backup_plan import backup
-from tests.support.following import LocalMember
+from tests.support.following import LocalMember, Site
 from tests.support.healthy_cluster import NODES, FakeClock, manifest
+from tests.support.members import cluster
 
 LOCKED, DOWN = HostLocked("locked", reference="host-locked"), Unavailable("down", reference="follow-unavailable")
 
@@ -75,3 +77,18 @@ def test_the_data_directory_is_the_manifests(tmp_path: Path) -> None:
     )
     member.locate()
     assert [int(name[:16], 16) for name in (*old, *member.files())] == [0, 7]
+
+
+@pytest.mark.slow
+def test_no_base_is_announced_while_a_run_has_the_lock(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    with cluster(1) as members:
+        members[0].put("/registry/pods/a/b")
+        follower = Site(tmp_path, members).follower()
+        with mock.patch.object(LocalMember, "describe", side_effect=LOCKED):
+            for _ in range(3):
+                with pytest.raises(HostLocked):
+                    follower.round()
+        assert capsys.readouterr().out == ""
+        follower.round()
+        assert follower.chain
+        assert follower.chain.base.name in capsys.readouterr().out

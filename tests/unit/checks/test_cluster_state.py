@@ -12,7 +12,7 @@ import pytest
 from runbook.checks.preflight import manifests, newest_data
 from runbook.cluster.identity import EMPTY, OTHER
 from runbook.model.finding import Finding, Severity
-from runbook.model.plan import ChoiceWarning, Place, Plan, Recovery, Snapshot
+from runbook.model.plan import BY_TRIAGE, ChoiceWarning, Place, Plan, Recovery, Snapshot
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots.recovery.moment import rfc3339
 from tests.support.cluster_data import CONFIG, OTHER_UID, Keys, empty, real, snapshot_of, without
@@ -98,3 +98,12 @@ def test_a_log_that_ends_long_before_a_members(written: str, revision: int, host
     source = replace(PLAN.snapshot, recovery=Recovery(base="s3://bucket", from_store=True), account=json.dumps(account))
     (found,) = of("FollowedLogEnd", replace(PLAN, snapshot=source), wrote)
     assert (found.data.get("hosts"), found.severity) == (hosts, Severity.WARNS if hosts else Severity.OK)
+
+
+def test_triage_is_not_advised_if_it_chose_the_source(tmp_path: Path) -> None:
+    plan = restoring(real(), tmp_path)
+    elected = replace(plan, snapshot=replace(plan.snapshot, recovery=Recovery("freshest")))
+    plans = (plan, replace(plan, text=f"# {BY_TRIAGE}".encode()))
+    advice = [of("RestoreNeeded", one, holding(empty()))[0].do for one in plans]
+    assert ["runbook triage" in text for text in advice] == [True, False]
+    assert elected.compared_with_disks

@@ -12,11 +12,13 @@ import pytest
 from runbook.checks.preflight import data_loss, rollback_requirements
 from runbook.checks.runner import run_here
 from runbook.cluster import key_listing
+from runbook.guidance.findings import well
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Paths, Plan, Recovery, Snapshot, Verify
 from runbook.model.step import Result, Target
 from runbook.snapshots.changes import Changes
 from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.wal.summary import Tail
 from tests.support.broken_clusters import no_etcd, tail
 from tests.support.healthy_cluster import BOUND, NODES, PLAN, Change, findings, says, status_json, where
 from tests.support.snapshot_file import keyspace, snapshot, text
@@ -171,3 +173,19 @@ def test_the_room_for_a_rollback_is_measured_where_its_copies_go(tmp_path: Path,
     out = run_here(replace(ask, argv=("env", f"PATH={tmp_path}:/usr/bin:/bin", *ask.argv))).out
     devices = [int(line.split()[1]) for line in out.splitlines() if line.startswith("room ")]
     assert devices == [Path(measured or tmp_path).stat().st_dev, tmp_path.stat().st_dev]
+
+
+def test_only_an_intact_disk_gets_a_tick(plan: Plan) -> None:
+    account, good = Account("m3", LAST), {"revision": LAST, "standing": "same", "tail": Tail.TORN}
+    disks = {
+        "intact": good,
+        "unreadable": {"revision": 0, "standing": "no-log"},
+        "no-log": {"revision": LAST, "standing": "no-log"},
+        "no-database": good | {"revision": 0},
+        "cut": good | {"tail": Tail.CORRUPT},
+        "foreign": good | {"standing": "other"},
+    }
+    for name, figures in disks.items():
+        account.note("disk", name, name=name, **figures)
+    rows = [row.split() for row in well(of("WhatIsLost", built(plan, account, member="freshest"), no_etcd()))]
+    assert {row[1]: row[0] for row in rows if row[1] in disks} == dict.fromkeys(disks, "-") | {"intact": "✓"}

@@ -590,3 +590,29 @@ def test_without_a_plan_only_real_undos_are_reported() -> None:
 def test_the_first_checks_are_shown_unless_they_refuse(to: str) -> None:
     found = line("finding", step="CheckEverything", host="m1", severity="warns", check="Swap", saw="swap is on", do="")
     assert "swap is on" in plain([line("engine", command="run"), found, step(to, step="CheckEverything")])
+
+
+@pytest.mark.parametrize("one", PROCEDURE.steps, ids=lambda one: one.id())
+def test_in_a_pipe_every_wait_is_one_short_line_that_names_its_reason(one: Any) -> None:
+    """For the step's conditions, and for each of its commands. The hosts have long names."""
+    nodes = tuple(
+        replace(node, name=f"ip-10-0-1-{n}.eu-central-1.compute.internal") for n, node in enumerate(plan(3).nodes)
+    )
+    whole, bound = replace(plan(3), nodes=nodes, workers=(Worker("w1"),)), Binding(RUN)
+    out, began = io.StringIO(), datetime.now(UTC)
+    view = plain_lines.Plain(out, patience=0)
+    view.start(whole, PROCEDURE, RUN, bound=bound)
+    view(step("ACTING", step=one.id(), at=began.isoformat()))
+    assert view.board
+    row = view.board.current()
+    assert row
+    said = [ended(view, out, began, 42)]
+    for number, action in enumerate(one.do(row.targets[0])):
+        for n in row.targets:
+            view(line("begin", step=one.id(), host=n.name, key=f"{one.id()}.do.1.9.{number}", action=words(action)))
+        said.append(ended(view, out, began, 42))
+    view.stop(None, replay([]))
+    for text in said:
+        assert (text.count("\n"), len(text) <= 120, "\x1b" in text, "sh -c" in text) == (1, True, False, False), text
+        assert row.step.checks or re.search(r"(ip-10-0-1-0|w1)\b.*: \S+", text)
+    golden(*dict.fromkeys(unclocked(text).strip() for text in said))

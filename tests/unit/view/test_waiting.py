@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import io
+import os
+import re
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -87,3 +89,10 @@ def test_a_preview_with_checks_says_it_on_standard_error_alone(
     assert "asking m1: all else\ufffd[2J" in typed.err.splitlines()
     assert "asking" not in typed.out.partition("SCRIPTS")[0].partition('"scripts"')[0]
     assert "reading" not in typed.out.partition("SCRIPTS")[0].partition('"scripts"')[0]
+
+
+def test_a_wait_is_named_in_a_pipe_while_it_lasts(quick: pytest.MonkeyPatch) -> None:
+    everywhere(quick, "runbook.snapshots.format.reader.coming", lambda: "")
+    reading, writing = os.pipe()
+    with open(reading) as pipe, open(writing, "w") as stream, waiting.busy(stream, "waiting for m2"):
+        assert re.fullmatch(r"waiting for m2, \d+ s\n", pipe.readline())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import re
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
 from runbook.cli.triage import triage
 from runbook.discovery.draft import Source
@@ -266,3 +268,19 @@ def test_wording() -> None:
         cluster("forced up crashes"),
     )
     golden("\n\n".join(report(c).text(Screen(80, 24)) for c in clusters))
+
+
+@pytest.mark.parametrize("data", [Data.EMPTY, Data.FOREIGN])
+def test_a_member_with_a_cluster_of_its_own_is_not_shown_like_one_that_lacks_quorum(data: Data) -> None:
+    c = cluster("empty waits waits")
+    c = replace(c, members=(replace(c.members[0], data=data), *c.members[1:]))
+    own, waiting = (re.split(" {2,}", row)[2] for row in Report(c, tuple(decide(c)), ()).text().splitlines()[1:3])
+    assert own != waiting
+    golden(own, waiting)
+
+
+@pytest.mark.parametrize("commands", [("a",), ("a", "b"), ("", "", "a", "b")])
+def test_the_last_screen_says_which_of_the_steps_it_shows(commands: tuple[str, ...]) -> None:
+    c = cluster("up up no-api")
+    way = replace(decide(c)[0], steps=tuple(NextStep(command, "" if command else "look") for command in commands))
+    golden(Report(c, (way,), ()).text().rpartition("Verdict")[2])

@@ -11,8 +11,9 @@ import pytest
 
 from runbook.discovery.triage.decision import Kind, decide, to_replace
 from runbook.discovery.triage.exits import Cause, failure
-from runbook.discovery.triage.facts import ETCD, Cluster, Data
+from runbook.discovery.triage.facts import EMPTIED, ETCD, Cluster, Data
 from runbook.discovery.triage.member_data import judge
+from runbook.discovery.triage.report import Report
 from tests.support import members as real
 from tests.support.series import EVERY
 from tests.unit.discovery.triage.test_decision import cluster
@@ -103,3 +104,23 @@ def test_a_cluster_is_empty_only_if_it_never_had_kubeadms_config_map() -> None:
         shutil.rmtree(m.data / "member/wal")
         c = judged([m], "killed")
         assert (c.members[0].fault, decide(c)[0].id, c.salvage.revision) == ("no-log", Kind.SURVIVOR, 4)
+
+
+@pytest.mark.parametrize("series", EVERY)
+def test_a_member_whose_data_was_emptied_is_empty_and_not_damaged(series: str) -> None:
+    with real.cluster(3, series) as members:
+        members[0].put("/registry/configmaps/kube-system/kubeadm-config")
+        wiped = members[2]
+        wiped.wait()
+        wiped.kill()
+        shutil.rmtree(wiped.data)
+        wiped.start(members)
+        assert wiped.process.wait(60)  # the others know it as a member that has started before
+        assert (wiped.data / "member/snap/db").stat().st_size
+        stop(*members[:2])
+        c = judged(members, "up up killed")
+        assert (c.members[2].data, c.members[2].fault, decide(c)[0].id) == (Data.MISSING, EMPTIED, Kind.REPLACE)
+        text = Report(c, tuple(decide(c)), ()).text()
+        assert (text.splitlines()[3].split()[-2], f"{Data.DAMAGED} " in text) == ("empty", False)
+        (wiped.data / "member/snap/db").write_bytes(b"x" * 20_000)
+        assert judged(members, "up up killed").members[2].data is Data.DAMAGED

@@ -15,6 +15,7 @@ import pytest
 from runbook.snapshots.changes import Changes
 from runbook.snapshots.recovery import at_the_stop
 from runbook.snapshots.recovery.disks import CopiedDisk
+from tests.support.golden import golden
 from tests.support.members import Member, b64, cluster, noted, recover
 
 pytestmark = pytest.mark.slow
@@ -54,11 +55,11 @@ def stop(members: Sequence[Member]) -> None:
         member.kill()
 
 
-def count(members: Sequence[Member], snapshot: Path, account: Any = None) -> at_the_stop.Loss:
+def count(members: Sequence[Member], snapshot: Path, account: Any = None, **how: bool) -> at_the_stop.Loss:
     with contextlib.ExitStack() as held:
         disks = [held.enter_context(contextlib.closing(CopiedDisk(m.data, m.name))) for m in members]
         at_the_stop.read_ends(disks)
-        return at_the_stop.count(disks, lambda: held.enter_context(snapshot.open("rb")), account)
+        return at_the_stop.count(disks, lambda: held.enter_context(snapshot.open("rb")), account, **how)
 
 
 def start_empty(member: Member, writes: int) -> None:
@@ -135,3 +136,16 @@ def test_one_disk_of_three_gives_a_lower_bound_and_a_damaged_one_is_passed_over(
             shutil.rmtree(member.data)
         loss = count(members, snapshot)
         assert (loss.changes, loss.member, bool(loss.why)) == (truth, "m3", True)
+
+
+def test_the_writes_in_restored_data_that_was_set_aside_are_not_called_lost() -> None:
+    with cluster(3) as members:
+        fill(members[0])
+        stop(members)
+        account, built = asdict(recover(members[1:2])), members[0].box.directory / "built.db"
+        for member in members[1:]:
+            shutil.move(member.data, f"{member.data}.bak")
+        plain, aside = (count(members, built, account, set_aside=aside).why for aside in (False, True))
+        assert ("m2, m3" in plain, "m2, m3" in aside) == (True, False)
+        shutil.rmtree(members[0].data)
+        golden(aside, count(members, built, account, set_aside=True).why)
