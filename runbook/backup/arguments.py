@@ -80,7 +80,9 @@ def backup_of(path: Path, tell: Tell) -> Backup:
 
 
 def where(word: str, tell: Tell, endpoint: str = "", region: str = "") -> Where:
-    """Open the store that a plan's path or a URL names. Raises UsageError, Refused, PlanErrors."""
+    """Open the store that a plan, a directory or a URL names. Raises UsageError, Refused, PlanErrors."""
+    if word and "://" not in word and os.path.isdir(word):
+        word = Path(word).resolve().as_uri()
     if "://" not in word:
         backup = backup_of(Path(word), tell)
         with told([f"runbook validate {shlex.quote(word)}"]):

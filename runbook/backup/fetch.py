@@ -6,7 +6,7 @@ import contextlib
 import os
 import secrets
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import IO
 
@@ -40,11 +40,11 @@ def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:
     return file, proof
 
 
-def write_private(file: Path, content: bytes) -> None:
+def write_private(file: Path, content: Iterable[bytes]) -> None:
     """Write a new file with mode 0600, which gets its name only when it is complete. Raises UsageError."""
     try:
         with _unnamed(file.parent) as (out, path):
-            out.write(content)
+            out.writelines(content)
             out.flush()
             os.fsync(out.fileno())
             _name(path, file)

@@ -23,7 +23,7 @@ OBJECTS: Mapping[str, tuple[str, str]] = {
     ),
     "object-not-found": (
         "The source has no object of this name.",
-        "Write KIND/NAMESPACE/NAME or KIND/NAME, or use another snapshot. `runbook snapshot diff` lists what is gone.",
+        "Check the name and its namespace, or use another snapshot. `runbook snapshot diff` lists what is gone.",
     ),
     "object-undecodable": (
         "The value is not a Kubernetes object, or has a format that this version of runbook does not know.",

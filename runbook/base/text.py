@@ -20,12 +20,16 @@ def clipped(line: str, most: int) -> str:
 
 def visible(text: str) -> str:
     """Keep the line breaks, and escape every other invisible character."""
+    if text.replace("\n", "").isprintable():
+        return text
     return "".join(c if c.isprintable() or c == "\n" else ascii(c)[1:-1] for c in text)
 
 
 def as_json(document: object, indent: int | None = None) -> str:
     """Return JSON with all invisible characters escaped, including those that JSON allows."""
     text = json.dumps(document, indent=indent, ensure_ascii=False, default=str)
+    if text.replace("\n", "").isprintable():
+        return text
     return "".join(c if c.isprintable() or c == "\n" else json.dumps(c)[1:-1] for c in text)
 
 

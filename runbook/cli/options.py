@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -12,6 +15,18 @@ def _names(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[
     from runbook.cli import known_names
 
     return known_names.runs(incomplete) if param.name == "run" else known_names.nodes(ctx, incomplete)
+
+
+def _namespace(_ctx: click.Context, _param: click.Parameter, text: str) -> str:
+    text = text.removeprefix("=")  # kubectl takes -n=shop
+    if not re.fullmatch(r"[a-z0-9-]*", text):
+        raise click.BadParameter(f"found {text!r}; allowed are a-z, 0-9 and -")
+    return text
+
+
+def namespace_option(says: str) -> Callable[[Any], Any]:
+    """Return kubectl's ``-n``, with this help text."""
+    return click.option("--namespace", "-n", default="", callback=_namespace, metavar="NAME", help=says)
 
 
 PLAN = click.argument("plan", type=click.Path(path_type=Path))

@@ -12,10 +12,10 @@ from runbook.base.errors import Refused
 from runbook.base.layout import Screen
 from runbook.base.text import as_json
 from runbook.cli.explained import explain
-from runbook.cli.history import parse_since
 from runbook.cli.log_options import logged
 from runbook.cli.login_options import logs_in
 from runbook.cli.options import OUTPUT
+from runbook.cli.time_options import parse_since
 from runbook.discovery.init import Request, login, tools_in
 from runbook.discovery.triage.run import run
 from runbook.model.login_options import LoginOptions

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from runbook.base.encoding import decoded
 from runbook.base.errors import RunbookError
 from runbook.guidance import approved_plan, run_selection
 from runbook.model.plan import Plan
@@ -93,7 +94,7 @@ def _of_run(run: runs.Run) -> Subject:
     except RunbookError as error:
         subject.doubts.append(error.message)
     try:
-        subject.plan = planfile.load(run.plan_path)  # good enough to ask the hosts, even if its approval is invalid
+        subject.plan = planfile.load(run.plan_path, base=run.path)  # enough to ask the hosts, even if not approved
     except RunbookError as error:
         subject.doubts.append(f"no host was asked, because the run's plan cannot be used: {error.message}")
     return subject
@@ -108,7 +109,7 @@ def _name(run: runs.Run, past: Replay | None) -> str:
 def pieces(subject: Subject) -> Iterator[Piece]:
     """Yield this machine's files about the subject, not yet redacted."""
     if subject.plan and not (subject.run and subject.plan.file.parent == subject.run.path):
-        text = subject.plan.text.decode("utf-8", "replace")
+        text = decoded(subject.plan.text, "replace")
         yield Piece("plan.yaml", str(subject.plan.file), text)
     run = subject.run
     if run is None:
@@ -139,7 +140,7 @@ def _file(place: str, path: Path) -> Piece:
         return Piece(place, str(path), None, error.strerror or str(error))
     if size > MOST:
         data = data.partition(b"\n")[2]
-    return Piece(place, str(path), data.decode("utf-8", "replace"), cut=size > MOST)
+    return Piece(place, str(path), decoded(data, "replace"), cut=size > MOST)
 
 
 def _derived(subject: Subject, place: str, source: str, make: Callable[[Replay], str]) -> Piece:

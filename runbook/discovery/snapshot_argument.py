@@ -21,7 +21,7 @@ from runbook.discovery.draft import Source
 from runbook.discovery.observations import Seen
 from runbook.discovery.questions import Stat
 from runbook.model.plan import Place
-from runbook.model.recovery_url import parse_recovery
+from runbook.model.recovery_url import parse_recovery, with_fixed_times
 from runbook.model.snapshot_url import is_reference, parse_reference
 from runbook.planfile.locations import snapshot_url
 from runbook.snapshots.format.bolt import Database, NotBolt
@@ -149,6 +149,7 @@ def named(word: str, again: Callable[[str], str]) -> Named:
     place, mark, query = word.partition("?")
     if "://" not in word and ("until=" in query or os.path.isdir(f"{place}/member")):
         word = f"{Path(place).expanduser().resolve().as_uri()}{'/' if os.path.isdir(place) else ''}{mark}{query}"
+    word = with_fixed_times(word, datetime.now(UTC))
     if is_reference(word) or word.startswith("member://") or (word.startswith("file://") and word.endswith("/")):
         if fault := snapshot_url(word):
             raise _usage(word, fault, "that URL is not allowed in a plan", other)

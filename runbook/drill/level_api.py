@@ -12,8 +12,6 @@ import ssl
 from pathlib import Path
 from urllib.parse import quote
 
-import yaml
-
 from runbook.base.errors import Refused, Unavailable, UsageError
 from runbook.drill import api_objects
 from runbook.drill.record import Record
@@ -22,6 +20,7 @@ from runbook.drill.snapshot import Verified
 from runbook.lab.guest.jsonhttp import Client
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import OwnCheck
+from runbook.snapshots.objects.encryption import providers_in
 
 FLAGS = (
     *("--etcd-cafile=ca.crt", "--etcd-certfile=tls.crt", "--etcd-keyfile=tls.key", "--etcd-compaction-interval=0"),
@@ -46,10 +45,9 @@ RBAC = "/apis/rbac.authorization.k8s.io/v1"
 def kms_sockets(config: Path) -> list[Path]:
     """Return the socket files of the KMS plugins in an EncryptionConfiguration. Raises UsageError for another file."""
     try:
-        providers = [one for entry in yaml.safe_load(config.read_bytes())["resources"] for one in entry["providers"]]
-        paths = [str(one["kms"]["endpoint"]).removeprefix("unix://") for one in providers if "kms" in one]
-    except (OSError, yaml.YAMLError, KeyError, TypeError) as error:
-        why = getattr(error, "strerror", "it is not an EncryptionConfiguration")  # a YAML error would quote a key
+        paths = [str(one["kms"]["endpoint"]).removeprefix("unix://") for one in providers_in(config) if "kms" in one]
+    except (ValueError, KeyError, TypeError) as error:
+        why = error if isinstance(error, ValueError) else "a kms provider has no endpoint"
         raise UsageError(f"cannot use {config}: {why}", reference="file-unreadable") from None
     return [Path(path) for path in paths if not path.startswith("/@")]
 

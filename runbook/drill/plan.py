@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from datetime import UTC, datetime
 from pathlib import Path
 
 from runbook.base.errors import UsageError
 from runbook.base.redaction.typed import masked
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Place
-from runbook.model.recovery_url import parse_recovery
+from runbook.model.recovery_url import parse_recovery, with_fixed_times
 from runbook.model.snapshot_url import SEALED, parse_reference
 from runbook.planfile.drill import NO_HOSTS
 from runbook.planfile.load import load_drill
@@ -28,12 +29,15 @@ def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
         directory, _, choice = word.partition("?")
         word = f"{store_of(directory)}?{choice}"
     if "://" in word:
+        word = with_fixed_times(word, datetime.now(UTC))
         try:
             if (how := parse_recovery(word)) and how.from_store:
                 return Drill(Place(store_of(word.partition("?")[0])), follow=True, until=how.until)
             reference = parse_reference(word)
         except ValueError as error:
             raise _invalid(word, str(error)) from error
+        if ahead := reference.ahead(datetime.now(UTC)):
+            tell(f"warning: {ahead}")
         return Drill(Place(store_of(reference.place_url)), snapshot=reference.name, at=reference.at)
     path = Path(word)
     if path.name.endswith((".db", *SEALED)) and not path.exists():

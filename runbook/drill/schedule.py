@@ -7,6 +7,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from runbook import __version__
+from runbook.base.encoding import decoded
 from runbook.base.errors import UsageError
 from runbook.model.cron import longest_gap, parse_cron, shortest_gap
 from runbook.model.drill_plan import Drill, DrillSchedule
@@ -37,7 +38,7 @@ def render(drill: Drill, kind: str, program: Path) -> str:
         "image": schedule.image,
         "secret": schedule.secret or None,
         "keys": schedule.keys,
-        "plan": drill.text.decode("utf-8-sig"),
+        "plan": decoded(drill.text),
         "overdue": int(schedule.overdue),
         "rto": drill.rto or "+Inf",
         "rpo": drill.rpo or "+Inf",

@@ -132,7 +132,7 @@ def newer_settings(plan: Plan, file: Path, past: Replay) -> Plan:
 
     Local checks from an adopted plan stay held back if the file has the same ones: it may be a copy.
     """
-    newer = _with_settings(plan, planfile.load(file))
+    newer = _with_settings(plan, planfile.load(file, base=file.parent))
     return local_checks.held_back(newer, past) if local_checks.digest(newer) == past.withheld else newer
 
 

@@ -1,26 +1,28 @@
-"""Durations in Go's syntax, as Kubernetes writes them."""
+"""Parse a duration: Go's syntax with days and weeks, and what runbook prints. Every option and plan key uses this."""
 
 from __future__ import annotations
 
 import re
 
-_NANOSECONDS = {
-    "ns": 1,
-    "us": 1_000,
-    "µs": 1_000,
-    "μs": 1_000,
-    "ms": 1_000_000,
-    "s": 1_000_000_000,
-    "m": 60_000_000_000,
-    "h": 3_600_000_000_000,
+_SECOND = 1_000_000_000
+_UNITS = {
+    1: ("ns",),
+    1_000: ("us", "µs", "μs"),
+    1_000_000: ("ms",),
+    _SECOND: ("s", "sec", "secs", "second", "seconds"),
+    60 * _SECOND: ("m", "min", "mins", "minute", "minutes"),
+    3600 * _SECOND: ("h", "hr", "hrs", "hour", "hours"),
+    86400 * _SECOND: ("d", "day", "days"),
+    7 * 86400 * _SECOND: ("w", "week", "weeks"),
 }
-_PART = re.compile(r"([0-9]+)?(?:\.([0-9]*))?(ns|us|µs|μs|ms|s|m|h)")
+_NANOSECONDS = {unit: nanoseconds for nanoseconds, units in _UNITS.items() for unit in units}
+_PART = re.compile(r"([0-9]+)?(?:\.([0-9]*))? ?([^\W\d_]+)(?: (?=.))?")
 LONGEST = 24 * 3600.0
 """A day, in seconds: no wait in a restore is worth more."""
 
 
 def parse_duration(text: str, longest: float = LONGEST) -> float:
-    """Return the seconds in ``90s``, ``1h30m``, ``1.5h`` or ``500ms``.
+    """Return the seconds in ``90s``, ``1h30m``, ``1.5h``, ``500ms``, ``7d`` or ``2 h 5 min``. A day has 24 hours.
 
     Raises:
         ValueError: not a duration, not above zero, or above ``longest`` seconds; the message says which.
@@ -32,8 +34,10 @@ def parse_duration(text: str, longest: float = LONGEST) -> float:
     total, end = 0, 0
     while end < len(text):
         part = _PART.match(text, end)
-        if part is None or not (part[1] or part[2]) or not part[0].isprintable():
+        if part is None or not (part[1] or part[2]):
             raise ValueError("is not a duration")
+        if part[3] not in _NANOSECONDS:
+            raise ValueError("is not a duration: the units are ms, s, m, h, d and w")
         nanoseconds = _NANOSECONDS[part[3]]
         fraction = part[2] or ""
         total += int(part[1] or "0") * nanoseconds + int(fraction or "0") * nanoseconds // 10 ** len(fraction)

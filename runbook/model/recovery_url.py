@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
+from datetime import datetime
 from urllib.parse import unquote
 
+from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.plan import Recovery
-from runbook.model.snapshot_url import SCHEMES, is_store, moment
+from runbook.model.snapshot_url import SCHEMES, SEALED, is_store
+from runbook.model.times import EXAMPLES, NotATime, fixed_time
 
 FRESHEST = "freshest"
 BEFORE_DELETE = "before-delete:"
-OBJECT = re.compile(r"/\S+|[A-Za-z][A-Za-z0-9.-]*(/[^/\s]+){1,2}")
-"""A key of etcd, KIND/NAME or KIND/NAMESPACE/NAME."""
 _ALLOWED = {"uncertain": ("keep", "drop"), "force": ("true", "false")}
 
 
@@ -64,6 +66,15 @@ def needs_log(text: str) -> bool:
     )
 
 
+def as_a_store(text: str) -> str:
+    """Return the URL to write if this one, which is read as a snapshot or a data directory, is a store; or ""."""
+    place, _, query = text.partition("?")
+    own, others = _options(query)
+    if others or "until" not in own or place.partition("://")[0] not in SCHEMES or place.endswith((".db", *SEALED)):
+        return ""
+    return f"{place.rstrip('/')}?latest&{query}"
+
+
 def snapshot_part(text: str) -> str:
     """Return the ordinary snapshot in a valid URL; "" for a member's data."""
     recovery = parse_recovery(text)
@@ -82,21 +93,46 @@ def _options(query: str) -> tuple[dict[str, str], list[str]]:
         if key in own:
             raise ValueError(f"has {key}= twice")
         if key == "until":
-            check_until(value)
+            value = fixed_until(value)
         elif value not in _ALLOWED[key]:
             raise ValueError(f"has {pair}; allowed: {' or '.join(_ALLOWED[key])}")
         own[key] = value
     return own, others
 
 
-def check_until(text: str) -> None:
-    """Raise ValueError unless the text is a point in time."""
-    if re.fullmatch(r"[1-9][0-9]{0,18}", text):
-        return
-    if text.startswith(BEFORE_DELETE) and text.isprintable() and OBJECT.fullmatch(text.removeprefix(BEFORE_DELETE)):
-        return
+def fixed_until(text: str, now: datetime | None = None) -> str:
+    """Return a valid ``until=``, with a time in RFC 3339. A relative time needs ``now``. Raises ValueError."""
     try:
-        moment(text)
-    except ValueError:
-        allowed = f"a revision, a time such as 2026-04-09T14:00:00Z, or {BEFORE_DELETE}KIND/[NAMESPACE/]NAME"
+        return text if re.fullmatch(r"[1-9][0-9]{0,18}", text) or deleted_object(text) else fixed_time(text, now)
+    except NotATime:
+        allowed = f"a revision; a time such as {EXAMPLES}; or {BEFORE_DELETE}KIND/[NAMESPACE/]NAME"
         raise ValueError(f"has until={text!r}; allowed: {allowed}") from None
+    except ValueError as error:
+        raise ValueError(f"has until={text!r}, which {error}") from None
+
+
+def deleted_object(until: str) -> ObjectName | None:
+    """Return the object of ``before-delete:OBJECT``; None for another point in time. Raises ValueError."""
+    if not until.startswith(BEFORE_DELETE):
+        return None
+    name = parse_object(until.removeprefix(BEFORE_DELETE))
+    if not (name.name or name.key):
+        raise ValueError(f"names a whole kind; name the object that was deleted first: {name.kind}/[NAMESPACE/]NAME")
+    return name
+
+
+def with_fixed_times(url: str, now: datetime | None = None, *, in_utc: bool = False) -> str:
+    """Return the URL with the times of ``at=`` and ``until=`` in RFC 3339, so that they no longer move.
+
+    A command calls this once for a typed URL. Whatever is not a valid time stays, for the URL's parser to judge.
+    The other arguments are those of :func:`runbook.model.times.parse_time`.
+    """
+    place, mark, query = url.partition("?")
+    pairs = query.split("&")
+    for number, pair in enumerate(pairs):
+        key, _, value = pair.partition("=")
+        if key == "until" or (key == "at" and "://" in place):
+            with contextlib.suppress(ValueError):
+                if (fixed := fixed_time(unquote(value), now, in_utc=in_utc)) != unquote(value):
+                    pairs[number] = f"{key}={fixed}"
+    return place + mark + "&".join(pairs)

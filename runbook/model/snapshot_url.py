@@ -11,13 +11,12 @@ import re
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
 from urllib.parse import unquote
 
 from runbook.base.errors import command
-
-if TYPE_CHECKING:
-    from runbook.model.plan import Place
+from runbook.base.text import duration, utc
+from runbook.model.plan import ChoiceWarning, Place
+from runbook.model.times import parse_time
 
 _SCHEMES = Path(__file__).parents[1] / "snapshots" / "stores" / "schemes"
 SCHEMES = tuple(sorted(path.stem for path in _SCHEMES.glob("[a-z]*.py")))
@@ -31,12 +30,11 @@ _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._=+@:-]*")
 _PACKED = re.compile(r"\.(gz|tgz|zip|bz2|xz|zst|lz4|7z|tar|age|gpg)\Z")
 _FILE = re.compile(r"\.|\d{4}|snapshot(?!s)", re.IGNORECASE)
 """Typical of a file name but rare in a folder name: an extension, a date, or the word "snapshot"."""
-_TIME = re.compile(r"\d{4}-\d\d-\d\d[Tt]\d\d:\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:\d\d)")
 
 
 @dataclass(frozen=True)
 class Reference:
-    """A snapshot in a store, by ``name``, ``latest`` ("verified") or ``at`` (RFC 3339); the other two are "".
+    """A snapshot in a store, by ``name``, ``latest`` ("verified") or ``at`` (a time); the other two are "".
 
     ``place_url`` is the store's URL, as in ``runbook.model.plan.Place``.
     """
@@ -49,18 +47,15 @@ class Reference:
     @property
     def moment(self) -> datetime | None:
         """The time of ``at``, with its time zone; None if not given."""
-        return moment(self.at) if self.at else None
+        return parse_time(self.at) if self.at else None
 
-
-def moment(text: str) -> datetime:
-    """Parse an RFC 3339 time. Raises ValueError with a message that continues a sentence after the text."""
-    if not _TIME.fullmatch(text):
-        zone = "" if re.search(r"([Zz]|[+-]\d\d:\d\d)$", text) else "; add Z for UTC, or an offset such as +02:00"
-        raise ValueError(f"is not a time such as 2026-04-09T14:00:00Z{zone}")
-    try:
-        return datetime.fromisoformat(text.upper())
-    except ValueError:
-        raise ValueError("is not a valid date and time") from None
+    def ahead(self, now: datetime) -> ChoiceWarning | None:
+        """Return a warning if ``at`` is in the future, as local time is when it is typed with a Z east of London."""
+        if not (moment := self.moment) or moment <= now:
+            return None
+        saw = f"at={self.at} is {duration((moment - now).total_seconds())} in the future, so it selects the newest "
+        do = f"check the time and its zone: it is now {utc(now)}"
+        return ChoiceWarning("future-time", saw + "snapshot, which may contain the accident", do)
 
 
 def about(verb: str, place: Place, name: str = "", plan: str = "") -> str:
@@ -132,7 +127,7 @@ def _chosen(place: str, query: str) -> Reference:
         raise ValueError(f"has latest={given['latest']}; allowed: latest=verified")
     if "at" in given:
         try:
-            moment(given["at"])
+            parse_time(given["at"])
         except ValueError as error:
             raise ValueError(f"has at={given['at']}, which {error}") from None
     bare = place.rstrip("/")

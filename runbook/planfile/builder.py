@@ -9,6 +9,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from runbook.model.durations import parse_duration
+from runbook.model.object_name import rbac_path, secret_path
 from runbook.model.plan import (
     NOWHERE,
     Cluster,
@@ -154,15 +155,10 @@ def built_tools(values: Values, base: Path) -> Tools:
 
 def _verify(values: Values) -> Verify:
     fields = _fields(values)
-    fields["secrets"] = tuple(fields.get("secrets", ()))
-    fields["rbac"] = tuple(_kind_lowered(item) for item in fields.get("rbac", ()))
+    fields["secrets"] = tuple(map(secret_path, fields.get("secrets", ())))
+    fields["rbac"] = tuple(map(rbac_path, fields.get("rbac", ())))
     fields["checks"] = tuple(_check(check) for check in fields.get("checks", ()))
     return Verify(**fields)
-
-
-def _kind_lowered(item: str) -> str:
-    kind, slash, rest = item.partition("/")
-    return kind.lower() + slash + rest
 
 
 def _check(values: Values) -> OwnCheck:

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 from runbook.model.drill_plan import Drill, DrillSchedule
 from runbook.model.durations import parse_age
+from runbook.model.object_name import rbac_path, secret_path
 from runbook.model.plan import OwnCheck, Place
-from runbook.model.recovery_url import check_until
+from runbook.model.recovery_url import fixed_until
 from runbook.planfile.builder import Values, local
+from runbook.planfile.moments import deletion_errors
 from runbook.planfile.rules import SPEC, Complaint, View
 
 NO_HOSTS = "a drill never logs in to a host; use file://, s3://, gs:// or az://"
@@ -28,7 +31,7 @@ def errors(view: View) -> Iterator[Complaint]:
         if view.get((*SPEC, "snapshot", "choose"), "") != "follow":
             yield (*SPEC, "snapshot", "until"), "until needs choose: follow; set both, or remove until"
         try:
-            check_until(str(until))
+            yield from deletion_errors((*SPEC, "snapshot", "until"), fixed_until(str(until), datetime.now(UTC)))
         except ValueError as error:
             yield (*SPEC, "snapshot", "until"), f"the plan {error}"
     if "/" in str(name):
@@ -58,7 +61,7 @@ def build(data: Values, file: Path, text: bytes) -> Drill:
         snapshot=snapshot.get("name", ""),
         random_within=parse_age(snapshot.get("within", "168h")) if snapshot.get("choose") == "random" else 0.0,
         follow=snapshot.get("choose") == "follow",
-        until=str(snapshot.get("until", "")),
+        until=fixed_until(str(snapshot["until"]), datetime.now(UTC)) if snapshot.get("until") else "",
         identity_file=path(snapshot, "identityFile"),
         signed_by=tuple(snapshot.get("signedBy", ())),
         level=spec.get("level", "data"),
@@ -66,8 +69,8 @@ def build(data: Values, file: Path, text: bytes) -> Drill:
         etcd=path(tools, "etcd"),
         apiserver=path(tools, "apiserver"),
         encryption_config=path(verify, "encryptionConfig"),
-        secrets=tuple(verify.get("secrets", ())),
-        rbac=tuple(verify.get("rbac", ())),
+        secrets=tuple(map(secret_path, verify.get("secrets", ()))),
+        rbac=tuple(map(rbac_path, verify.get("rbac", ()))),
         checks=tuple(OwnCheck(on="local", **_seconds(check, "within")) for check in verify.get("checks", ())),
         **_seconds(targets, "rto", "rpo"),
         evidence=evidence.get("url", ""),

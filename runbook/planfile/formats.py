@@ -15,6 +15,7 @@ from runbook.base import age_keys
 from runbook.base.redaction.typed import holds_identity
 from runbook.model.cron import cron
 from runbook.model.durations import parse_age, parse_duration
+from runbook.model.object_name import rbac_path, secret_path
 from runbook.planfile.characters import LOGIN, MEMBER, USER, Check, strange, word
 from runbook.planfile.locations import (
     endpoint_url,
@@ -88,8 +89,8 @@ RBAC_KINDS = {"clusterrole": False, "clusterrolebinding": False, "role": True, "
 
 
 def secret(text: str) -> str:
-    """Check ``namespace/name``."""
-    parts = text.split("/")
+    """Check ``namespace/name``, or another name of a Secret."""
+    parts = secret_path(text).split("/")
     if len(parts) != 2:
         return "is not namespace/name"
     if not _LABEL.fullmatch(parts[0]):
@@ -99,7 +100,7 @@ def secret(text: str) -> str:
 
 def rbac(text: str) -> str:
     """Check ``kind/name``, or ``kind/namespace/name`` for namespaced kinds."""
-    kind, *rest = text.split("/")
+    kind, *rest = rbac_path(text).split("/")
     if kind.lower() not in RBAC_KINDS:
         meant = nearest(kind, RBAC_KINDS)
         return "has an unknown kind" + (f" (did you mean {meant}?)" if meant else "")
@@ -135,7 +136,7 @@ def shell(text: str) -> str:
 
 
 def duration(text: str, parse: Callable[[str], float] = parse_duration) -> str:
-    """Check a duration in Go's syntax."""
+    """Check a duration."""
     try:
         parse(text)
     except ValueError as e:
@@ -277,5 +278,5 @@ FORMATS: dict[str, Format] = {
     ),
     "shell": Format("shell text, at most 8192 characters", shell),
     "duration-go": Format("a duration above 0 and at most 24h, such as 90s, 1h30m or 500ms", duration),
-    "age": Format("a duration such as 90m or 168h", lambda text: duration(text, parse_age)),
+    "age": Format("a duration such as 90m, 12h or 7d", lambda text: duration(text, parse_age)),
 }

@@ -10,18 +10,20 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+from runbook.base.encoding import decoded
 from runbook.model.backup_plan import Backup
 from runbook.model.drill_plan import Drill
 from runbook.model.durations import format_duration, parse_duration
 from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import Plan
-from runbook.planfile import backup, drill, fleet, signers, webhooks
+from runbook.planfile import backup, blanks, drill, fleet, moments, signers, webhooks
 from runbook.planfile.builder import build
+from runbook.planfile.kind import kind_of
 from runbook.planfile.pinned import pinned_differences
-from runbook.planfile.problems import PlanErrors, Problem, Where, file_name, in_order, written
+from runbook.planfile.problems import PlanErrors, Problem, file_name, in_order, written
 from runbook.planfile.rules import View, errors, warnings
-from runbook.planfile.schema import BACKUP, DRILL, FLEET, KINDS, RESTORE, faults
-from runbook.planfile.yaml_tree import MAX_BYTES, Fault, Mapping, Spot, Unreadable, look_up, parse, position
+from runbook.planfile.schema import BACKUP, DRILL, FLEET, RESTORE, faults
+from runbook.planfile.yaml_tree import MAX_BYTES, Fault, Spot, Unreadable, odd_spaces, parse, position
 
 __all__ = [
     "PlanErrors",
@@ -46,8 +48,9 @@ def load(path: Path, *, base: Path | None = None) -> Plan:
 
     Args:
         path: the plan file.
-        base: the directory for relative paths in the plan, by default that of the plan file. A run's copy of its plan
-            needs the directory of the original file.
+        base: the directory for relative paths in the plan, by default that of the plan file. Only the plan of a run
+            that has started has it: its copy needs the directory of the original file. Such a plan is not refused for
+            what depends on this machine, such as its time zone.
 
     Raises:
         PlanErrors: the plan is invalid or cannot be read; has all errors.
@@ -116,20 +119,37 @@ def read(data: bytes, file: Path, *, base: Path | None = None) -> tuple[Plan, tu
     Raises:
         PlanErrors: as ``load``; has the ``warnings`` too.
     """
-    values, hints = _checked(data, file, RESTORE)
+    values, hints = _checked(data, file, RESTORE, started=base is not None)
     return build(values, file, data, (base or file.parent).absolute()), hints
 
 
-def _checked(data: bytes, file: Path, wanted: str) -> tuple[dict[str, Any], tuple[Problem, ...]]:
+def _checked(
+    data: bytes, file: Path, wanted: str, *, started: bool = False
+) -> tuple[dict[str, Any], tuple[Problem, ...]]:
     """Return a plan's checked values and its warnings. ``wanted`` is the kind, "" for any. Raises PlanErrors."""
+    try:
+        return _judged(data, file, wanted, started)
+    except PlanErrors:
+        if not (odd := odd_spaces(data)):
+            raise
+    # One such character causes errors anywhere, so the others are those of the text as it looks.
+    problems = [_problem(file, Fault(Spot(odd.lines[0], odd.column), (), odd.message))]
+    try:
+        _judged(blanks.with_spaces(decoded(data)).encode(), file, wanted, started)
+    except PlanErrors as others:
+        problems += [problem for problem in others.problems if problem.line not in odd.lines]
+    raise PlanErrors(problems)
+
+
+def _judged(data: bytes, file: Path, wanted: str, started: bool) -> tuple[dict[str, Any], tuple[Problem, ...]]:
     try:
         tree, broken = parse(data)
     except Unreadable as e:
         raise PlanErrors([_problem(file, e.fault)]) from None
-    kind = getattr(look_up(tree, ("kind",)), "text", "")
-    if wanted and kind in KINDS and kind != wanted:  # other errors do not matter for the wrong kind
-        raise PlanErrors([_problem(file, f) for f in (*broken, _other_kind(tree, kind, wanted))])
-    kind = kind if kind in KINDS else wanted or RESTORE
+    kind = kind_of(tree, wanted)
+    if isinstance(kind, Fault):
+        raise PlanErrors([_problem(file, f) for f in (*broken, kind)])
+    moments.fix(tree, started=started)
     values, shapeless = faults(tree, kind)
     found = broken + shapeless
     view = View(values, [f.where for f in found if f.where])
@@ -143,6 +163,9 @@ def _checked(data: bytes, file: Path, wanted: str) -> tuple[dict[str, Any], tupl
     found += wrong
     if kind in (RESTORE, DRILL):
         found += [Fault(position(tree, where), where, says) for where, says in signers.errors(view)]
+    if kind == RESTORE and not started:
+        found += [Fault(position(tree, where), where, says) for where, says in moments.errors(view)]
+        odd += [Fault(position(tree, where), where, says) for where, says in moments.warnings(view)]
     hints = in_order(_problem(file, hint, warning=True) for hint in odd)
     if found:
         raise PlanErrors((_problem(file, fault) for fault in found), hints)
@@ -167,16 +190,3 @@ def _bytes(path: Path) -> bytes:
     except (OSError, ValueError) as e:
         message = f"the file cannot be read: {e.strerror if isinstance(e, OSError) else e}"
     raise PlanErrors([_problem(path, Fault(Spot(), (), message))])
-
-
-def _other_kind(tree: Mapping, kind: str, wanted: str) -> Fault:
-    """Return the fault for a plan of the other kind, with the commands that take it."""
-    takes = {
-        RESTORE: "`runbook preview` and `runbook run`",
-        BACKUP: "`runbook snapshot save`",
-        DRILL: "`runbook drill`",
-        FLEET: "`runbook fleet`",
-    }
-    message = f'found "{kind}", a plan for {takes[kind]}; allowed here: {wanted}'
-    where: Where = ("kind",)
-    return Fault(position(tree, where), where, message)

@@ -15,6 +15,8 @@ from typing import Any
 
 import yaml
 
+from runbook.base.encoding import decoded, encoding_of
+from runbook.planfile import blanks
 from runbook.planfile.problems import Where, shown
 
 MAX_BYTES = 1 << 20
@@ -112,18 +114,24 @@ def parse(data: bytes) -> tuple[Mapping, list[Fault]]:
     return root, builder.faults
 
 
+def odd_spaces(data: bytes) -> blanks.Blanks | None:
+    """Find the characters of a file that only look like spaces; None also if the file is not text."""
+    try:
+        return blanks.odd_spaces(_BREAK.split(_decode(data)))
+    except Unreadable:
+        return None
+
+
 def _decode(data: bytes) -> str:
     if len(data) > MAX_BYTES:
         raise Unreadable(
             Spot(), f"the file is larger than {MAX_BYTES:,} bytes, the limit for a plan; is it the snapshot?"
         )
     try:
-        text = data.decode("utf-8-sig")
+        text = decoded(data)
     except UnicodeDecodeError as e:
-        good = data[: e.start].decode("utf-8", "replace")
-        raise Unreadable(
-            _position(good), f"byte 0x{data[e.start]:02x} is not UTF-8; save the plan as UTF-8 text"
-        ) from None
+        said = f"byte 0x{data[e.start]:02x} is not {encoding_of(data)}; save the plan as UTF-8 text"
+        raise Unreadable(_position(decoded(data[: e.start], "replace")), said) from None
     if bad := _UNPRINTABLE.search(text):
         char = f"U+{ord(bad.group()):04X}"
         raise Unreadable(_position(text[: bad.start()]), f"found the control character {char}; remove it")
@@ -134,6 +142,8 @@ def _broken(text: str, error: yaml.MarkedYAMLError) -> Unreadable:
     """Convert a syntax error. If the parser ran past the end of the text, the error is reported at the end."""
     mark, begun = error.problem_mark or error.context_mark, error.context_mark
     at = _within(_spot(mark) if mark else Spot(), _end(text))
+    if tab := blanks.tabs(_BREAK.split(text), at.line, at.column):
+        return Unreadable(Spot(at.line, tab.column), tab.message)
     context = error.context or ""
     if context and begun and mark and _spot(begun) != _spot(mark):
         context += f" that starts at {_spot(begun)}"
@@ -172,15 +182,18 @@ class _Builder:
         self._count = 0
 
     def document(self) -> Tree | None:
-        """Return the value of the only document, None if there is none. Raises Unreadable and YAMLError."""
+        """Return the value of the only document that is not empty, or None. Raises Unreadable and YAMLError."""
         root = None
         for event in self._events:
             if isinstance(event, yaml.DocumentStartEvent):
+                first = next(self._events)
+                if isinstance(first, yaml.ScalarEvent) and not (first.value or first.style or first.tag):
+                    continue
                 if root is not None:
                     raise Unreadable(
                         self._at(event), "a second YAML document starts here; a file can have only one plan"
                     )
-                root = self._value(next(self._events), (), 0)
+                root = self._value(first, (), 0)
         return root
 
     def _at(self, event: yaml.Event) -> Spot:

@@ -25,6 +25,7 @@ from runbook.guidance import next_steps
 from runbook.hosts.connecting import missing_files
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import ChoiceWarning, Place, Plan, Recovery, Snapshot
+from runbook.model.recovery_url import as_a_store
 from runbook.model.snapshot_url import Reference, about, is_reference, parse_reference
 from runbook.model.states import FINISHED
 from runbook.model.step import Binding
@@ -46,6 +47,7 @@ if TYPE_CHECKING:
     from runbook.model.step import Step
     from runbook.runs.run_state import Replay
     from runbook.snapshots.stores.base import Store
+_UNREADABLE = ("snapshot-unavailable", "snapshot-invalid", "member-data-unreadable", "hosts-unknown")
 
 
 class _Amiss(Exception):
@@ -326,7 +328,13 @@ def _fetched(plan: Plan, held: contextlib.ExitStack, stream: TextIO | None, boun
     if source.recovery and not source.fetched:
         if source.base and source.recovery.from_store:
             return _from_store(plan, source.base, source.recovery, held, stream)
-        return _built(plan, source.recovery, held, stream)
+        try:
+            return _built(plan, source.recovery, held, stream)
+        except _Amiss as error:
+            if error.reference in _UNREADABLE and (meant := as_a_store(source.source)):
+                saw = f"{error.saw}; if this is a store of snapshots, write {meant}"
+                raise _Amiss(saw, error.do, error.next, error.reference) from error
+            raise
     if source.store is None or source.fetched:
         return plan
     store = _open(plan)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime
 
 from runbook.base.text import plural
 from runbook.cluster.identity import described
@@ -20,6 +21,8 @@ from runbook.snapshots.stores.base import Store, StoreTrouble
 def about(store: Store, reference: Reference, found: Found) -> Iterator[ChoiceWarning]:
     """Yield the warnings about what ``reference`` has selected. Raises StoreTrouble."""
     chosen, listed = found.sidecar, found.among
+    if ahead := reference.ahead(datetime.now(UTC)):
+        yield ahead
     if chosen and chosen.suspect:
         saw = f"{chosen.name} is suspect: it is a snapshot of {described(chosen.suspect)}"
         yield ChoiceWarning("suspect", saw, f"the newest good snapshot is {store.url}?latest=verified")

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from runbook.base.layout import Screen
-from runbook.base.text import as_json, listed, plural, size
-from runbook.snapshots.format.object_names import RESTLESS, kind_of, matches, name_of, namespace_of
+from runbook.base.text import as_json, listed, plural, size, visible
+from runbook.model.object_name import ObjectName
+from runbook.snapshots.format.object_names import RESTLESS, in_namespace, kind_of, matches, name_of, namespace_of
+from runbook.snapshots.format.similar_names import Similar
 from runbook.snapshots.recovery.history import DELETIONS, Event
 from runbook.snapshots.recovery.moment import rfc3339
 from runbook.snapshots.wal.requests import in_range
@@ -19,25 +22,70 @@ _ROW = "{:20}  {:>12}  {:12}  {:>9}  {}"
 
 @dataclass(frozen=True)
 class Selection:
-    """``name`` is an object, or a prefix of keys that ends with /. ``since`` is in seconds since 1970."""
+    """The objects of a ``name``, or of a ``namespace``, or all. ``since`` is in seconds since 1970."""
 
-    name: str = ""
+    name: ObjectName | None = None
     since: float = 0.0
     deleted: bool = False
     everything: bool = False
+    namespace: str = ""
 
     def __call__(self, event: Event) -> bool:
         """Return True if the event is wanted."""
-        if event.time < self.since or (self.deleted and event.verb not in DELETIONS):
-            return False
+        return self.passes(event) and self.concerns(event)
+
+    def passes(self, event: Event) -> bool:
+        """Return True if the event has the wanted time and verb."""
+        return event.time >= self.since and (not self.deleted or event.verb in DELETIONS)
+
+    def concerns(self, event: Event) -> bool:
+        """Return True if the event is about a wanted object."""
         if not self.name:
-            return self.everything or not event.key.startswith(RESTLESS)
-        key = self.name.encode()
-        below = key.endswith(b"/") and event.key.startswith(key)
-        return below or matches(self.name, event.key) or in_range(key, event.key, event.end)
+            lasting = self.everything or not event.key.startswith(RESTLESS)
+            return lasting and (not self.namespace or in_namespace(self.namespace.encode(), event.key))
+        key = self.name.key.encode()
+        return matches(self.name, event.key) or (bool(key) and in_range(key, event.key, event.end))
 
 
-def text(events: Iterable[Event], *, folded: bool = False) -> Iterator[str]:
+class Search:
+    """A selection that can say why it found nothing. ``left_out`` counts changes with another time or verb."""
+
+    def __init__(self, wanted: Selection) -> None:
+        self._wanted, self._found = wanted, False
+        name = wanted.name or (ObjectName(within=wanted.namespace) if wanted.namespace else None)
+        self._similar = Similar(name) if name else None
+        self._restless = wanted.everything or bool(name and name.built_in in ("leases", "events"))
+        self.left_out = self._last = 0
+
+    def __call__(self, event: Event) -> bool:
+        """Return True if the event is wanted."""
+        concerns, passes = self._wanted.concerns(event), self._wanted.passes(event)
+        if concerns and passes:
+            self._found = True
+        elif concerns:
+            self.left_out, self._last = self.left_out + 1, event.time
+        elif passes and self._similar and not self._found and (self._restless or not event.key.startswith(RESTLESS)):
+            self._similar.add(event.key)
+        return concerns and passes
+
+    def nearest(self) -> list[str]:
+        """Return the nearest names that do have such changes, if the wanted one has none."""
+        return self._similar.names() if self._similar and not self._found else []
+
+    def hints(self) -> Iterator[str]:
+        """Yield sentences about an empty result."""
+        if self._wanted.since > time.time():
+            yield f"--since is in the future: it is now {rfc3339(int(time.time()))}."
+        if self.left_out:
+            given = (("--since", self._wanted.since), ("--deleted", self._wanted.deleted))
+            options = " and ".join(option for option, value in given if value)
+            last = f", up to {rfc3339(self._last)}" if self._last else ""
+            yield f"Without {options}, the log has {plural(self.left_out, 'change')}{last}."
+        if near := self.nearest():
+            yield visible(f"The nearest names with such changes: {listed(near)}.")
+
+
+def text(events: Iterable[Event], search: Search, *, folded: bool = False) -> Iterator[str]:
     """Yield a table. ``folded``: the objects that were deleted with their namespace share a line."""
     yield _ROW.format("TIME", "REVISION", "VERB", "SIZE", "OBJECT")
     event = None
@@ -56,7 +104,8 @@ def text(events: Iterable[Event], *, folded: bool = False) -> Iterator[str]:
     for namespace, kinds in emptied.items():
         yield from _contents(namespace, kinds)
     if event is None:
-        yield "No change matches. Without options, `runbook history` shows all names and times in the log."
+        hints = list(search.hints()) or ["Without options, `runbook history` shows all names and times in the log."]
+        yield from Screen.current().wrapped(" ".join(["No change matches.", *hints]))
 
 
 def _row(event: Event) -> str:
@@ -73,11 +122,11 @@ def _contents(namespace: bytes, kinds: Counter[str]) -> list[str]:
     return Screen.current().wrapped(said, "  ") if kinds.total() else []
 
 
-def document(member: str, events: Iterable[Event]) -> Iterator[str]:
+def document(member: str, events: Iterable[Event], search: Search) -> Iterator[str]:
     """Yield the lines of one JSON document."""
     yield f'{{"exit_code": 0, "member": {as_json(member)}, "changes": ['
     for number, event in enumerate(events):
         change = {"time": rfc3339(event.time), "revision": event.revision, "exact": event.exact, "verb": event.verb}
         names = {"object": shown(name_of(event.key)), "key": shown(event.key), "range_end": shown(event.end)}
         yield f"{',' if number else ' '}{as_json({**change, **names, 'size': event.size})}"
-    yield "]}"
+    yield f'], "nearest": {as_json(search.nearest())}}}'

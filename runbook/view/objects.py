@@ -6,13 +6,13 @@ import difflib
 import re
 import textwrap
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import asdict
 
 import yaml
 
-from runbook.base.text import as_json, listed, printable, visible
-from runbook.snapshots.objects.comparison import Comparison
+from runbook.base.text import as_json, columns, listed, printable, visible
+from runbook.snapshots.objects.comparison import VERBS, Comparison
 from runbook.snapshots.objects.decoding import Json
 from runbook.snapshots.objects.extraction import Extraction
 
@@ -93,16 +93,51 @@ def _volumes(found: Extraction) -> Iterator[str]:
         )
 
 
-def differences(found: Comparison) -> str:
-    """Return one line for each object and each changed field, and the totals."""
-    lines = [*(f"- {name}" for name in found.removed), *(f"+ {name}" for name in found.added)]
-    for change in found.changed:
-        lines += [f"~ {change.object}", *(f"    {line}" for one in change.fields for line in _field(one))]
+def differences(found: Comparison) -> Iterator[str]:
+    """Yield the text piece by piece: a line for each object and each changed field, a table by kind, and the totals."""
+    return (visible(f"{line}\n") for line in _lines(found))
+
+
+def _lines(found: Comparison) -> Iterator[str]:
+    yield from (f"- {name}" for name in found.removed())
+    yield from (f"+ {name}" for name in found.added())
+    for change in found.changed():
+        yield f"~ {change.object}"
+        yield from (f"    {line}" for one in change.fields for line in _field(one))
         if change.unreadable:
-            lines.append(f"    the stored bytes differ: {_WHY[change.unreadable]} ({change.unreadable})")
-    totals = f"{len(found.removed)} removed, {len(found.added)} added, {len(found.changed)} changed"
+            yield f"    the stored bytes differ: {_WHY[change.unreadable]} ({change.unreadable})"
+    kinds = _by_kind(found)
+    if kinds:
+        rows = [[printable(kind), *map(str, counts.values())] for kind, counts in kinds.items()]
+        yield from ("", *columns([["KIND", *map(str.upper, VERBS)], *rows]))
+    totals = listed(f"{sum(counts[verb] for counts in kinds.values())} {verb}" for verb in VERBS)
     ignored = f", {found.ignored} with routine changes (--all shows them)" if found.ignored else ""
-    return visible("\n".join([*lines, f"{totals}, {found.unchanged} unchanged{ignored}\n"]))
+    yield f"{totals}, {found.unchanged} unchanged{ignored}"
+
+
+def _by_kind(found: Comparison) -> dict[str, dict[str, int]]:
+    """Return the counts, for the kind with the most differences first."""
+    ordered = sorted(found.kinds.items(), key=lambda pair: (-pair[1].total(), pair[0]))
+    return {kind: {verb: counts[verb] for verb in VERBS} for kind, counts in ordered}
+
+
+def differences_as_json(sides: Json, found: Comparison) -> Iterator[str]:
+    """Yield one JSON document piece by piece. ``sides`` are its first keys."""
+    yield as_json(sides, 2).removesuffix("\n}")
+    yield from _array("added", found.added())
+    yield from _array("removed", found.removed())
+    yield from _array("changed", map(vars, found.changed()))
+    counts = {"unchanged": found.unchanged, "ignored": found.ignored, "kinds": _by_kind(found)}
+    yield f",{as_json(counts, 2).removeprefix('{')}\n"
+
+
+def _array(name: str, items: Iterable[object]) -> Iterator[str]:
+    yield f',\n  "{name}": ['
+    comma = ""
+    for item in items:
+        yield f"{comma}\n    {as_json(item)}"
+        comma = ","
+    yield "\n  ]" if comma else "]"
 
 
 def _field(one: Json) -> list[str]:

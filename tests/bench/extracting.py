@@ -12,6 +12,7 @@ import sys
 import tempfile
 import time
 from pathlib import Path
+from typing import NamedTuple
 
 from runbook.lab import toolchain
 from runbook.lab.guest.etcdkv import b64
@@ -22,20 +23,26 @@ GOAL = 5.0
 VALUE = b"k8s\0" + text(1, text(1, b"v1") + text(2, b"ConfigMap")) + text(2, text(1, text(1, b"needle")))
 
 
-def measured(*words: str | Path) -> tuple[float, bytes]:
-    """Print the cost of a command. Return its seconds and its output."""
+class Cost(NamedTuple):
+    seconds: float
+    mebibytes: int
+    output: bytes
+
+
+def measured(*words: str | Path, output: str = "json") -> Cost:
+    """Run a command, and print its cost."""
     began = time.monotonic()
-    argv = [sys.executable, "-m", "runbook", "snapshot", *words, "--output=json"]
+    argv = [sys.executable, "-m", "runbook", "snapshot", *words, f"--output={output}"]
     with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
         assert process.stdout
-        output = process.stdout.read()
+        printed = process.stdout.read()
         _, status, usage = os.wait4(process.pid, 0)
-    assert status == 0, output
+    assert status == 0, printed
     seconds, cpu = time.monotonic() - began, usage.ru_utime + usage.ru_stime
     print(
         f"{words[0]}: {seconds:.1f} s, {cpu:.1f} s of CPU, {usage.ru_maxrss >> 10} MiB, load {os.getloadavg()[0]:.1f}"
     )
-    return seconds, output
+    return Cost(seconds, usage.ru_maxrss >> 10, printed)
 
 
 def main() -> None:
@@ -46,9 +53,9 @@ def main() -> None:
             filled(one, 1024, small=False)
             etcdctl = [str(toolchain.ensure().programs["etcdctl"]), f"--endpoints=127.0.0.1:{one.port}"]
             subprocess.run([*etcdctl, "snapshot", "save", path], check=True, capture_output=True)
-        keys = json.loads(measured("diff", path, path)[1])["unchanged"]
+        keys = json.loads(measured("diff", path, path).output)["unchanged"]
         print(f"{path.stat().st_size >> 20} MiB, {keys:,} keys")
-        median, output = sorted(measured("extract", path, "cm/shop/needle") for _ in range(3))[1]
+        median, _, output = sorted(measured("extract", path, "cm/shop/needle") for _ in range(3))[1]
         assert json.loads(output)["items"][0]["metadata"] == {"name": "needle"}
     sys.exit(median > GOAL)
 

@@ -8,10 +8,10 @@ from runbook.cli.evidence.options import SIGNERS
 from runbook.cli.explained import explain
 from runbook.cli.snapshot.options import ENDPOINT, OUTPUT, REGION
 from runbook.cli.snapshot.output import show
+from runbook.cli.time_options import age
 from runbook.drill.evidence.audit import Policy, in_store, table
 from runbook.drill.plan import store_of
 from runbook.model.drill_plan import LEVELS
-from runbook.model.durations import parse_age
 from runbook.model.plan import Place
 
 
@@ -20,7 +20,7 @@ from runbook.model.plan import Place
 @SIGNERS(required=True)
 @click.option("--cluster", default="", metavar="NAME", help="Refuse evidence about any other cluster.")
 @click.option(
-    "--max-age", type=parse_age, default="168h", show_default=True, metavar="TIME", help="Refuse older evidence."
+    "--max-age", callback=age, default="168h", show_default=True, metavar="TIME", help="Refuse older evidence."
 )
 @click.option("--level", type=click.Choice(LEVELS), default=LEVELS[0], help="Refuse drills below this level.")
 @ENDPOINT

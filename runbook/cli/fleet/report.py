@@ -12,10 +12,10 @@ from runbook.cli.explained import explain
 from runbook.cli.fleet.options import PAGE, SELECTOR, inventory_of
 from runbook.cli.fleet.output import show_page
 from runbook.cli.snapshot.options import ENDPOINT, REGION
+from runbook.cli.time_options import age
 from runbook.drill.fleet import pages
 from runbook.drill.fleet.report import report as read
 from runbook.drill.plan import store_of
-from runbook.model.durations import parse_age
 from runbook.model.fleet_plan import FleetSchedule
 from runbook.model.plan import Place
 
@@ -24,7 +24,7 @@ from runbook.model.plan import Place
 @click.argument("where", metavar="STORE|INVENTORY")
 @SIGNERS()
 @click.option(
-    "--max-age", type=parse_age, metavar="TIME", help="An older drill is overdue. Default: the inventory's, or 48h."
+    "--max-age", callback=age, metavar="TIME", help="An older drill is overdue. Default: the inventory's, or 48h."
 )
 @click.option("--exit-code", is_flag=True, help="Exit with 3 unless every cluster is proven.")
 @SELECTOR

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
 from typing import Any
 
 import click
 
-from runbook.base.text import as_json
 from runbook.cli.log_options import logged
 from runbook.cli.snapshot.object_options import Request, shared_options
-from runbook.snapshots.objects.comparison import compare
-from runbook.view.objects import differences
+from runbook.snapshots.objects.comparison import Comparison
+from runbook.view.objects import differences, differences_as_json
 
 
 @click.command(epilog="Example: runbook snapshot diff etcd.db plan.yaml --namespace shop")
@@ -25,10 +23,10 @@ def diff(a: str, b: str, everything: bool, **options: Any) -> None:
 
     A and B are each a file, STORE/NAME, STORE?latest=verified, or a plan (*.yaml) for its cluster's current data.
     Each may also be member://freshest, and may end with ?until=REVISION, TIME or before-delete:OBJECT.
-    OBJECT is KIND/NAMESPACE/NAME, KIND/NAME or /KEY. No cluster is changed.
+    OBJECT is KIND/NAMESPACE/NAME, KIND/NAME with -n, a whole KIND, or /KEY. No cluster is changed.
     """
     request = Request(**options)
     with request.opened(a, b) as (before, after):
-        found = compare(before, after, everything=everything, show_secrets=request.unmasked)
+        found = Comparison(before, after, everything=everything, show_secrets=request.unmasked)
         sides = {side: {"source": one.name, "revision": one.revision} for side, one in (("a", before), ("b", after))}
-        request.deliver(f"{as_json(sides | asdict(found), 2)}\n" if request.output == "json" else differences(found))
+        request.deliver(differences_as_json(sides, found) if request.output == "json" else differences(found))

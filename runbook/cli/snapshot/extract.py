@@ -25,7 +25,7 @@ def extract(source: str, raw: bool, skip_unreadable: bool, **options: Any) -> No
 
     SOURCE is a file, STORE/NAME, STORE?latest=verified, or a plan (*.yaml) for its cluster's current data.
     It may also be member://freshest, and may end with ?until=REVISION, TIME or before-delete:OBJECT; both need --plan.
-    OBJECT is KIND/NAMESPACE/NAME, KIND/NAME or /KEY.
+    OBJECT is KIND/NAMESPACE/NAME, KIND/NAME with -n, a whole KIND, or /KEY.
     """
     request = Request(**options)
     if not (request.names or request.namespace):
@@ -33,6 +33,6 @@ def extract(source: str, raw: bool, skip_unreadable: bool, **options: Any) -> No
     with request.opened(source) as (index,):
         found = work(index, raw=raw, show_secrets=request.unmasked, skip_unreadable=skip_unreadable)
         document = view.as_list(found) | {"source": index.name, "revision": index.revision}
-        request.deliver(f"{as_json(document, 2)}\n" if request.output == "json" else view.as_yaml(found))
+        request.deliver([f"{as_json(document, 2)}\n" if request.output == "json" else view.as_yaml(found)])
     for note in view.notes(found):
         tell(note)

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-import re
+import itertools
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
 
@@ -17,19 +18,24 @@ from runbook.backup.fetch import require_free, write_private
 from runbook.backup.objects import index_of, indexed, is_plan
 from runbook.base.errors import RunbookError
 from runbook.cli.explained import explain
+from runbook.cli.options import namespace_option
 from runbook.cli.snapshot.options import ENDPOINT, IDENTITY, OUTPUT, REGION
 from runbook.cli.snapshot.output import show, snapshot_of, tell
+from runbook.model.object_name import parse_objects
 from runbook.model.plan import Place, Plan
-from runbook.model.recovery_url import FRESHEST, OBJECT, needs_log
+from runbook.model.recovery_url import FRESHEST, needs_log, with_fixed_times
 from runbook.planfile import load as planfile
 from runbook.restore import recovered_copy
 from runbook.snapshots.objects.encryption import EncryptionKey, load_keys
 from runbook.snapshots.objects.index import Index, Wanted
+from runbook.snapshots.objects.lookup import resolved
 
+_BATCH = 64
+"""Pieces of output for each write."""
 _FILE = click.Path(path_type=Path)
 _OPTIONS = (
     click.argument("names", nargs=-1, metavar="[OBJECT]..."),
-    click.option("--namespace", "-n", default="", metavar="NAME", help="This namespace and its objects."),
+    namespace_option("The namespace of the named objects. Alone: this namespace and its objects."),
     click.option(
         "--encryption-config", type=_FILE, multiple=True, help="The API server's EncryptionConfiguration. Repeatable."
     ),
@@ -64,15 +70,14 @@ class Request:
     output: str
 
     def __post_init__(self) -> None:
-        if self.names and self.namespace:
-            raise click.UsageError("give either objects as KIND/NAMESPACE/NAME, or --namespace")
-        if not re.fullmatch(r"[a-z0-9-]*", self.namespace):
-            raise click.UsageError(f"--namespace {self.namespace!r}: allowed are a-z, 0-9 and -")
-        for name in self.names:
-            if not (OBJECT.fullmatch(name) and name.isprintable()):
-                raise click.UsageError(f"object {name!r}: allowed are KIND/NAMESPACE/NAME, KIND/NAME and /KEY")
         if str(self.file) in ("yaml", "json", "wide", "name", "-"):  # a habit from kubectl would leave Secrets there
             raise click.UsageError(f"-o {self.file}: -o names a file; omit it to print, or use --output json")
+
+    def _wanted(self) -> Wanted:
+        try:
+            return Wanted(parse_objects(self.names, self.namespace)) if self.names else Wanted(namespace=self.namespace)
+        except ValueError as error:
+            raise click.UsageError(str(error)) from None
 
     @property
     def unmasked(self) -> bool:
@@ -80,23 +85,26 @@ class Request:
         return self.show_secrets or self.file is not None
 
     @contextlib.contextmanager
-    def opened(self, *words: str) -> Iterator[list[Index]]:
+    def opened(self, *words: str) -> Iterator[Sequence[Index]]:
         """Yield an index of each source, and complete the errors of the block."""
+        wanted, now = self._wanted(), datetime.now(UTC)
         try:
             if self.file:
                 require_free(self.file)
             keys = [key for config in self.encryption_config for key in load_keys(config)]
             with contextlib.ExitStack() as held:
                 plan = self.plan or next((Path(word) for word in words if is_plan(word)), None)
-                yield [self._index(word, plan, keys, held) for word in words]
+                yield resolved([self._index(with_fixed_times(word, now), wanted, plan, keys, held) for word in words])
         except RunbookError as error:
             if not error.true:
                 explain(error, f"runbook snapshot {click.get_current_context().info_name} --help")
             raise
 
-    def _index(self, word: str, plan: Path | None, keys: Sequence[EncryptionKey], held: contextlib.ExitStack) -> Index:
+    def _index(
+        self, word: str, wanted: Wanted, plan: Path | None, keys: Sequence[EncryptionKey], held: contextlib.ExitStack
+    ) -> Index:
         """Open one source. ``plan`` has the hosts, if it must be built from their data."""
-        wanted, source = Wanted(self.names, self.namespace), self._source(word)
+        source = self._source(word)
         path, _, query = word.partition("?")
         if not needs_log(word):
             return held.enter_context(indexed(source, wanted, keys))
@@ -128,10 +136,12 @@ class Request:
     def _restore_plan(self) -> Plan | None:
         return planfile.load(self.plan) if self.plan and not planfile.is_backup(self.plan) else None
 
-    def deliver(self, text: str) -> None:
-        """Print the result, or write it to the file and print the file's name."""
+    def deliver(self, pieces: Iterable[str]) -> None:
+        """Print the result as it comes, or write it to the file and print the file's name."""
         if self.file:
-            write_private(self.file, text.encode())
+            write_private(self.file, map(str.encode, pieces))
             show({"file": str(self.file)}, str(self.file), self.output)
-        else:
-            click.echo(text, nl=False)
+            return
+        rest = iter(pieces)
+        while batch := list(itertools.islice(rest, _BATCH)):
+            click.echo("".join(batch), nl=False)

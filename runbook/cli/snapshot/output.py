@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ from runbook.backup import arguments
 from runbook.backup.arguments import Source, Where
 from runbook.base.text import as_json, plural, visible
 from runbook.cluster.identity import described
+from runbook.model.recovery_url import with_fixed_times
 from runbook.snapshots.sidecar import Sidecar
 
 
@@ -26,7 +28,7 @@ def show(document: dict[str, Any], text: str, output: str) -> None:
 
 def snapshot_of(url: str, plan: Path | None, identity_file: Path | None, endpoint: str, region: str) -> Source:
     """Return the snapshot named on the command line."""
-    return arguments.source(url, plan, identity_file, endpoint, region, tell)
+    return arguments.source(with_fixed_times(url, datetime.now(UTC)), plan, identity_file, endpoint, region, tell)
 
 
 def store_of(word: str, endpoint: str = "", region: str = "") -> Where:

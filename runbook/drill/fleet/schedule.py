@@ -9,6 +9,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from runbook import __version__
+from runbook.base.encoding import decoded
 from runbook.base.errors import UsageError
 from runbook.drill.schedule import KEYS, timing_faults
 from runbook.model.drill_plan import Drill
@@ -31,7 +32,7 @@ def render(inventory: Inventory, verb: str) -> str:
         "verb": verb,
         "name": name,
         "config": f"{name}-{hashlib.sha256(inventory.text).hexdigest()[:10]}",
-        "inventory": inventory.text.decode("utf-8-sig"),
+        "inventory": decoded(inventory.text),
         "count": count,
         "max_failed": min(schedule.max_failed, count),
         "deadline": max(1, int(schedule.deadline)),

@@ -13,7 +13,7 @@ from runbook.base import sshsig
 from runbook.base.errors import Refused
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import BEFORE_DELETE
-from runbook.model.snapshot_url import moment
+from runbook.model.times import parse_time
 from runbook.snapshots import catalogue
 from runbook.snapshots.followed import segment
 from runbook.snapshots.format.bolt import NotBolt
@@ -84,7 +84,7 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
         return list(found)
     tries = [next(found)]
     if until and not until.isdecimal():
-        while moment(until) - tries[-1].sidecar.taken < catalogue.AHEAD and (older := next(found, None)):
+        while parse_time(until) - tries[-1].sidecar.taken < catalogue.AHEAD and (older := next(found, None)):
             tries.append(older)
     return tries
 
@@ -93,13 +93,13 @@ def _latest_base(until: str, too_new: Sequence[Base]) -> datetime | None:
     """Return the time after which no snapshot can be a base for the moment; None if any can."""
     if until.isdecimal():
         return too_new[-1].sidecar.taken if too_new else None
-    return moment(until) if until and not until.startswith(BEFORE_DELETE) else None
+    return parse_time(until) if until and not until.startswith(BEFORE_DELETE) else None
 
 
 def _is_before(sidecar: Sidecar, until: str) -> bool:
     if until.isdecimal():
         return sidecar.revision <= int(until)
-    return not until or until.startswith(BEFORE_DELETE) or sidecar.taken < moment(until)
+    return not until or until.startswith(BEFORE_DELETE) or sidecar.taken < parse_time(until)
 
 
 def _not_covered(newest_first: Sequence[Base]) -> Iterator[Base]:

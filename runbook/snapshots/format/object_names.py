@@ -1,33 +1,14 @@
-"""Names of objects as people type them (``deployment/shop/web``), and their keys in etcd."""
+"""The names of objects (``deployments/shop/web``) for their keys in etcd, and the keys that a typed name means."""
 
 from __future__ import annotations
 
+from runbook.model import kinds
+from runbook.model.object_name import ObjectName
 from runbook.snapshots.format.content import named
 from runbook.snapshots.format.tally import place_of, plain
 
 RESTLESS = (b"/registry/leases/", b"/registry/masterleases/", b"/registry/events/", b"compact_rev_key")
 """Keys that a cluster writes all the time."""
-_OTHER_NAMES = {
-    "ingress": ("ingresses", "ing"),
-    "controllers": ("replicationcontrollers", "replicationcontroller", "rc"),
-    "namespaces": ("ns",),
-    "configmaps": ("cm",),
-    "deployments": ("deploy",),
-    "daemonsets": ("ds",),
-    "statefulsets": ("sts",),
-    "replicasets": ("rs",),
-    "services": ("svc",),
-    "serviceaccounts": ("sa",),
-    "persistentvolumes": ("pv",),
-    "persistentvolumeclaims": ("pvc",),
-    "pods": ("po",),
-    "cronjobs": ("cj",),
-    "horizontalpodautoscalers": ("hpa",),
-    "poddisruptionbudgets": ("pdb",),
-    "networkpolicies": ("netpol",),
-    "storageclasses": ("sc",),
-    "customresourcedefinitions": ("crd",),
-}
 
 
 def kind_of(key: bytes) -> str:
@@ -47,13 +28,36 @@ def namespace_of(key: bytes) -> bytes:
     return parts[1] if len(parts) == 3 and place_of(key) else b""
 
 
-def matches(name: str, key: bytes) -> bool:
-    """Return True if ``name`` is this key, or its KIND/[NAMESPACE/]NAME with the kind in the singular or plural."""
-    kind, _, rest = name.partition("/")
-    if name.encode() == key or not key.endswith(rest.encode()) or not place_of(key):
-        return name.encode() == key
-    if name_of(key).partition(b"/")[2] != rest.encode():
+def parts_of(key: bytes) -> tuple[str, str, str]:
+    """Return kind, namespace and name. A key that is not an object has only a name: the key itself."""
+    text = name_of(key).decode(errors="replace")
+    if not place_of(key):
+        return "", "", text
+    kind, _, rest = text.partition("/")
+    namespace, _, name = rest.rpartition("/")
+    return kind, namespace, name
+
+
+def in_namespace(namespace: bytes, key: bytes) -> bool:
+    """Return True for a Namespace itself and for its objects."""
+    return namespace in key and (namespace_of(key) == namespace or key == b"/registry/namespaces/" + namespace)
+
+
+def matches(wanted: ObjectName, key: bytes) -> bool:
+    """Return True if the key is one that the name means."""
+    if own := wanted.key.encode():
+        found = key == own or (own.endswith(b"/") and key.startswith(own))
+        return found and (not wanted.within or namespace_of(key) in (b"", wanted.within.encode()))
+    if not key.endswith(wanted.name.encode()) or not place_of(key):
         return False
-    (word, _, group), (plural, _, own_group) = kind.lower().partition("."), kind_of(key).partition(".")
-    forms = (word, f"{word}s", f"{word}es", f"{word.removesuffix('y')}ies")
-    return (plural in forms or word in _OTHER_NAMES.get(plural, ())) and (not own_group or group in ("", own_group))
+    kind, namespace, name = parts_of(key)
+    if wanted.name and name != wanted.name:
+        return False
+    if (wanted.name or wanted.within) and namespace not in (wanted.namespace, wanted.within or wanted.namespace):
+        return False
+    plural, _, group = kind.partition(".")
+    if not kinds.means(wanted.kind, plural):
+        return False
+    if group:
+        return "" in wanted.groups or group in wanted.groups
+    return bool(wanted.built_in) or not kinds.built_in(plural)

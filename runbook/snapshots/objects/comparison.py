@@ -1,18 +1,21 @@
-"""Compare the objects of two databases, field by field."""
+"""Compare the objects of two databases, field by field, with one byte of memory for each key."""
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
 from runbook.base.errors import Refused
-from runbook.snapshots.format.object_names import RESTLESS
+from runbook.snapshots.format.object_names import RESTLESS, kind_of
 from runbook.snapshots.objects import cleaning
 from runbook.snapshots.objects.decoding import Json
-from runbook.snapshots.objects.extraction import require_wanted
 from runbook.snapshots.objects.index import Index, label
+from runbook.snapshots.objects.key_table import Place, paired
 
+VERBS = ("removed", "added", "changed")
+_UNCHANGED, _IGNORED, _REMOVED, _ADDED, _DIFFERENT = range(5)
 _ABSENT = object()
 _SENSITIVE = tuple(".".join(path) for path in cleaning.SENSITIVE)
 _NOISE = (*RESTLESS, b"/registry/ranges/", b"/registry/peerserverleases/")
@@ -30,35 +33,53 @@ class Change:
     unreadable: str = ""
 
 
-@dataclass
 class Comparison:
-    """``ignored`` counts the objects whose differences only ``everything`` shows."""
+    """The differences, which are yielded and never kept. ``everything`` adds Leases, events, status and bookkeeping.
 
-    added: list[str] = field(default_factory=list)
-    removed: list[str] = field(default_factory=list)
-    changed: list[Change] = field(default_factory=list)
-    unchanged: int = 0
-    ignored: int = 0
+    Every value is read at once, so that a damaged entry raises Refused before anything is printed. The counts are
+    complete once all three lists have been read: ``kinds`` by kind and verb, and ``ignored`` for the objects whose
+    differences only ``everything`` shows.
+    """
 
+    def __init__(self, before: Index, after: Index, *, everything: bool, show_secrets: bool) -> None:
+        self._before, self._after, self._everything, self._show_secrets = before, after, everything, show_secrets
+        self._verdicts = bytes(self._verdict(*places) for places in paired(before.live, after.live))
+        self.unchanged, self.ignored = self._verdicts.count(_UNCHANGED), self._verdicts.count(_IGNORED)
+        self.kinds: dict[str, Counter[str]] = defaultdict(Counter)
 
-def compare(before: Index, after: Index, *, everything: bool, show_secrets: bool) -> Comparison:
-    """Return the differences. ``everything`` adds Leases, events, status and bookkeeping. Raises Refused."""
-    require_wanted(before, after)
-    result = Comparison()
-    for key in sorted(before.live.keys() | after.live.keys()):
-        if key in before.live and key in after.live and before.stored(key)[1] == after.stored(key)[1]:
-            result.unchanged += 1
-        elif key.startswith(_NOISE) and not (everything or before.wanted.names):
-            result.ignored += 1
-        elif key not in before.live:
-            result.added.append(label(key))
-        elif key not in after.live:
-            result.removed.append(label(key))
-        elif (change := _change(key, before, after, everything, show_secrets)).fields or change.unreadable:
-            result.changed.append(change)
-        else:
-            result.ignored += 1
-    return result
+    def _verdict(self, key: bytes, old: Place | None, new: Place | None) -> int:
+        if old and new and self._before.stored(key, old)[1] == self._after.stored(key, new)[1]:
+            return _UNCHANGED
+        if key.startswith(_NOISE) and not (self._everything or self._before.wanted.names):
+            return _IGNORED
+        return _DIFFERENT if old and new else _REMOVED if old else _ADDED
+
+    def _keys(self, verdict: int) -> Iterator[bytes]:
+        upto = self._verdicts[: self._verdicts.rfind(verdict) + 1]
+        rows = zip(upto, paired(self._before.live, self._after.live), strict=False)
+        return (key for found, (key, _, _) in rows if found == verdict)
+
+    def _counted(self, key: bytes, verb: str) -> str:
+        self.kinds[kind_of(key)][verb] += 1
+        return label(key)
+
+    def removed(self) -> Iterator[str]:
+        """Yield the objects that only the first database has."""
+        return (self._counted(key, "removed") for key in self._keys(_REMOVED))
+
+    def added(self) -> Iterator[str]:
+        """Yield the objects that only the second database has."""
+        return (self._counted(key, "added") for key in self._keys(_ADDED))
+
+    def changed(self) -> Iterator[Change]:
+        """Yield the objects that differ."""
+        for key in self._keys(_DIFFERENT):
+            change = _change(key, self._before, self._after, self._everything, self._show_secrets)
+            if change.fields or change.unreadable:
+                self._counted(key, "changed")
+                yield change
+            else:
+                self.ignored += 1
 
 
 def _change(key: bytes, before: Index, after: Index, everything: bool, show_secrets: bool) -> Change:

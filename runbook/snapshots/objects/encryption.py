@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import base64
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 import yaml
 from cryptography.exceptions import InvalidTag
@@ -16,7 +17,9 @@ from cryptography.hazmat.primitives.padding import PKCS7
 from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
+from runbook.base.encoding import decoded
 from runbook.base.errors import Refused, UsageError
+from runbook.planfile import blanks
 from runbook.snapshots.format.tally import ENCRYPTED, plain
 from runbook.snapshots.objects.decoding import CBOR, PROTOBUF
 
@@ -44,20 +47,52 @@ class EncryptionKey:
         return value
 
 
+def providers_in(config: Path) -> list[dict[str, Any]]:
+    """Return the providers of an EncryptionConfiguration, for all of its resources.
+
+    Raises ValueError with the cause, which never quotes the file: it holds keys.
+    """
+    try:
+        text = decoded(config.read_bytes())
+        document: Any = next(filter(None, yaml.safe_load_all(text)), None)  # an API server reads only the first one
+    except OSError as error:
+        raise ValueError(error.strerror) from None
+    except yaml.MarkedYAMLError as error:
+        mark = error.problem_mark or error.context_mark
+        raise ValueError(_syntax(text, mark.line + 1, mark.column + 1) if mark else "not valid YAML") from None
+    except (yaml.YAMLError, ValueError, RecursionError):
+        raise ValueError("not a YAML text") from None
+    try:
+        return [dict(provider) for entry in document["resources"] for provider in entry["providers"]]
+    except (KeyError, TypeError, ValueError):
+        raise ValueError(_odd(text) or "not an EncryptionConfiguration: it has no resources[].providers") from None
+
+
+def _syntax(text: str, line: int, column: int) -> str:
+    tab = blanks.tabs(text.splitlines(), line, column)
+    return f"line {line}: {tab.message}" if tab else _odd(text) or f"line {line}, column {column}: not valid YAML"
+
+
+def _odd(text: str) -> str:
+    odd = blanks.odd_spaces(text.splitlines())
+    return f"line {odd.lines[0]}: {odd.message}" if odd else ""
+
+
 def load_keys(config: Path) -> list[EncryptionKey]:
     """Return the keys of an EncryptionConfiguration, for all of its resources. Raises UsageError."""
     try:
-        return [
-            EncryptionKey(name, str(key["name"]), base64.b64decode(key["secret"]))
-            for entry in yaml.safe_load(config.read_bytes())["resources"]
-            for provider in entry["providers"]
-            for name in PROVIDERS
-            if name in provider
-            for key in provider[name]["keys"]
-        ]
-    except (OSError, yaml.YAMLError, KeyError, TypeError, ValueError, RecursionError) as error:
-        why = getattr(error, "strerror", "not a valid EncryptionConfiguration")  # a YAML error would quote a key
-        raise UsageError(f"--encryption-config {config}: {why}", reference="encryption-config-invalid") from None
+        return [key for provider in providers_in(config) for key in _keys_of(provider)]
+    except ValueError as error:
+        raise UsageError(f"--encryption-config {config}: {error}", reference="encryption-config-invalid") from None
+
+
+def _keys_of(provider: dict[str, Any]) -> Iterator[EncryptionKey]:
+    for name in (name for name in PROVIDERS if name in provider):
+        try:
+            for key in provider[name]["keys"]:
+                yield EncryptionKey(name, str(key["name"]), base64.b64decode(key["secret"]))
+        except (KeyError, TypeError, ValueError):
+            raise ValueError(f"each of the keys of {name} needs a name, and a secret in base64") from None
 
 
 def decrypt(etcd_key: bytes, value: bytes, keys: Sequence[EncryptionKey]) -> bytes:

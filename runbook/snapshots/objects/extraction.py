@@ -5,8 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from runbook.base.errors import Refused
-from runbook.base.text import listed
-from runbook.snapshots.format.object_names import RESTLESS, kind_of, matches
+from runbook.snapshots.format.object_names import RESTLESS, kind_of
 from runbook.snapshots.objects import cleaning
 from runbook.snapshots.objects.controlled import is_controlled
 from runbook.snapshots.objects.decoding import Json
@@ -60,27 +59,7 @@ def extract(index: Index, *, raw: bool, show_secrets: bool, skip_unreadable: boo
     return result
 
 
-def require_wanted(*indexes: Index) -> None:
-    """Raise Refused if a name or the namespace is in none of the databases, which is probably a typo."""
-    wanted, last = indexes[0].wanted, indexes[-1]
-    missing = [name for name in wanted.names if not any(index.named(name) for index in indexes)]
-    if wanted.namespace and not any(index.live for index in indexes):
-        missing = [f"namespace/{wanted.namespace}"]
-    if missing:
-        where = " or ".join(index.name for index in indexes)
-        lines = (f"{name} is not in {where}{_hint(name, last)}" for name in missing)
-        raise Refused("\n".join(lines), reference="object-not-found")
-
-
-def _hint(name: str, index: Index) -> str:
-    if revisions := [revision for key, revision in index.deleted.items() if matches(name, key)]:
-        return f": it was deleted at revision {max(revisions)}"
-    alike = sorted(other for other in map(label, index.namesakes) if other.endswith(name[name.rindex("/") :]))
-    return f"; similar: {listed(alike[:5])}" if alike else ""
-
-
 def _keys(index: Index) -> set[bytes]:
-    require_wanted(index)
     return {key for name in index.wanted.names for key in index.named(name)} or set(index.live)
 
 

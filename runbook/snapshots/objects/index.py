@@ -6,11 +6,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from runbook.base.errors import Refused
+from runbook.model.object_name import ObjectName
 from runbook.snapshots.format.bolt import Database, NotBolt
-from runbook.snapshots.format.object_names import kind_of, matches, name_of, namespace_of
+from runbook.snapshots.format.object_names import in_namespace, kind_of, matches, name_of
 from runbook.snapshots.format.protobuf import varint
 from runbook.snapshots.objects.decoding import Decoded, decode, fields
 from runbook.snapshots.objects.encryption import EncryptionKey, decrypt
+from runbook.snapshots.objects.key_table import KeyTable, Place
 
 
 def label(key: bytes) -> str:
@@ -22,59 +24,52 @@ def label(key: bytes) -> str:
 class Wanted:
     """Objects by name, a namespace with its objects, or the keys with a prefix. Without any of these, all keys."""
 
-    names: tuple[str, ...] = ()
+    names: tuple[ObjectName, ...] = ()
     namespace: str = ""
     prefix: bytes = b""
 
     def __call__(self, key: bytes) -> bool:
         """Return True if the key is wanted."""
-        if own := self.namespace.encode():
-            return own in key and (namespace_of(key) == own or key == b"/registry/namespaces/" + own)
+        if self.namespace:
+            return in_namespace(self.namespace.encode(), key)
         return any(matches(name, key) for name in self.names) if self.names else key.startswith(self.prefix)
 
 
 class Index:
     """The wanted keys of a database. Values stay in the file until they are asked for.
 
-    ``live`` has the offset and size of each entry. ``deleted`` has the revision of each deletion that is not compacted.
-    ``namesakes`` are other keys that end like a wanted name.
-
     Raises:
         NotBolt: the database is damaged.
+        Refused: there is no room for the list of keys.
     """
 
     def __init__(self, name: str, database: Database, wanted: Wanted, keys: Sequence[EncryptionKey]) -> None:
         self.name, self.revision, self.wanted = name, database.revision(), wanted
         self._database, self._keys = database, keys
-        self.live: dict[bytes, tuple[int, int]] = {}
-        self.deleted: dict[bytes, int] = {}
-        self.namesakes: set[bytes] = set()
-        endings = tuple(name[name.rindex("/") :].encode() for name in wanted.names)
-        for key, revision, offset, size in _entries(database, endings or (b"",)):
-            if key in self.live or key in self.deleted:
-                continue
-            if not wanted(key):
-                if endings:
-                    self.namesakes.add(key)
-            elif len(revision) == 18:
-                self.deleted[key] = int.from_bytes(revision[:8], "big")
-            else:
-                self.live[key] = (offset, size)
+        endings = tuple((one.key or one.name).encode() if one.single else b"" for one in wanted.names)
+        self.live = KeyTable(
+            (key, offset, size, int.from_bytes(revision[:8], "big") if len(revision) == 18 else 0)
+            for key, revision, offset, size in _entries(database, endings or (b"",))
+            if wanted(key)
+        )
 
     def of(self, wanted: Wanted) -> Index:
         """Return an index of other keys of the same database."""
         return Index(self.name, self._database, wanted, self._keys)
 
-    def named(self, name: str) -> list[bytes]:
-        """Return the keys of this name. If several groups have the kind, the typed group wins, as in kubectl."""
-        found = sorted(key for key in self.live if matches(name, key))
-        group = name.partition("/")[0].partition(".")[2]
-        return [key for key in found if kind_of(key).partition(".")[2] == group] or found
+    def all_keys(self) -> Iterator[bytes]:
+        """Yield every key that exists, wanted or not, in constant memory."""
+        return iter(self.of(Wanted()).live)
 
-    def stored(self, key: bytes) -> tuple[int, bytes]:
-        """Return the revision of a live key's last change, and its value. Raises Refused."""
+    def named(self, name: ObjectName) -> list[bytes]:
+        """Return the keys of this name. If several groups have the kind, the typed group wins, as in kubectl."""
+        found = [key for key in self.live if matches(name, key)]
+        return found if name.key else [key for key in found if kind_of(key).partition(".")[2] in name.groups] or found
+
+    def stored(self, key: bytes, place: Place | None = None) -> tuple[int, bytes]:
+        """Return the revision of a live key's last change, and its value. ``place`` spares a search. Raises Refused."""
         try:
-            entry = dict(fields(self._database.read(*self.live[key])))
+            entry = dict(fields(self._database.read(*(place or self.live.place(key) or ()))))
             return int(entry.get(3, 0)), memoryview(entry.get(5, b"")).tobytes()
         except (ValueError, LookupError, TypeError, OSError):
             raise Refused(f"{self.name}: cannot read the entry of {label(key)}", reference="snapshot-invalid") from None

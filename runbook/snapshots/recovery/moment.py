@@ -8,11 +8,13 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from runbook.base.errors import Refused
-from runbook.base.text import revisions
-from runbook.model.recovery_url import BEFORE_DELETE
-from runbook.model.snapshot_url import moment
+from runbook.base.text import listed, revisions, visible
+from runbook.model.object_name import ObjectName
+from runbook.model.recovery_url import BEFORE_DELETE, deleted_object
+from runbook.model.times import parse_time
 from runbook.snapshots.format.object_names import RESTLESS, matches, namespace_of
 from runbook.snapshots.format.protobuf import renewed, terminating
+from runbook.snapshots.format.similar_names import similar
 from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.keyspace import Change, Keyspace
 
@@ -69,8 +71,8 @@ def window_of(keyspace: Keyspace, first: int) -> Window:
 
 def find(keyspace: Keyspace, window: Window, until: str, account: Account) -> tuple[int, str]:
     """Return the revision, and how exact it is. Raises Refused if it is outside the window."""
-    if until.startswith(BEFORE_DELETE):
-        revision, how = _before_delete(keyspace, window, until.removeprefix(BEFORE_DELETE), account)
+    if name := deleted_object(until):
+        revision, how = _before_delete(keyspace, window, name, account)
     elif until.isdecimal():
         revision, how = int(until), "exactly the requested revision"
     elif until:
@@ -103,7 +105,7 @@ def _at_time(window: Window, until: str) -> int:
     if not window.clock:
         said = f"until={until}: no Lease shows the time in {window}; give a revision"
         raise Refused(said, reference="moment-outside-window")
-    wanted, revision = int(moment(until).timestamp()), 0
+    wanted, revision = int(parse_time(until).timestamp()), 0
     for written, at in window.clock:
         if at >= wanted:
             return revision
@@ -111,12 +113,13 @@ def _at_time(window: Window, until: str) -> int:
     return window.last + 1
 
 
-def _before_delete(keyspace: Keyspace, window: Window, name: str, account: Account) -> tuple[int, str]:
+def _before_delete(keyspace: Keyspace, window: Window, name: ObjectName, account: Account) -> tuple[int, str]:
     """Find the start of the newest deletion. Kubernetes first marks an object, and removes its key last."""
     start: Change | None = None
     how = f"the last revision before the deletion of {name} began"
     for change in keyspace.newest_first():
-        if not (change.key == start.key if start else matches(name, change.key)):
+        only = start.key if start else name.key.encode()  # never a prefix: it has many deletions
+        if not (change.key == only if only else matches(name, change.key)):
             continue
         value = change.parsed().value
         if (change.deletes and not start) or terminating(value):
@@ -127,10 +130,18 @@ def _before_delete(keyspace: Keyspace, window: Window, name: str, account: Accou
                 account.note("encrypted", saw, "if it had finalizers, take an earlier revision from `runbook history`")
             break
     if start is None:
-        raise Refused(f"{name} was not deleted in {window}", reference="deletion-not-found")
+        raise Refused(_not_deleted(keyspace, window, name), reference="deletion-not-found")
     if start.deletes and start.key.startswith(NAMESPACES):
         return _before_emptying(keyspace, start), how
     return start.revision - 1, how
+
+
+def _not_deleted(keyspace: Keyspace, window: Window, name: ObjectName) -> str:
+    recent = itertools.takewhile(lambda change: change.revision > window.first, keyspace.newest_first())
+    lasting = (change for change in recent if not change.key.startswith(RESTLESS))
+    near = similar(name, (change.key for change in lasting if change.deletes or terminating(change.parsed().value)))
+    said = f"{name} {name.fault}" if name.fault else f"{name} was not deleted in {window}"
+    return said + (visible(f"; the nearest names that were deleted: {listed(near)}") if near else "")
 
 
 def _before_emptying(keyspace: Keyspace, deletion: Change) -> int:

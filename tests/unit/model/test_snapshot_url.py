@@ -8,7 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from runbook.model.snapshot_url import Reference, is_reference, moment, parse_reference
+from runbook.model.snapshot_url import Reference, is_reference, parse_reference
+from runbook.model.times import parse_time
 from runbook.planfile.locations import snapshot_url
 from tests.support.golden import golden
 
@@ -64,8 +65,7 @@ def test_what_is_meant(text: str, reference: Reference) -> None:
         "s3://bucket?latest",
         "s3://bucket?latest=VERIFIED",
         "s3://bucket?at=yesterday",
-        "s3://bucket?at=2026-04-09T14:00:00",
-        "s3://bucket?at=2026-04-09",
+        "s3://bucket?at=2026-04-09T14:00:00 CEST",
         "s3://bucket?at=2026-02-30T14:00:00Z",
         "s3://bucket/a.db?latest=verified",
         "file:///srv/a?b.db",
@@ -95,8 +95,8 @@ def test_a_plain_file_is_no_stores(text: str) -> None:
 
 
 def test_a_time_has_its_zone() -> None:
-    assert moment("2026-04-09T14:00:00z") == datetime(2026, 4, 9, 14, tzinfo=UTC)
-    assert moment("2026-04-09T14:00:00.5+02:00") == datetime(
+    assert parse_time("2026-04-09T14:00:00z") == datetime(2026, 4, 9, 14, tzinfo=UTC)
+    assert parse_time("2026-04-09T14:00:00.5+02:00") == datetime(
         2026, 4, 9, 14, 0, 0, 500_000, tzinfo=timezone(timedelta(hours=2))
     )
     assert Reference("s3://b", at="2026-04-09T14:00:00Z").moment == datetime(2026, 4, 9, 14, tzinfo=UTC)

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import json
 import random
+import tracemalloc
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pyrage
@@ -16,13 +19,17 @@ from nacl.secret import SecretBox
 
 from runbook.base.errors import Refused, Unavailable
 from runbook.drill import programs
+from runbook.snapshots.format.bolt import Database
 from runbook.snapshots.objects.cleaning import MASK
+from runbook.snapshots.objects.comparison import Comparison
 from runbook.snapshots.objects.decoding import decode
+from runbook.snapshots.objects.index import Index, Wanted
+from runbook.view.objects import differences
 from tests.support.following import Site
 from tests.support.golden import golden
 from tests.support.members import b64, cluster
 from tests.support.objects import answer, typed
-from tests.support.snapshot_file import keyspace, snapshot, text
+from tests.support.snapshot_file import keyspace, opened, snapshot, text
 from tests.support.store import Shelf
 
 DB, PASSWORD, KEY = "secrets/shop/db", "hunter2-hunter2", bytes(range(32))
@@ -154,15 +161,115 @@ def test_differences() -> None:
     assert paths == ["env[name=a]", "order[0].name", "order[1].name", "file", "flag"]
     assert (len(everything["added"]), len(everything["changed"])) == (2, 2)
     assert answer(*words, "pod/shop/gone")["added"] == []
+    assert found["kinds"] == {
+        "pods": {"removed": 1, "added": 0, "changed": 1},
+        "secrets": {"removed": 0, "added": 1, "changed": 0},
+    }
     golden(typed(*words).output)
+
+
+def test_differences_of_any_two_sets_of_keys() -> None:
+    chance = random.Random(1)  # noqa: S311 - test data
+    for _ in range(20):
+        a, b = (
+            {f"pods/a/{n}": made(n=chance.randrange(2)) for n in chance.sample(range(12), chance.randint(1, 9))}
+            for _ in "ab"
+        )
+        found = answer("diff", saved(*a.items()), saved(*b.items(), name="b.db"))
+        assert (found["removed"], found["added"]) == (sorted(a.keys() - b), sorted(b.keys() - a))
+        assert [one["object"] for one in found["changed"]] == sorted(key for key in a.keys() & b if a[key] != b[key])
+        assert found["unchanged"] == len(a.items() & b.items())
+
+
+def test_a_comparison_keeps_neither_keys_nor_differences() -> None:
+    def peak(count: int) -> int:
+        sides = [keyspace([(n + 2, b"/registry/pods/a/%d" % n, made(n=side)) for n in range(count)]) for side in "ab"]
+        with opened(sides[0]) as one, opened(sides[1]) as other:
+            databases = [Database(fd, len(data)) for fd, data in zip((one, other), sides, strict=True)]
+            tracemalloc.start()
+            try:
+                indexes = [Index("", database, Wanted(), ()) for database in databases]
+                pieces = sum(1 for _ in differences(Comparison(*indexes, everything=False, show_secrets=False)))
+                assert pieces > 2 * count
+                return tracemalloc.get_traced_memory()[1]
+            finally:
+                tracemalloc.stop()
+
+    assert peak(1500) - peak(500) < 1000 * 50
+
+
+@pytest.mark.parametrize(
+    ("words", "found"),
+    [
+        ("deploy/web -n shop", ["deployments/shop/web"]),
+        ("deploy web -n blog", ["deployments/blog/web"]),
+        ("deploy", ["deployments/blog/web", "deployments/shop/web"]),
+        ("deploy,cert -n shop", ["certificates.a.io/shop/web", "deployments/shop/web"]),
+        ("cert/shop/web", ["certificates.a.io/shop/web"]),
+    ],
+)
+def test_names_as_in_kubectl(words: str, found: list[str]) -> None:
+    names = {"plural": "certificates", "kind": "Certificate", "shortNames": ["cert"]}
+    definition = ("apiextensions.k8s.io/customresourcedefinitions/certificates.a.io", made(spec={"names": names}))
+    keys = ("deployments/shop/web", "deployments/blog/web", "a.io/certificates/shop/web")
+    file, empty = saved(definition, *((key, made()) for key in keys)), saved((DB, made()), name="b.db")
+    assert sorted(answer("extract", file, *words.split())["stripped"]) == found
+    assert sorted(answer("diff", file, empty, *words.split())["removed"]) == found
+
+
+@pytest.mark.parametrize(
+    "words", ["secret/db", "secret/shop/bd", "db", "secret -n shpo", "-n shpo", "cm secrets -n shop"]
+)
+def test_what_is_not_found_names_the_nearest(words: str) -> None:
+    file = saved((DB, secret()), ("pods/blog/web", made()))
+    said = answer("extract", file, *words.split(), code=3)
+    assert (said["reference"], DB in said["error"]) == ("object-not-found", True)
+    golden(said["error"])
+
+
+@pytest.mark.parametrize(
+    ("form", "encoding", "code"),
+    [("---\n{}---\n", "utf-8", 0), ("{}", "utf-16", 0), ("{}\t\n\tx: y\n", "utf-8", 2), ("a:\xa0b\n{}", "utf-8", 2)],
+)
+def test_an_encryption_configuration_as_it_is_saved(form: str, encoding: str, code: int) -> None:
+    body = yaml.safe_dump(json.loads(Path(config("aescbc", KEY).partition("=")[2]).read_text()))
+    Path("keys").write_text(form.format(body), encoding)
+    found = answer("extract", saved((DB, encrypted("aescbc", secret()))), DB, "--encryption-config=keys", code=code)
+    assert base64.b64encode(KEY).decode() not in str(found)
+    golden(found["error"] if code else found["masked"])
+
+
+def test_times_in_the_url_of_a_store(tmp_path: Path) -> None:
+    shelf, now = Shelf(tmp_path / "store"), datetime.now(UTC)
+    for hours in (1, 50):
+        shelf.put(saved((DB, made(hours=hours))).read_bytes(), hours=hours, now=now)
+    ahead = f"{now + timedelta(hours=2):%Y-%m-%d %H:%M} UTC"
+    for at, hours in (("10m ago", 1), ("2+days+ago", 50), (ahead, 1)):
+        done = typed("extract", f"{shelf.url}?at={at}", DB)
+        assert (yaml.safe_load(done.stdout)["hours"], "warning: at=" in done.stderr) == (hours, at == ahead)
+    assert typed("list", "store/").stdout.split()[:2] == typed("list", shelf.url).stdout.split()[:2]
+
+
+@pytest.mark.parametrize("name", ["store/", "store.eu1"])
+@pytest.mark.parametrize("plan", [(), ("--plan", PLANS / "ha.yaml")], ids=["alone", "with a plan"])
+def test_a_store_that_is_taken_for_something_else_gets_its_url(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, plan: tuple[object, ...]
+) -> None:
+    monkeypatch.setattr("runbook.restore.recovered_snapshot.enter_lab", lambda _: None)
+    monkeypatch.setattr("runbook.restore.recovered_snapshot.host_disks", lambda *_, **__: contextlib.nullcontext([]))
+    shelf = Shelf(tmp_path / name)
+    shelf.put()
+    said = answer("extract", f"{tmp_path.as_uri()}/{name}?until=5", DB, *plan, code=3)
+    assert f"{shelf.url}?latest&until=5" in said["error"]
 
 
 @pytest.mark.parametrize(
     ("words", "code", "reference"),
     [
         ("extract a.db", 2, "wrong-usage"),
-        ("extract a.db db", 2, "wrong-usage"),
-        (f"extract a.db {DB} -n shop", 2, "wrong-usage"),
+        ("extract a.db db", 3, "object-not-found"),
+        ("extract a.db a/b/c/d", 2, "wrong-usage"),
+        (f"extract a.db {DB} -n blog", 2, "wrong-usage"),
         (f"extract a.db {DB} -o yaml", 2, "wrong-usage"),
         (f"extract a.db {DB} -o a.db", 2, "file-exists"),
         (f"extract a.db {DB} -o no/out", 2, "file-unwritable"),

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.snapshots.format.object_names import matches
+from runbook.model.object_name import parse_object
 from runbook.snapshots.format.protobuf import terminating
 from runbook.snapshots.recovery.history import Event, events, newest_log
 from runbook.snapshots.wal import records
@@ -64,13 +64,22 @@ def story() -> Iterator[Story]:
         (f"before-delete:{NAMESPACE}", "intact"),
         ("before-delete:namespace/payments", "intact"),
         ("before-delete:deployment/payments/web", "marked"),
+        ("before-delete:deploy/web -n payments", "marked"),
         ("before-delete:ns/raw", "raw"),
+        ("2026-04-09 16:01:59 +0200", "14:01"),
         ("2026-04-09T16:01:59+02:00", "14:01"),
         ("2026-04-09T14:00:30Z", "snapshot"),
     ],
 )
 def test_the_moment(story: Story, until: str, moment: str) -> None:
     assert recover([story.member], until, story.base).revision == story.at[moment]
+
+
+@pytest.mark.parametrize("typed", ["deploy/web", "deploy/payments/wbe", "/registry/deployments/payments/"])
+def test_a_deletion_that_is_not_found_names_the_nearest(story: Story, typed: str) -> None:
+    with pytest.raises(Refused, match=r": deployments/payments/web") as refused:
+        recover([story.member], f"before-delete:{typed}", story.base)
+    assert refused.value.reference == "deletion-not-found"
 
 
 def test_what_is_kept_and_lost_is_named(story: Story) -> None:
@@ -110,7 +119,7 @@ def test_the_history_finds_the_deletion(story: Story) -> None:
         True,
     )
     assert len(deleted) == 5
-    assert [e.verb for e in filter(Selection("ns/payments"), found)] == ["put", "terminate", "delete"]
+    assert [e.verb for e in filter(Selection(parse_object("ns/payments")), found)] == ["put", "terminate", "delete"]
     assert list(filter(Selection(since=first.time, deleted=True), found)) == deleted[:2]
 
 
@@ -143,11 +152,6 @@ def _exact(found: Iterator[Event]) -> set[tuple[int, bytes]]:
     return {(event.revision, event.key) for event in found if event.exact}
 
 
-def test_names_and_marks() -> None:
-    assert matches("service/shop/web", b"/registry/services/specs/shop/web")
-    assert not matches("service/shop/web", b"/registry/services/endpoints/shop/web")
-    assert not matches("deployment/web", b"/registry/deployments/shop/web")
-    assert matches("policy.a.io/x", b"/registry/a.io/policies/x")
-    assert not matches("policy.b.io/x", b"/registry/a.io/policies/x")
+def test_marks() -> None:
     created, deleted = (b"k8s\0" + proto((2, proto((1, proto((field, proto((1, 5)))))))) for field in (8, 9))
     assert (terminating(created), terminating(deleted)) == (False, True)

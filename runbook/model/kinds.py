@@ -1,0 +1,82 @@
+"""The kinds that are built into Kubernetes, as `kubectl api-resources` lists them."""
+
+from __future__ import annotations
+
+NAMESPACED: dict[str, tuple[str, ...]] = {
+    "configmaps": ("cm",),
+    "controllerrevisions": (),
+    "controllers": ("replicationcontrollers", "replicationcontroller", "rc"),
+    "cronjobs": ("cj",),
+    "csistoragecapacities": (),
+    "daemonsets": ("ds",),
+    "deployments": ("deploy",),
+    "endpoints": ("ep",),
+    "endpointslices": (),
+    "events": ("ev",),
+    "horizontalpodautoscalers": ("hpa",),
+    "ingress": ("ingresses", "ing"),
+    "jobs": (),
+    "leasecandidates": (),
+    "leases": (),
+    "limitranges": ("limits",),
+    "networkpolicies": ("netpol",),
+    "persistentvolumeclaims": ("pvc",),
+    "podcertificaterequests": (),
+    "poddisruptionbudgets": ("pdb",),
+    "pods": ("po",),
+    "podtemplates": (),
+    "replicasets": ("rs",),
+    "resourceclaims": (),
+    "resourceclaimtemplates": (),
+    "resourcequotas": ("quota",),
+    "rolebindings": (),
+    "roles": (),
+    "secrets": (),
+    "serviceaccounts": ("sa",),
+    "services": ("svc",),
+    "statefulsets": ("sts",),
+}
+"""Each kind by its name in etcd, with the names that are not its singular or plural."""
+CLUSTER_WIDE: dict[str, tuple[str, ...]] = {
+    "apiservices": (),
+    "certificatesigningrequests": ("csr",),
+    "clusterrolebindings": (),
+    "clusterroles": (),
+    "clustertrustbundles": (),
+    "csidrivers": (),
+    "csinodes": (),
+    "customresourcedefinitions": ("crd", "crds"),
+    "deviceclasses": (),
+    "flowschemas": (),
+    "ingressclasses": (),
+    "ipaddresses": ("ip",),
+    "mutatingadmissionpolicies": (),
+    "mutatingadmissionpolicybindings": (),
+    "mutatingwebhookconfigurations": (),
+    "namespaces": ("ns",),
+    "nodes": ("no",),
+    "persistentvolumes": ("pv",),
+    "podsecuritypolicy": ("podsecuritypolicies", "psp"),
+    "priorityclasses": ("pc",),
+    "prioritylevelconfigurations": (),
+    "resourceslices": (),
+    "runtimeclasses": (),
+    "servicecidrs": (),
+    "storageclasses": ("sc",),
+    "validatingadmissionpolicies": (),
+    "validatingadmissionpolicybindings": (),
+    "validatingwebhookconfigurations": (),
+    "volumeattachments": (),
+    "volumeattributesclasses": ("vac",),
+}
+_ALL = NAMESPACED | CLUSTER_WIDE
+
+
+def means(word: str, plural: str) -> bool:
+    """Return True if a word in lower case is this kind's plural, singular or short name."""
+    return plural in (word, f"{word}s", f"{word}es", f"{word.removesuffix('y')}ies") or word in _ALL.get(plural, ())
+
+
+def built_in(word: str) -> str:
+    """Return the built-in kind that a word in lower case means, by its name in etcd; "" if there is none."""
+    return next((plural for plural in _ALL if means(word, plural)), "")

@@ -1,0 +1,129 @@
+"""Parse a time as people type it or paste it. Every option, URL and plan key with a time is read here."""
+
+from __future__ import annotations
+
+import re
+from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
+
+from runbook.model.durations import parse_age
+
+EXAMPLES = "2026-04-09T14:00:00Z, 2026-04-09 16:00 +0200 or 10m ago"
+_RFC3339 = re.compile(r"\d{4}-\d\d-\d\d[Tt]\d\d:\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:\d\d)")
+_MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
+_MONTH = f"(?P<month>{'|'.join(_MONTHS)})"
+_CLOCK = r"(?P<hour>\d\d?):(?P<minute>\d\d)(?::(?P<second>\d\d)(?:[.,](?P<fraction>\d+))?)?"
+_ZONE = r"(?P<zone>[-+ a-z].*?)?"
+_FORMS = tuple(
+    re.compile(rf"(?:(?:mon|tue|wed|thu|fri|sat|sun),?[ +])?{form}", re.ASCII)
+    for form in (
+        # A + before the time of day is a space that was encoded for a URL.
+        rf"(?P<year>\d{{4}})[-/](?P<month>\d\d?)[-/](?P<day>\d\d?)(?:[t_ +]{_CLOCK})?{_ZONE}",
+        # In the names of snapshots and runs.
+        rf"(?P<year>\d{{4}})(?P<month>\d\d)(?P<day>\d\d)t(?P<hour>\d\d)(?P<minute>\d\d)(?P<second>\d\d)?{_ZONE}",
+        rf"(?P<day>\d\d?)[ +]{_MONTH}[ +](?P<year>\d{{4}})[ +]{_CLOCK}{_ZONE}",  # kubectl describe
+        rf"{_MONTH}[ +](?P<day>\d\d?)[ +]{_CLOCK}{_ZONE}[ +](?P<year>\d{{4}})",  # date(1)
+        rf"(?:(?P<near>today|yesterday)[ +])?{_CLOCK}{_ZONE}",
+    )
+)
+# Decoding a URL turns the + of an offset into a space. Go prints the zone's name after the offset.
+_OFFSET = re.compile(
+    r"[ +]*(?:utc|gmt)?(?P<sign>[-+]| (?=\d\d:?\d\d))(?P<hours>\d\d?)(?::?(?P<minutes>[0-5]\d))?(?:[ +][a-z]{3,5})?",
+    re.ASCII,
+)
+
+
+class NotATime(ValueError):
+    """The text does not resemble a time, so it may have been meant as something else."""
+
+
+def parse_time(text: str, now: datetime | None = None, *, in_utc: bool = False) -> datetime:
+    """Return the time, with its zone.
+
+    A time without a zone never means anything but UTC, and is refused where this machine's clock reads differently.
+
+    Args:
+        text: RFC 3339 or one of its usual variants, a time of day, ``10m ago``, ``now``, or ``@SECONDS`` since 1970.
+        now: where a relative time counts from. Without it, such a time is refused: the text will be read again later.
+        in_utc: read a time without a zone as UTC on any machine, because another machine has already accepted it.
+
+    Raises:
+        ValueError: the message continues a sentence after the text.
+    """
+    try:
+        found, relative = _parsed(" ".join(text.lower().split()), now or datetime.now(UTC), in_utc)
+        exact = _written(found.astimezone(UTC))
+    except (OverflowError, OSError):
+        raise ValueError("is not a valid date and time") from None
+    if relative and now is None:
+        raise ValueError(f"would be another time whenever the plan is read; write {exact}, which it means now")
+    return found
+
+
+def fixed_time(text: str, now: datetime | None = None, *, in_utc: bool = False) -> str:
+    """Return the time in RFC 3339, which means the same everywhere and always. Arguments as for `parse_time`."""
+    found = parse_time(text, now, in_utc=in_utc)
+    return text if _RFC3339.fullmatch(text) else _written(found.astimezone(UTC))
+
+
+def _written(moment: datetime) -> str:
+    return moment.isoformat().replace("+00:00", "Z")
+
+
+def _parsed(text: str, now: datetime, in_utc: bool) -> tuple[datetime, bool]:
+    """Return the time, and whether it depends on ``now``."""
+    now = now.replace(microsecond=0)
+    if text == "now":
+        return now, True
+    if age := re.fullmatch(r"(.+?)[ +]?ago|-(\d.*)", text):
+        try:
+            return now - timedelta(seconds=parse_age((age[1] or age[2]).replace("+", " "))), True
+        except ValueError as error:
+            raise ValueError(f"has an age that {error}") from None
+    if re.fullmatch(r"@[0-9]{1,11}(\.[0-9]+)?", text):
+        return datetime.fromtimestamp(float(text[1:]), UTC), False
+    parts = next((found.groupdict("") for form in _FORMS if (found := form.fullmatch(text))), None)
+    if parts is None:
+        raise _not_a_time(text)
+    if parts["zone"] or in_utc:
+        return _in_zone(parts, _zone(parts["zone"] or "z"), now), "year" not in parts
+    utc, local = _in_zone(parts, UTC, now), _in_zone(parts, None, now).astimezone()
+    if utc != local:
+        readings = f"{_written(utc)} for UTC, or {_written(local)} for this machine's time ({local.tzname()})"
+        raise ValueError(f"has no time zone; write {readings}")
+    return utc, "year" not in parts
+
+
+def _not_a_time(text: str) -> ValueError:
+    try:
+        parse_age(text)
+    except ValueError:
+        return NotATime(f"is not a time such as {EXAMPLES}")
+    return ValueError(f"is a duration, not a time; write {text} ago")
+
+
+def _zone(text: str) -> tzinfo:
+    if text.strip(" +") in ("z", "utc", "gmt"):
+        return UTC
+    offset = _OFFSET.fullmatch(text)
+    if not offset or int(offset["hours"]) > (23 if ":" in text else 14):
+        raise ValueError(f"has {text.strip().upper()!r} in place of a zone; write Z, UTC, or an offset such as +0200")
+    east = timedelta(hours=int(offset["hours"]), minutes=int(offset["minutes"] or 0))
+    return timezone(-east if offset["sign"] == "-" else east)
+
+
+def _in_zone(parts: dict[str, str], zone: tzinfo | None, now: datetime) -> datetime:
+    """Read the parts in a zone; None is this machine's. A time of day alone is the last one that has passed."""
+    hour, minute, second = (int(parts[name] or 0) for name in ("hour", "minute", "second"))
+    try:
+        clock = time(hour, minute, second, int(parts.get("fraction", "")[:6].ljust(6, "0")))
+    except ValueError:
+        raise ValueError("has an invalid time of day") from None
+    if "year" in parts:
+        month = _MONTHS.index(parts["month"]) + 1 if parts["month"] in _MONTHS else int(parts["month"])
+        try:
+            return datetime.combine(date(int(parts["year"]), month, int(parts["day"])), clock, zone)
+        except ValueError:
+            raise ValueError("has a date that does not exist; the order is year, month, day") from None
+    there = now.astimezone(zone)
+    earlier = parts["near"] == "yesterday" if parts["near"] else clock > there.time()
+    return datetime.combine(there.date() - timedelta(days=earlier), clock, zone)

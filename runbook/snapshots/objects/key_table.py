@@ -1,0 +1,87 @@
+"""A sorted table of keys in constant memory. What does not fit goes to a private temporary file without a name."""
+
+from __future__ import annotations
+
+import sqlite3
+import weakref
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from runbook.base.errors import Refused
+
+_TABLE = """
+PRAGMA cache_size = -16000;
+PRAGMA journal_mode = OFF;
+CREATE TABLE keys (key BLOB PRIMARY KEY, offset, size, deleted) WITHOUT ROWID;
+"""
+
+
+class Place(NamedTuple):
+    """Where an entry is in the database file, in bytes."""
+
+    offset: int
+    size: int
+
+
+class KeyTable:
+    """The keys that exist, with their places. Deleted keys are only in :meth:`deletions`.
+
+    ``rows`` have key, offset, size, and the revision if the entry is a deletion, else 0. The first row of a key counts.
+    Raises Refused if there is no room for the table.
+    """
+
+    def __init__(self, rows: Iterable[tuple[bytes, int, int, int]]) -> None:
+        self._db = sqlite3.connect("", check_same_thread=False)
+        weakref.finalize(self, self._db.close)
+        try:
+            self._db.executescript(_TABLE)
+            self._db.executemany("INSERT OR IGNORE INTO keys VALUES (?, ?, ?, ?)", rows)
+            self._db.commit()
+        except sqlite3.OperationalError as error:
+            said = f"cannot keep the list of keys in $TMPDIR, or else /var/tmp: {error}"
+            raise Refused(said, reference="snapshot-unreadable") from error
+
+    def __contains__(self, key: bytes) -> bool:
+        return self.place(key) is not None
+
+    def __iter__(self) -> Iterator[bytes]:
+        return (key for key, _ in self.items())
+
+    def __bool__(self) -> bool:
+        return next(self.items(), None) is not None
+
+    def place(self, key: bytes) -> Place | None:
+        """Return the place of a key, or None."""
+        row = self._db.execute("SELECT offset, size FROM keys WHERE key = ? AND NOT deleted", (key,)).fetchone()
+        return Place(*row) if row else None
+
+    def items(self) -> Iterator[tuple[bytes, Place]]:
+        """Yield each key with its place, in the order of the keys."""
+        for key, offset, size in self._db.execute("SELECT key, offset, size FROM keys WHERE NOT deleted ORDER BY key"):
+            yield key, Place(offset, size)
+
+    def deletions(self) -> Iterator[tuple[bytes, int]]:
+        """Yield each deleted key with the revision of its deletion."""
+        return iter(self._db.execute("SELECT key, deleted FROM keys WHERE deleted"))
+
+
+def paired(one: KeyTable, other: KeyTable) -> Iterator[tuple[bytes, Place | None, Place | None]]:
+    """Yield each key of either table once, in order, with its place in each."""
+    lefts, rights = one.items(), other.items()
+    left, right = next(lefts, None), next(rights, None)
+    while left and right:
+        if left[0] == right[0]:
+            yield left[0], left[1], right[1]
+            left, right = next(lefts, None), next(rights, None)
+        elif left[0] < right[0]:
+            yield left[0], left[1], None
+            left = next(lefts, None)
+        else:
+            yield right[0], None, right[1]
+            right = next(rights, None)
+    while left:
+        yield left[0], left[1], None
+        left = next(lefts, None)
+    while right:
+        yield right[0], None, right[1]
+        right = next(rights, None)

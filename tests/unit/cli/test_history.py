@@ -1,0 +1,85 @@
+"""`runbook history` on a made log: its options, and what it says if nothing matches."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import time
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from click.testing import CliRunner, Result
+
+from runbook.cli.main import cli
+from runbook.snapshots.recovery.history import Event
+from tests.support.golden import golden
+from tests.support.zones import BERLIN, zone
+
+PLAN = Path(__file__).parents[3] / "plans/ha.yaml"
+THEN = 1775743200  # 2026-04-09T14:00:00Z
+WEB, API, SETTINGS, RECENT = "deployments/shop/web", "deployments/shop/api", "configmaps/shop/a", "pods/blog/web"
+
+
+@pytest.fixture(autouse=True)
+def _log(monkeypatch: pytest.MonkeyPatch) -> None:
+    rows = [(THEN, "update", API), (THEN, "update", "leases/shop/web"), (THEN + 600, "delete", WEB)]
+    rows += [(THEN + 600, "create", SETTINGS), (THEN + 600, "create", "iam.aws.io/roles/admin")]
+    rows += [(int(time.time()) - 60, "create", RECENT)]
+    log = [Event(n, True, at, verb, f"/registry/{key}".encode(), b"", 0) for n, (at, verb, key) in enumerate(rows, 2)]
+    monkeypatch.setattr("runbook.cli.history.enter_lab", lambda _: None)
+    monkeypatch.setattr("runbook.cli.history.host_disks", lambda *_: contextlib.nullcontext())
+    monkeypatch.setattr("runbook.cli.history.newest_log", lambda _: SimpleNamespace(name="m1", log=None))
+    monkeypatch.setattr("runbook.cli.history.events", lambda _: iter(log))
+
+
+def history(*words: str, code: int = 0) -> Result:
+    done = CliRunner().invoke(cli, ["history", str(PLAN), *words], prog_name="runbook")
+    assert done.exit_code == code, done.output
+    return done
+
+
+@pytest.mark.parametrize(
+    ("words", "found"),
+    [
+        (("--object", "deploy/web", "-n", "shop"), [WEB]),
+        (("--object", "deploy/web -n shop"), [WEB]),
+        (("--object", "deploy"), [API, WEB]),
+        (("--object", "/registry/deployments/"), [API, WEB]),
+        (("--object", "role/admin"), ["roles.iam.aws.io/admin"]),
+        (("-n=shop",), [API, WEB, SETTINGS]),
+        (("-n", "shop", "--since", "2026-04-09 16:05 +0200"), [WEB, SETTINGS]),
+        (("--object", "deploy", "--since", "2026-04-09 14:05:00 UTC"), [WEB]),
+        (("--object", "po", "--since", "7d"), [RECENT]),
+        (("--object", "po", "--since", "10m ago"), [RECENT]),
+        (("--object", "po", "--since", "30s ago"), []),
+    ],
+)
+def test_what_is_listed(words: tuple[str, ...], found: list[str]) -> None:
+    assert [change["object"] for change in json.loads(history(*words, "--output=json").stdout)["changes"]] == found
+
+
+def test_a_name_that_cannot_be_an_object_is_an_error() -> None:
+    said = json.loads(history("--object", "deploy/web", "--output=json", code=2).stdout)
+    assert (said["reference"], WEB in json.dumps(said)) == ("wrong-usage", True)
+    golden(history("--object", "deploy/web", code=2).output)
+
+
+@pytest.mark.parametrize(
+    ("words", "nearest"),
+    [
+        ("--object deploy/shop/wbe", WEB),
+        ("--object deploy/api -n shop --deleted", WEB),
+        ("-n blgo", RECENT),
+    ],
+)
+def test_an_empty_result_lists_the_nearest_names(words: str, nearest: str) -> None:
+    found = json.loads(history(*words.split(), "--output=json").stdout)
+    assert (found["changes"], found["nearest"][0]) == ([], nearest)
+    golden(history(*words.split()).stdout)
+
+
+def test_a_time_without_a_zone_has_both_readings() -> None:
+    with zone(BERLIN):
+        said = history("--since", "2026-04-09 16:05", code=2).output
+    assert ("2026-04-09T16:05:00Z" in said, "2026-04-09T16:05:00+02:00" in said) == (True, True)
