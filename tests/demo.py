@@ -203,7 +203,7 @@ def anywhere(desk):
     heading("Is this snapshot intact?")
     desk.show("snapshot", "verify", "before.db", most=3)
     heading("What has changed between two snapshots?")
-    desk.show("snapshot", "diff", "before.db", "after.db", most=6)
+    desk.show("snapshot", "diff", "before.db", "after.db", most=12)
     heading("Get the deleted object back, for kubectl apply")
     desk.show("snapshot", "extract", "before.db", "configmap/shop/prices", most=14)
     heading("What would a restore do?")

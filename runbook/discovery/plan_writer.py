@@ -16,7 +16,7 @@ from runbook.model.plan import Node, Worker
 from runbook.model.snapshot_url import is_reference
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.schema import RESTORE, path_of
-from runbook.planfile.writer import Noted, document
+from runbook.planfile.writer import MODELINE, Noted, document
 
 KEYS = {field: key for key, field in FIELDS.items()}
 PLACEHOLDER = "name-the-snapshot-here.db"
@@ -110,7 +110,7 @@ def paths(draft: Draft) -> dict[str, Any]:
 
 def origin(kind: str, does: str, seen: Sequence[Seen], version: str, at: datetime) -> Iterator[str]:
     """Yield the first comments of a plan: its schema for editors, what it does, and the hosts that it is made from."""
-    yield f"yaml-language-server: $schema={path_of(kind).as_uri()}"
+    yield f"{MODELINE}{path_of(kind).as_uri()}"
     yield f"{does}. Written by `runbook init` {version}, {at:%Y-%m-%d %H:%M} UTC, from these hosts:"
     for s in seen:
         yield f"- {s.place.ssh.user}@{s.word}: {_said(s)}"

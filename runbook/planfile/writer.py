@@ -13,6 +13,8 @@ from runbook.base.redaction import redact
 from runbook.base.text import printable
 from runbook.planfile.yaml_tree import Scalar
 
+MODELINE = "yaml-language-server: $schema="
+"""Editors find the schema only if this comment is one line."""
 WIDTH = 116
 _PLAIN = re.compile(r"[A-Za-z/~$][A-Za-z0-9._/:$~@%+-]*(?<!:)|([0-9]+[hms])+|[1-9][0-9]*(\.[0-9]+){3}")
 """Texts that no parser takes for a number or a date. Kubernetes takes 1e5 and 0o17 for numbers, PyYAML does not."""
@@ -57,7 +59,7 @@ def one_line(text: str) -> str:
 def comment(text: str, indent: str = "") -> list[str]:
     """Return comment lines, without secrets and control characters. A text that begins with a space is not wrapped."""
     lead = f"{indent}# "
-    if text[:1] in ("", " "):
+    if text[:1] in ("", " ") or text.startswith(MODELINE):
         return [f"{lead}{one_line(text)}".rstrip()]
     plain = printable(redact(text))
     return textwrap.wrap(plain, WIDTH, initial_indent=lead, subsequent_indent=f"{lead}  ", break_on_hyphens=False)

@@ -9,7 +9,7 @@ import yaml
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from runbook.planfile.writer import Noted, comment, document, scalar
+from runbook.planfile.writer import MODELINE, Noted, comment, document, scalar
 from runbook.planfile.yaml_tree import as_text, parse
 from tests.examples import examples
 
@@ -86,3 +86,8 @@ def test_a_comment_stays_one(text: str) -> None:
     (line,) = comment(text)
     assert line.startswith("# ")
     assert line.isprintable()
+
+
+def test_the_line_for_editors_is_never_wrapped() -> None:
+    line = f"{MODELINE}file://{'/a-long-directory' * 10}/plan.schema.json"
+    assert comment(line) == [f"# {line}"]
