@@ -55,10 +55,10 @@ spec:
       peerURLs: ["https://10.0.1.12:2380"]
   ssh:
     user: root
-  tools:                        # on the hosts
+  tools:                        # on the hosts; else from etcd's image
     etcdctl: etcdctl
     etcdutl: etcdutl
-    upload: ""                  # a directory on your machine with both, for hosts without them
+    upload: ""                  # a directory on your machine with them, for an image without them
   paths:                        # kubeadm's defaults; plans/ha.yaml shows all
     workspace: /var/lib/etcd-runbook
   timeouts: {command: 60s, save: 30m}

@@ -42,6 +42,9 @@ spec:
       host: cp1.internal        # SSH destination: a name, an address, or a Host in ~/.ssh/config
       peerURLs: ["https://10.0.1.10:2380"]
       clientURLs: ["https://10.0.1.10:2379"]   # the default: each peer host with port 2379
+      apiServer:                # only if kube-apiserver.yaml differs from the defaults
+        bindAddress: ""         # its --bind-address; "": all addresses
+        securePort: 6443
     - name: m2
       host: cp2.internal
       peerURLs: ["https://10.0.1.11:2380"]
@@ -68,9 +71,9 @@ spec:
 
   tools:
     etcd: ""                    # the server for a rollback; "": a copy of the running one, made during preparation
-    etcdctl: etcdctl            # on the hosts: a name on PATH or an absolute path
+    etcdctl: etcdctl            # on the hosts: a name on PATH or an absolute path; else from etcd's image
     etcdutl: etcdutl
-    upload: ""                  # a directory on your machine with both, for hosts without them; default: none
+    upload: ""                  # a directory on your machine with etcdctl, etcdutl or crictl; default: none
 
   paths:
     manifests: /etc/kubernetes/manifests

@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import shlex
 import time
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
 
 from runbook.backup.etcd_tools import Tool
 from runbook.base.errors import HostLocked, NextStep, Refused, RunbookError
 from runbook.base.shell import load
 from runbook.base.text import duration
 from runbook.base.untrusted import whole
+from runbook.cluster.tools import planned
 from runbook.hosts import remote_script
 from runbook.hosts.connection import Link
 from runbook.hosts.login import Unreachable
@@ -40,13 +41,14 @@ TIDY = load(__file__, "remove_leftovers", "capture.TIDY")
 class Order:
     """A snapshot to take: from ``target``, as ``name``. ``octets`` is the database size that etcd reports.
 
-    ``tools`` are uploaded first, and removed together with the snapshot.
+    ``tools`` are uploaded first, and removed together with the snapshot. ``found`` has the host's paths of the others.
     """
 
     target: Target
     name: str
     octets: int
     tools: tuple[Tool, ...] = ()
+    found: Mapping[str, str] = field(default_factory=dict)
 
 
 class Taking:
@@ -126,9 +128,9 @@ class Taking:
     def tool(self, name: str) -> str:
         """Return the path or the command of ``etcdctl`` or ``etcdutl`` on the host."""
         n, order = self._order.target, self._order
-        if order.tools:
+        if any(tool.name == name for tool in order.tools):
             return f"{directory(n)}/{order.name}.taking/{name}"
-        return {"etcdctl": n.plan.tools.etcdctl, "etcdutl": n.plan.tools.etcdutl}[name]
+        return order.found.get(name) or planned(n.plan, name)
 
     def _words(self) -> list[str]:
         n, order = self._order.target, self._order

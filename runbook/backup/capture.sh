@@ -125,7 +125,8 @@ wait "$beater"
 saving= beater=
 [ "$code" -eq 0 ] || { tail -n 5 "$own/said"; refuse failed "etcdctl snapshot save failed with exit code $code"; }
 chmod 600 "$own/snapshot.db"
-"$utl" snapshot status "$own/snapshot.db" -w json 2>&1
+# etcdctl 3.5, in place of etcdutl, calls the command deprecated.
+"$utl" snapshot status "$own/snapshot.db" -w json 2>&1 | sed -e '/^Deprecated: /d' -e '/^$/d'
 size=$(stat -c %s "$own/snapshot.db") || refuse failed "the snapshot file has disappeared"
 frame saved "$size"
 # Wait until runbook is ready for raw data without frames.

@@ -1,4 +1,4 @@
-"""The etcdctl and etcdutl that a backup plan uploads to hosts that lack them; kubeadm installs neither.
+"""The etcdctl and etcdutl that a backup plan uploads to hosts whose etcd image lacks them.
 
 They are stored next to the snapshot while it is taken, and removed with it.
 """
@@ -14,9 +14,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused
+from runbook.cluster.tools import ETCD_TOOLS, in_directory
 from runbook.model.plan import Plan
-
-NAMES = ("etcdctl", "etcdutl")
 
 
 @dataclass(frozen=True)
@@ -48,7 +47,12 @@ def brought(plan: Plan) -> tuple[Tool, ...]:
     """Return the tools in ``spec.tools.upload``, () if it is empty. Raises Refused if one cannot be read."""
     if not plan.tools.upload:
         return ()
-    return tuple(_tool(plan, plan.tools.upload / name) for name in NAMES)
+    return tuple(_tool(plan, plan.tools.upload / name) for name in offered(plan) if name in ETCD_TOOLS)
+
+
+def offered(plan: Plan) -> tuple[str, ...]:
+    """Return the tools in ``spec.tools.upload``; etcd's two if it has none, so that they are reported as missing."""
+    return (in_directory(plan.tools.upload) or ETCD_TOOLS) if plan.tools.upload else ()
 
 
 def _tool(plan: Plan, path: Path) -> Tool:
@@ -59,7 +63,7 @@ def _tool(plan: Plan, path: Path) -> Tool:
     except OSError as error:
         raise Refused(
             f"spec.tools.upload: {path}: {error.strerror}; put etcdctl and etcdutl, in the same version as the "
-            f"cluster's etcd, into {path.parent}, or leave spec.tools.upload empty if the hosts have them",
+            f"cluster's etcd, into {path.parent}, or leave spec.tools.upload empty",
             reference="tools-upload-unreadable",
             true="no host was asked, and no snapshot was taken",
             means="the previous snapshot is still the newest",

@@ -13,15 +13,16 @@ from dataclasses import dataclass, field
 from datetime import datetime
 
 from runbook.backup.capture import TIDY, directory
+from runbook.backup.etcd_tools import offered
 from runbook.base import untrusted
 from runbook.base.errors import HostLocked, NextStep, Refused
 from runbook.base.shell import load
 from runbook.base.text import plural
-from runbook.checks.preflight import certificates, client_access, host_locks, workspace
+from runbook.checks.preflight import certificates, client_access, etcd_tools, host_locks, workspace
 from runbook.checks.words import on, script
 from runbook.cluster import certificates as x509
 from runbook.cluster import clients as kube
-from runbook.cluster import etcd, static_pods
+from runbook.cluster import etcd, static_pods, tools
 from runbook.cluster.etcd import EndpointStatus
 from runbook.model import host_lock
 from runbook.model.backup_plan import Backup
@@ -30,7 +31,6 @@ from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.transport import LOCK, Hosts
 
 FACTS = load(__file__, "member_facts", "member_choice.FACTS")
-"""Arguments: manifest directory, programs. Prints the missing programs, then the API server's manifest in base64."""
 HEALTHY = 12.0
 """Seconds within which a usable member reports its status."""
 SKEW = 60.0
@@ -48,6 +48,8 @@ class Chosen:
     warnings: tuple[str, ...] = ()
     prefix: str = static_pods.ETCD_PREFIX
     """The API server's ``--etcd-prefix``."""
+    tools: Mapping[str, str] = field(default_factory=dict)
+    """The paths of etcdctl and etcdutl on the host, which may be in etcd's image."""
 
     @property
     def node(self) -> Node:
@@ -70,6 +72,7 @@ class _Heard:
     warns: list[str] = field(default_factory=list)
     unfit: str = ""
     """Why a client cannot use its certificate."""
+    tools: dict[str, str] = field(default_factory=dict)
 
 
 def targets(backup: Backup) -> list[Target]:
@@ -99,7 +102,7 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
         how = f"{abs(skew):.0f} s {'ahead of' if skew > 0 else 'behind'}"
         warns.append(f"the clock of {best.target.name} is {how} this machine's clock")
     prefix = next((h.prefix for h in (best, *heard) if h.prefix), static_pods.ETCD_PREFIX)
-    return Chosen(best.target, best.status, best.kubernetes, best.fingerprints, tuple(warns), prefix)
+    return Chosen(best.target, best.status, best.kubernetes, best.fingerprints, tuple(warns), prefix, best.tools)
 
 
 def described(
@@ -129,16 +132,17 @@ def _last(heard: _Heard) -> tuple[bool, bool]:
 
 def _questions(n: Target) -> Sequence[Command]:
     wait = min(n.plan.timeouts.command, HEALTHY)
-    paths, tools = n.node.paths, n.plan.tools
+    paths = n.node.paths
     return [
         script(host_locks.READ, LOCK, paths.workspace),
-        script(FACTS, paths.manifests, *(() if tools.upload else (tools.etcdctl, tools.etcdutl))),
+        script(FACTS, paths.manifests),
         script(certificates.READ, *_files(n.node)),
         kube.etcdctl(n, "endpoint", "status", "-w", "json", timeout=wait, early=True),
         kube.etcdctl(n, "endpoint", "health", timeout=wait, early=True),
         client_access.handshakes(n, client_access.pairs(paths)),
         script(TIDY, directory(n)),
         script(workspace.LOOK, paths.workspace),
+        *etcd_tools.inventory(n),
     ]
 
 
@@ -175,9 +179,11 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
     if silent:
         found.why, found.do = silent.tail(), on(target.node, "true")
         return found
-    _, facts, certs, status, health, tls, _, place = results
+    _, facts, certs, status, health, tls, _, place, *inventory = results
     lines = facts.out.splitlines()
-    missing = [line.removeprefix("missing ") for line in lines if line.startswith("missing ")]
+    uploads = offered(target.plan)
+    found.tools = {name: it.path for name, it in tools.found(inventory[-1]).items() if it.path}
+    missing = [name for name in tools.ETCD_TOOLS if name not in (*found.tools, *uploads)]
     api = _api_server(next((line.removeprefix("api ") for line in lines if line.startswith("api ")), ""))
     found.kubernetes, found.prefix = _kubernetes(api), api.etcd_prefix if api else ""
     path = target.node.paths.workspace
@@ -188,7 +194,7 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
         found.why = f"users other than root can change programs that run as root in {path}: {', '.join(loose)}"
         found.do = workspace.MAKE_PRIVATE
     elif missing:
-        found.why = f"{' and '.join(missing)} not found"
+        found.why = f"{' and '.join(missing)} not found, neither on the host nor in etcd's image"
         found.do = (
             "install the package etcd-client on the host, or set spec.tools.etcdctl and etcdutl, or spec.tools.upload"
         )
@@ -196,6 +202,8 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
         found.why, found.do = expired
     else:
         _etcd(found, status, health, client_access.verdicts(tls))
+    if lack := etcd_tools.lacks(inventory[:2], uploads):
+        found.warns.append(str(lack))
     return found
 
 

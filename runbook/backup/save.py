@@ -113,7 +113,7 @@ def _taken(
 ) -> tuple[Sidecar, list[str]]:
     """Return the stored snapshot's sidecar, and warnings about what could not be read."""
     key = load_key(backup.sign) if backup.sign else None
-    order = Order(chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, bring)
+    order = Order(chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, bring, chosen.tools)
     with Taking(Link(Address.of(chosen.target)), order) as taking:
         taking.save()
         status = _status(taking.status, chosen)

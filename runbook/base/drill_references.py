@@ -19,7 +19,7 @@ DRILL: Mapping[str, tuple[str, str]] = {
     ),
     "drill-etcd-missing": (
         "A drill needs etcd, etcdctl and etcdutl of the snapshot's own series.",
-        "Unpack that release of etcd, and give its directory with `--etcd DIR`.",
+        "Copy the cluster's own with `runbook drill fetch-etcd --host HOST`, or give a directory with `--etcd DIR`.",
     ),
     "drill-machine-failed": (
         "This machine could not run the drill. The snapshot may be good.",

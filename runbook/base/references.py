@@ -391,7 +391,7 @@ ERRORS: Mapping[str, tuple[str, str]] = {
         "Bring a node back, or write a plan for a single surviving node.",
     ),
     "tools-upload-unreadable": (
-        "The directory in `spec.tools.upload` has no readable etcdctl and etcdutl.",
+        "The directory in `spec.tools.upload` has none of etcdctl, etcdutl and crictl, or one that cannot be read.",
         "Put both programs there, or give another directory.",
     ),
 }

@@ -23,6 +23,7 @@ from runbook.checks.base import Check
 from runbook.checks.registry import all_checks
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
+from runbook.model.sequels import ask_whole
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.timeouts import longer, timed_out
 from runbook.model.transport import Hosts
@@ -225,7 +226,7 @@ class _Asked:
             commands = dict.fromkeys(c for by_host in self._asks.values() for c in by_host[target.name])
             if commands and target.name not in self._survey.silent:
                 wanted[target.name] = list(commands)
-        got = self._survey.hosts.ask(wanted) if wanted else {}
+        got = ask_whole(self._survey.hosts.ask, wanted) if wanted else {}
         self._known = {host: dict(zip(commands, got[host], strict=True)) for host, commands in wanted.items()}
         self._again({h: [c for c, r in k.items() if c.decides and timed_out(r)] for h, k in self._known.items()})
 
@@ -269,7 +270,7 @@ class _Asked:
         if late:
             seconds = max(longer(c).timeout for commands in late.values() for c in commands)
             self._survey.tell(f"no answer in time from {', '.join(late)}: trying again for up to {duration(seconds)}")
-            got = self._survey.hosts.ask({host: [longer(c) for c in commands] for host, commands in late.items()})
+            got = ask_whole(self._survey.hosts.ask, {host: [longer(c) for c in late[host]] for host in late})
             for host, commands in late.items():
                 self._known[host] |= dict(zip(commands, got[host], strict=True))
         return bool(late)

@@ -40,7 +40,7 @@ from runbook.model.login_options import LoginOptions
     "--tools",
     type=click.Path(path_type=Path),
     metavar="DIR",
-    help="Directory with etcdctl and etcdutl, to be copied to hosts without them.",
+    help="Directory with etcdctl, etcdutl or crictl, to be copied to the hosts. Only needed if init warns of one.",
 )
 @logs_in
 @click.option("-o", "out", type=click.Path(path_type=Path), help="Write the plan to this file. Default: print it.")

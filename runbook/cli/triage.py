@@ -44,7 +44,7 @@ from runbook.view.progress import waiting
     "--tools",
     type=click.Path(path_type=Path),
     metavar="DIR",
-    help="Directory with etcdctl and etcdutl, for a restore on hosts without them.",
+    help="Directory with etcdctl, etcdutl or crictl, for a restore on hosts that lack them.",
 )
 @logs_in
 @click.option(

@@ -8,11 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from runbook.base.shell import load
+from runbook.cluster import tools
+from runbook.model.network_address import host_and_port
+from runbook.model.plan import Node
 from runbook.model.step import SECOND_CHANCE, Command, Target
 
-API = "https://127.0.0.1:6443"
 API_SERVER_NAME = "kubernetes"
-"""kubeadm's API server certificate contains this DNS name, but not 127.0.0.1."""
+"""kubeadm's API server certificate contains this DNS name, but not every address of the host."""
 
 
 ONCE_ALLOWED = load(__file__, "once_allowed", "kube.ONCE_ALLOWED")
@@ -20,15 +22,21 @@ FORBIDDEN = 5.0
 """Maximum seconds for these retries; never more than a part of the command's own time."""
 
 
-def kubectl(n: Target, *args: str, timeout: float = 10.0) -> Command:
+WITHOUT_ETCD = load(__file__, "without_etcd", "kube.WITHOUT_ETCD")
+
+
+def kubectl(n: Target, *args: str, timeout: float = 10.0, early: bool = False) -> Command:
     """Return a read-only kubectl command for the host's own API server. The host ends it after ``timeout`` seconds.
 
-    It retries forbidden requests briefly, see :data:`ONCE_ALLOWED`.
+    It retries forbidden requests briefly, see :data:`ONCE_ALLOWED`. ``early``: the cluster may be dead, and an API
+    server that has no etcd is not waited for.
     """
+    ports = dict.fromkeys(str(client_port(node)) for node in (n.node, *n.plan.nodes))
+    first = ("sh", "-c", WITHOUT_ETCD, "runbook", " ".join(ports)) if early else ()
 
     def within(seconds: float) -> tuple[str, ...]:
         again = str(int(min(FORBIDDEN, seconds * 0.6)))
-        return ("sh", "-c", ONCE_ALLOWED, "runbook", again, *kubectl_words(n, seconds), *args)
+        return (*first, "sh", "-c", ONCE_ALLOWED, "runbook", again, *kubectl_words(n, seconds), *args)
 
     return _question(within, timeout)
 
@@ -40,7 +48,7 @@ def kubectl_words(n: Target, seconds: float) -> tuple[str, ...]:
     """
     return (
         *("kubectl", "--kubeconfig", n.node.paths.kubeconfig, "--cache-dir", "/dev/null"),
-        *("--server", API, "--tls-server-name", API_SERVER_NAME),
+        *("--server", f"https://{n.node.api_server.socket}", "--tls-server-name", API_SERVER_NAME),
         *("--request-timeout", _go(max(1.0, seconds - 2))),
     )
 
@@ -48,10 +56,14 @@ def kubectl_words(n: Target, seconds: float) -> tuple[str, ...]:
 def _question(within: Callable[[float], tuple[str, ...]], timeout: float) -> Command:
     """Return a command that has its own time limit. ``within`` returns its arguments for a limit in seconds."""
     more = timeout * SECOND_CHANCE
-    return Command(within(timeout), timeout, changes=False, longer=Command(within(more), more, changes=False))
+    again = Command(within(more), more, changes=False, parallel=True)
+    return Command(within(timeout), timeout, changes=False, longer=again, parallel=True)
 
 
-ANY_ETCDCTL = load(__file__, "any_etcdctl", "kube.ANY_ETCDCTL")
+def client_port(node: Node) -> int:
+    """Return the port on which a node's member listens for clients."""
+    address = host_and_port("".join(node.client_urls[:1]), 2379)
+    return address[1] if address else 2379
 
 
 def etcdctl(n: Target, *args: str, timeout: float = 10.0, early: bool = False, everyone: bool = False) -> Command:
@@ -61,39 +73,38 @@ def etcdctl(n: Target, *args: str, timeout: float = 10.0, early: bool = False, e
     because ``--cluster`` would also ask former members.
 
     etcdctl then asks the members in turn, each with its own time limit. The limit is reduced so that one dead member
-    does not use up the time of the others. ``early``: run before the tools are staged; if tools are uploaded, use any
-    etcdctl on the host.
+    does not use up the time of the others. ``early``: run without the run's tools, and do not wait for a member whose
+    port is closed.
     """
-    paths = n.node.paths
     calls = 1 + sum(len(node.client_urls) for node in n.plan.nodes) if everyone or "--cluster" in args else 1
     by_name = everyone and bool(n.bound.absent or n.bound.joining)
     asked = n.present if by_name else (n.node,)
     endpoints = ",".join(url for node in asked for url in node.client_urls[:1])  # etcdctl would ask each URL separately
     if everyone and not by_name:
         args = (*args, "--cluster")
-    tool = _early(n) if early else (staged(n, "etcdctl"),)
+    tool = (
+        tools.early(n, "etcdctl", None if by_name else client_port(n.node)) if early else (tools.staged(n, "etcdctl"),)
+    )
 
     def within(seconds: float) -> tuple[str, ...]:
         each = max(1.0, (seconds - 1) / calls)
-        return (
-            *(*tool, f"--endpoints={endpoints}"),
-            *(f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}", f"--key={paths.etcd_key}"),
-            *(f"--dial-timeout={_go(min(2.0 * seconds / timeout, each))}", f"--command-timeout={_go(each)}", *args),
-        )
+        return (*tool, f"--endpoints={endpoints}", *_flags(n, min(2.0 * seconds / timeout, each), each), *args)
 
     return _question(within, timeout)
 
 
-def _early(n: Target) -> tuple[str, ...]:
-    own = n.plan.tools.etcdctl
-    return ("sh", "-c", ANY_ETCDCTL, "runbook", own) if n.plan.tools.upload else (own,)
+def etcdctl_words(n: Target, timeout: float) -> tuple[str, ...]:
+    """Return an early etcdctl with its flags, for a script that adds the endpoints."""
+    each = max(1.0, timeout - 1)
+    return (*tools.early(n, "etcdctl"), *_flags(n, min(2.0, each), each))
 
 
-def staged(n: Target, tool: str) -> str:
-    """Return the path or command of the run's ``etcdctl`` or ``etcdutl``: the host's own, or the uploaded one."""
-    if n.plan.tools.upload:
-        return f"{n.run_dir}/tools/{tool}"
-    return {"etcdctl": n.plan.tools.etcdctl, "etcdutl": n.plan.tools.etcdutl}[tool]
+def _flags(n: Target, dial: float, command: float) -> tuple[str, ...]:
+    paths = n.node.paths
+    return (
+        *(f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}", f"--key={paths.etcd_key}"),
+        *(f"--dial-timeout={_go(dial)}", f"--command-timeout={_go(command)}"),
+    )
 
 
 def _go(seconds: float) -> str:

@@ -1,7 +1,8 @@
 """Settings of a container's program, parsed from its command line and environment as the program does.
 
 etcd uses Go's package ``flag``. For each flag that is not on its command line, it reads the variable
-``ETCD_NAME_OF_THE_FLAG`` (etcd: ``server/etcdmain/config.go``, ``pkg/flags/flag.go``). The Kubernetes components use
+``ETCD_NAME_OF_THE_FLAG`` (etcd: ``server/etcdmain/config.go``, ``pkg/flags/flag.go``). It does not start if
+both are set. With a configuration file, it ignores all other flags and all variables. The Kubernetes components use
 ``pflag`` (Kubernetes: ``component-base/cli/flag``). The kubelet first resolves references ``$(NAME)`` (Kubernetes:
 ``third_party/forked/golang/expansion``). Ambiguous cases are reported, never guessed.
 """
@@ -12,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from runbook.base.untrusted import ParseError
+from runbook.cluster import etcd_config
 
 __all__ = ["Setting", "Settings", "Word", "etcd_settings", "expand", "is_true", "kubernetes_settings"]
 
@@ -80,7 +82,7 @@ class Word:
 
 @dataclass(frozen=True)
 class Setting:
-    """One setting. ``by``: how the manifest writes it (``--name``, ``-name``, ``ETCD_NAME``); ``filled`` as in Word."""
+    """One setting. ``by``: how it is written (``--name``, ``ETCD_NAME``, ``name in FILE``); ``filled`` as in Word."""
 
     value: str
     by: str
@@ -89,7 +91,7 @@ class Setting:
     @property
     def variable(self) -> bool:
         """Whether an environment variable sets it."""
-        return not self.by.startswith("-")
+        return self.by.startswith("ETCD_")
 
 
 @dataclass(frozen=True)
@@ -179,8 +181,11 @@ class _Reader:
         return Word("true")
 
 
-def etcd_settings(words: Sequence[Word], variables: Mapping[str, Word]) -> Settings:
-    """Parse etcd's settings; ``words`` are those after the program's name."""
+def etcd_settings(words: Sequence[Word], variables: Mapping[str, Word], config: str | None = None) -> Settings:
+    """Parse etcd's settings; ``words`` are those after the program's name.
+
+    ``config`` is the text of its configuration file. Without the text, ``config-file`` is the only setting.
+    """
     r = _Reader(words, "etcd")
     while r.left:
         word = r.take()
@@ -199,14 +204,16 @@ def etcd_settings(words: Sequence[Word], variables: Mapping[str, Word]) -> Setti
         value = Word(inline, word.filled) if equals else _etcd_value(r, name, by)
         if value is not None:
             r.put(name, value, by)
-    _from_environment(r, variables)
+    if file := _config_file(r, variables):
+        r.found = {"config-file": file}
+        _from_file(r, file.value, config)
+    else:
+        _from_environment(r, variables)
     for name in ETCD_BOOLEANS & r.found.keys():
         it = r.found[name]
         if not it.filled and it.value not in TRUE | FALSE:
             r.refuses(f"{it.by} is {it.value[:80]!r}, neither true nor false")
-    # Then etcd ignores all other flags and all variables.
-    found = {"config-file": r.found["config-file"]} if "config-file" in r.found else r.found
-    return Settings(found, tuple(r.faults))
+    return Settings(r.found, tuple(r.faults))
 
 
 def _etcd_value(r: _Reader, name: str, by: str) -> Word | None:
@@ -216,13 +223,35 @@ def _etcd_value(r: _Reader, name: str, by: str) -> Word | None:
     return r.value(name, by, ETCD_BOOLEANS, ETCD_VALUES)
 
 
+def _config_file(r: _Reader, variables: Mapping[str, Word]) -> Setting | None:
+    """Only here does a flag override its variable. An empty value counts as not set."""
+    flag, variable = r.found.get("config-file"), variables.get("ETCD_CONFIG_FILE", Word(""))
+    if flag and flag.value:
+        return flag
+    r.found.pop("config-file", None)
+    return Setting(variable.text, "ETCD_CONFIG_FILE", variable.filled) if variable.text or variable.filled else None
+
+
+def _from_file(r: _Reader, path: str, text: str | None) -> None:
+    try:
+        for name, key, value in etcd_config.flags(text or ""):
+            if name in ETCD_BOOLEANS:
+                r.put(name, Word(etcd_config.BOOLEANS.get(value.lower(), value)), f"{key} in {path}")
+            elif name in ETCD_VALUES:
+                r.put(name, Word(value), f"{key} in {path}")
+    except ParseError as error:
+        r.faults.append(f"the configuration file {path} cannot be read: {error}")
+
+
 def _from_environment(r: _Reader, variables: Mapping[str, Word]) -> None:
-    """Add variables. A flag overrides its variable; empty variables and an empty ``--config-file`` count as not set."""
-    if (config := r.found.get("config-file")) and not config.value:
-        del r.found["config-file"]
+    """Add variables; empty ones count as not set, unless their flag is set too."""
     for variable, word in variables.items():
         name = variable.removeprefix("ETCD_").lower().replace("_", "-")
-        if variable.startswith("ETCD_") and name not in r.found and (word.text or word.filled):
+        if variable != f"ETCD_{name.upper().replace('-', '_')}":
+            continue
+        if name in r.found:
+            r.refuses(f"both {r.found[name].by} and the variable {variable} are set")
+        elif word.text or word.filled:
             r.put(name, word, variable)
 
 

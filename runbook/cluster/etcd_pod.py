@@ -21,19 +21,20 @@ PLANNED = (
     "key-file",
     "trusted-ca-file",
 )
-"""Settings that the plan repeats. They must be flags, as kubeadm writes them."""
+"""Settings that the plan repeats."""
 NEEDED = (*PLANNED, "initial-cluster", "initial-cluster-token", "force-new-cluster", "unsafe-no-fsync", "proxy")
 """Settings from which the checks draw conclusions."""
 DISCOVERY = ("discovery", "discovery-srv", "discovery-endpoints", "discovery-token", "discovery-srv-name")
 
 
 def unknown(pod: StaticPod) -> Iterator[str]:
-    """Yield uncertainties in the manifest: settings that are made elsewhere or filled in by something else."""
+    """Yield uncertainties: settings that could not be read, or that etcd refuses."""
     settings, main = pod.settings, pod.main
-    if config := settings.get("config-file"):
+    if (config := settings.get("config-file")) and main.elsewhere.config is None:
+        why = f"{pod.config_file} cannot be read on the host" if pod.config_file else "no host path is mounted there"
         yield (
-            f"{config.by} is {config.value}: etcd reads all settings from that file, and ignores all flags and "
-            "variables"
+            _filled("config-file", config)
+            or f"{config.by} is {config.value}, which has all of etcd's settings, but {why}"
         )
     for name in DISCOVERY:
         if name in settings and (settings[name].value or settings[name].filled):
@@ -44,9 +45,6 @@ def unknown(pod: StaticPod) -> Iterator[str]:
     if main.imports:
         yield "envFrom imports variables that runbook cannot see; any of them may change etcd's settings (ETCD_…)"
     yield from main.settings.faults
-    for name in PLANNED:
-        if name in settings and settings[name].variable and not settings[name].filled:
-            yield f"--{name} is set by the variable {settings[name].by}, but must be a flag, as kubeadm writes it"
     etcds = [c.name for c in pod.containers if c.program == "etcd"]
     if len(etcds) > 1:
         yield f"several containers run etcd: {', '.join(etcds)}"

@@ -7,6 +7,7 @@ set -u
 own=$1 before=$2 seconds=$3 rev=$4 restless=$5
 shift 5
 command -v -- "$1" > /dev/null || { echo "none $1 is not installed on the host"; exit 0; }
+if open=$(ss -Hltn sport = ":${own##*:}" 2> /dev/null) && [ -z "$open" ]; then echo closed; exit 0; fi
 for url in $before; do
   if "$@" --endpoints="$url" --dial-timeout=1s --command-timeout=1500ms endpoint status > /dev/null 2>&1; then
     echo "elsewhere $url"; exit 0

@@ -11,10 +11,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 
-from runbook.base.untrusted import ParseError, Untrusted, brief, from_yaml
+from runbook.base.untrusted import ParseError, Untrusted, brief, from_yaml, whole
 from runbook.cluster.container_flags import Setting, Settings, Word, etcd_settings, expand, kubernetes_settings
+from runbook.model.network_address import url_address
+from runbook.model.plan import ApiServer
 
-__all__ = ["COMPONENTS", "Container", "Mount", "StaticPod", "manifest"]
+__all__ = ["COMPONENTS", "Container", "Elsewhere", "Mount", "StaticPod", "manifest"]
 
 COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 """The programs of kubeadm's static pods."""
@@ -23,6 +25,21 @@ ETCD_PREFIX = "/registry"
 YES = ("true", "yes", "on", "y")
 """How YAML writes true, in lower case."""
 SHELLS = ("sh", "bash", "ash", "dash", "ksh", "zsh", "busybox", "hush")
+
+
+@dataclass(frozen=True)
+class Elsewhere:
+    """What manifests refer to, as read on their host.
+
+    ``config`` is the text of etcd's configuration file. ``variables`` are those that the kubelet fills in, each as
+    container, name and value.
+    """
+
+    config: str | None = None
+    variables: tuple[tuple[str, str, str], ...] = ()
+
+
+NOT_READ = Elsewhere()
 
 
 @dataclass(frozen=True)
@@ -56,6 +73,9 @@ class Container:
     working_dir: str = ""
     hooks: tuple[str, ...] = ()
     """Lifecycle hooks that run a command in the container: postStart, preStop."""
+    elsewhere: Elsewhere = NOT_READ
+    of_the_pod: tuple[str, ...] = ()
+    """The variables that the kubelet takes from the pod's own fields, such as its address (``fieldRef``)."""
 
     @property
     def command(self) -> tuple[str, ...]:
@@ -79,7 +99,7 @@ class Container:
         """The program's settings, from the command line and, for etcd, from the environment."""
         words = self.words[1:] if self.program else self.words
         if self.runs("etcd"):
-            return etcd_settings(words, self.variables)
+            return etcd_settings(words, self.variables, self.elsewhere.config)
         return kubernetes_settings(words, self.program or self.name)
 
     def runs(self, program: str) -> bool:
@@ -211,6 +231,26 @@ class StaticPod:
         return tuple(m.path for m in self.main.mounts if posixpath.normpath(m.path).startswith(top))
 
     @property
+    def config_file(self) -> str | None:
+        """The host path of etcd's configuration file; "" if it has none, None if no host path is mounted there."""
+        it = self.settings.get("config-file")
+        return "" if it is None else None if it.filled else self.on_host(it.value)
+
+    @property
+    def wanted_variables(self) -> tuple[str, ...]:
+        """The main container's variables that only the host knows, if a setting or a mount depends on one."""
+        depends = any(it.filled for it in self.settings.values()) or any(m.filled for m in self.main.mounts)
+        return self.main.of_the_pod if depends else ()
+
+    @property
+    def api_server(self) -> ApiServer | None:
+        """Where an API server listens; None if its flags do not say so in a valid way."""
+        port, bound = whole(self.flag("secure-port", "6443"), 5), url_address(self.flag("bind-address") or "::")
+        if not port or port > 65535 or bound is None:
+            return None
+        return ApiServer("" if bound.is_unspecified else str(bound), port)
+
+    @property
     def data_dir(self) -> str | None:
         """The host directory of etcd's ``--data-dir``; None if the flag or its mount is missing."""
         path = self.flag("data-dir")
@@ -249,7 +289,7 @@ def _holds(directory: str, path: str) -> bool:
 
 
 @lru_cache(maxsize=64)
-def manifest(text: str) -> StaticPod:
+def manifest(text: str, elsewhere: Elsewhere = NOT_READ) -> StaticPod:
     """Parse a static pod manifest, YAML or JSON. Raises ParseError if the kubelet would not find a pod in it.
 
     Cached, because several checks parse the same few texts and YAML is slow.
@@ -258,7 +298,7 @@ def manifest(text: str) -> StaticPod:
     if top.text("kind", "") != "Pod":
         raise ParseError(f"kind is {brief(repr(top.text('kind', '')))}, not Pod")
     meta, spec = top.child("metadata"), top.child("spec")
-    inside = tuple(_container(c) for c in spec.children("containers"))
+    inside = tuple(_container(c, elsewhere) for c in spec.children("containers"))
     if not inside:
         raise ParseError("the pod has no containers (spec.containers)")
     return StaticPod(
@@ -270,7 +310,7 @@ def manifest(text: str) -> StaticPod:
         run_as_group=_security(spec, "runAsGroup"),
         labels=_labels(meta),
         others=_other_volumes(spec),
-        before=tuple(_container(c) for c in spec.children("initContainers")),
+        before=tuple(_container(c, NOT_READ) for c in spec.children("initContainers")),
     )
 
 
@@ -279,8 +319,8 @@ def _labels(meta: Untrusted) -> dict[str, str]:
     return {key: labels.text(key, "") for key in labels}
 
 
-def _container(c: Untrusted) -> Container:
-    variables = _variables(c)
+def _container(c: Untrusted, elsewhere: Elsewhere) -> Container:
+    variables = _variables(c, {name: value for of, name, value in elsewhere.variables if of == c.text("name")})
     command, args = c.texts("command"), c.texts("args")
     return Container(
         name=c.text("name"),
@@ -294,16 +334,18 @@ def _container(c: Untrusted) -> Container:
         run_as_group=_security(c, "runAsGroup"),
         working_dir=c.text("workingDir", ""),
         hooks=tuple(hook for hook in ("postStart", "preStop") if "exec" in c.maybe("lifecycle").maybe(hook)),
+        elsewhere=elsewhere,
+        of_the_pod=tuple(v.text("name") for v in c.children("env") if "fieldRef" in v.maybe("valueFrom")),
     )
 
 
-def _variables(c: Untrusted) -> dict[str, Word]:
-    """Return the container's own variables; each may refer to earlier ones."""
+def _variables(c: Untrusted, filled: Mapping[str, str]) -> dict[str, Word]:
+    """Return the container's own variables; each may refer to earlier ones. ``filled``: the kubelet's values."""
     found: dict[str, Word] = {}
     for variable in c.children("env"):
         name = variable.text("name")
         if "valueFrom" in variable:
-            found[name] = Word("", f"valueFrom of {name}")
+            found[name] = Word(filled[name]) if name in filled else Word("", f"valueFrom of {name}")
         else:
             found[name] = expand(variable.text("value", ""), found)
     return found

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from runbook.cluster.clients import kubectl_words, staged
+from runbook.cluster.clients import kubectl_words
+from runbook.cluster.tools import FIND, directory, staged
 from runbook.diagnose import scripts
 from runbook.model import data_places
 from runbook.model.plan import Node
@@ -181,9 +182,9 @@ def _etcd(n: Target, name: str, about: str, urls: Sequence[str], *args: str) -> 
         *(f"--endpoints={','.join(urls)}", f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}"),
         *(f"--key={paths.etcd_key}", f"--dial-timeout={min(2000, limit)}ms", f"--command-timeout={limit}ms"),
     )
-    words = (staged(n, "etcdctl"), n.plan.tools.etcdctl, *flags, *args)
+    words = (f"{directory(n)}/etcdctl", n.plan.tools.etcdctl, paths.manifests, *flags, *args)
     text, commands = scripts.ETCDCTL, 1
     if args[:2] == ("member", "list"):
         text, commands = scripts.MEMBERS, 2
         words = (n.node.peer_urls[0], paths.etcd_ca, paths.etcd_cert, paths.etcd_key, *words)
-    return _topic(name, about, f"etcdctl {' '.join(args)}", text, *words, each=ANSWER + 3, commands=commands)
+    return _topic(name, about, f"etcdctl {' '.join(args)}", FIND + text, *words, each=ANSWER + 3, commands=commands)

@@ -15,7 +15,8 @@ from runbook.checks.words import on
 from runbook.cluster import kubernetes
 from runbook.cluster.member_database import Written
 from runbook.discovery.observations import Seen, host_of
-from runbook.model.plan import Node, Paths, Ssh, Worker, default_client_urls
+from runbook.model.network_address import is_loopback, url_address
+from runbook.model.plan import ApiServer, Node, Paths, Ssh, Worker, default_client_urls
 from runbook.planfile.locations import etcd_url
 from runbook.view.preview.quoting import grouped
 
@@ -61,7 +62,7 @@ class Draft:
     bump: int = 1_000_000_000
     tools: dict[str, str] = field(default_factory=dict)
     upload: str = ""
-    """The local directory with etcdctl and etcdutl for the hosts; "" if they have their own."""
+    """The local directory with tools for the hosts; "" for none."""
     secrets: list[str] = field(default_factory=list)
     rbac: list[str] = field(default_factory=list)
     missing: list[str] = field(default_factory=list)
@@ -81,12 +82,6 @@ class Draft:
         """Add a comment that is also a warning."""
         self.note(key, text, who)
         self.loud[key, text] = None
-
-    def bring(self, tools: str) -> None:
-        """Upload etcdctl and etcdutl from this directory. What the hosts lack is then no problem any more."""
-        self.upload = tools
-        self.said.pop("upload", None)
-        self.loud = {where: None for where in self.loud if where[0] != "upload"}
 
     def notes(self, key: str) -> list[str]:
         """Return the comments at that key, each with the hosts concerned."""
@@ -181,7 +176,8 @@ def add_nodes(draft: Draft, seen: Sequence[Seen], resolved: Mapping[str, Iterabl
     for s in seen:
         if s.pod:
             urls = s.client_urls or s.peer_urls
-            draft.nodes.append(replace(s.place, name=s.name, peer_urls=s.peer_urls, client_urls=urls, paths=s.paths))
+            own = replace(s.place, name=s.name, peer_urls=s.peer_urls, client_urls=urls, paths=s.paths)
+            draft.nodes.append(replace(own, api_server=s.api_server))
     members = members_of(seen, draft.source)
     silent = [s for s in seen if s.silent]
     left = [m for m in members if not _held(m, draft.nodes)]
@@ -244,7 +240,8 @@ def _absent(draft: Draft, s: Seen, member: Known, but: str) -> None:
     lives = ", although its etcd answers" if member.living else ""
     draft.warn(f"node {member.name}", f"{member.name} ({s.word}) did not answer{lives}: {s.silent}{but}")
     draft.note(
-        f"node {member.name}", f"name and URLs: {member.by}; paths: assumed to be the same as on the other hosts"
+        f"node {member.name}",
+        f"name and URLs: {member.by}; paths and ports: assumed to be the same as on the other hosts",
     )
 
 
@@ -308,7 +305,7 @@ def no_control_plane(s: Seen) -> str:
     return f"no etcd.yaml and no kube-apiserver.yaml in {s.paths.manifests}"
 
 
-PUT_BACK = 'test -d "$0" && cp -a "$1" "$2" && sync "$2" && mv -T "$2" "$3"'
+PUT_BACK = 'test -d "$0" && cp -a "$1" "$2" && sync -d "$2" && mv -T "$2" "$3"'
 """Copies to a hidden name first, because a kubelet would read half a file too. Requires the WAL: without it etcd may
 start an empty cluster."""
 
@@ -328,12 +325,23 @@ def _put_aside(draft: Draft, s: Seen) -> None:
         draft.put_back.append(on(s.place, "sh", "-c", PUT_BACK, wal, stray, part, place))
 
 
+def _api_like(other: Node, node: Node) -> ApiServer:
+    """Guess where a silent node's API server listens: as on the other node, but on its own address."""
+    at, own = other.api_server, host_of("".join(node.peer_urls[:1]))
+    if not at.bind_address or is_loopback(at.bind_address):
+        return at
+    return replace(at, bind_address=own if url_address(own) else "")
+
+
 def common(draft: Draft, seen: Sequence[Seen]) -> None:
     """Move the settings that most hosts share to spec.ssh and spec.paths; assume them for nodes that did not answer."""
     heard = {s.name: s for s in seen if s.pod}
     draft.ssh = Counter(n.ssh for n in draft.nodes).most_common(1)[0][0]
     draft.paths = Counter(n.paths for n in draft.nodes if n.name in heard).most_common(1)[0][0]
-    draft.nodes = [n if n.name in heard else replace(n, paths=draft.paths) for n in draft.nodes]
+    like = next(n for n in draft.nodes if n.name in heard)
+    draft.nodes = [
+        n if n.name in heard else replace(n, paths=draft.paths, api_server=_api_like(like, n)) for n in draft.nodes
+    ]
     for s in heard.values():
         words = s.looked.words
         if "config" not in words:

@@ -18,6 +18,7 @@ import yaml
 from runbook import __version__
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, command
 from runbook.base.text import visible
+from runbook.cluster.tools import in_directory
 from runbook.discovery import backup_writer, worker_logins
 from runbook.discovery.draft import StoredNodes, preview_command, run_command
 from runbook.discovery.duplicate_hosts import refuse_twins, twice
@@ -109,17 +110,16 @@ def _refuse_no_key(path: Path) -> None:
 
 
 def tools_in(directory: Path | None) -> str:
-    """Return the absolute path of the directory with both tools. Raises UsageError if one is missing."""
+    """Return the absolute path of the directory with tools to upload. Raises UsageError if it has none."""
     if directory is None:
         return ""
     full = directory.expanduser().absolute()
-    missing = [tool for tool in ("etcdctl", "etcdutl") if not (full / tool).is_file()]
-    if missing:
+    if not any((full / name).is_file() for name in in_directory(full)):
         raise UsageError(
-            f"--tools {directory}: the directory has no {' and no '.join(missing)}",
+            f"--tools {directory}: the directory has no etcdctl, no etcdutl and no crictl",
             reference="tools-upload-unreadable",
             true=NOTHING,
-            means="the restore needs etcdctl and etcdutl, in the same version as the cluster's etcd",
+            means="there is nothing to upload; without --tools, runbook takes etcdctl and etcdutl from etcd's image",
             next=(listing(str(full)),),
         )
     return str(full)
@@ -196,12 +196,10 @@ def plan_from(asked: Request, seen: Sequence[Seen], found: Source) -> Made:
     """Judge the answers, write the plan, and parse it again. Raises Refused and HostLocked."""
     has_workers = (asked.verb, asked.kind) == ("init", "restore")
     stored = asked.node_reader.read(seen, found.url) if has_workers else StoredNodes()
-    draft = judge(seen, found, _resolved(seen), worker_logins.known(seen, stored), stored)
+    draft = judge(seen, found, _resolved(seen), worker_logins.known(seen, stored), stored, asked.tools)
     draft.workers = worker_logins.configured(draft.workers, seen, asked.hosts)
     if asked.kind == "restore":
         _mind_snapshot(draft, found, seen)
-    if asked.tools:
-        draft.bring(asked.tools)
     return (_read_back if asked.kind == "restore" else _backup)(draft, seen, asked)
 
 

@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json, from_yaml
+from runbook.checks.preflight import etcd_tools
 from runbook.checks.preflight.members import statuses
 from runbook.checks.words import script
 from runbook.cluster import etcd, kubernetes, member_database, static_pods
@@ -23,7 +24,8 @@ from runbook.discovery.client_certificate import Choice
 from runbook.discovery.questions import Backup, Looked, Stat
 from runbook.model import host_lock
 from runbook.model.network_address import host_key
-from runbook.model.plan import Node, Paths, Plan, Snapshot
+from runbook.model.plan import ApiServer, Node, Paths, Plan, Snapshot, Tools
+from runbook.model.sequels import ask_whole
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.transport import Hosts
 from runbook.snapshots.format import file_kind
@@ -75,6 +77,8 @@ class Seen:
     kubeadm: Mapping[str, str] = field(default_factory=dict)
     backups: tuple[Backup, ...] = ()
     client: Choice = field(default_factory=Choice)
+    inventory: tuple[Result, ...] = ()
+    """The answers about the programs that a restore needs; see ``etcd_tools.lacks``."""
 
     @property
     def word(self) -> str:
@@ -118,6 +122,11 @@ class Seen:
         """Its kube-apiserver.yaml."""
         file = self.looked.files.get("kube-apiserver.yaml")
         return file.pod if file and file.pod and file.pod.main.program == "kube-apiserver" else None
+
+    @property
+    def api_server(self) -> ApiServer:
+        """Where its API server listens; kubeadm's default if the manifest does not say."""
+        return (self.api.api_server if self.api else None) or ApiServer()
 
     @property
     def name(self) -> str:
@@ -178,13 +187,6 @@ class Seen:
         """Return the tool's name if it is on PATH, else its absolute path; "" if it was not found."""
         return self.looked.pairs.get(f"tool {name}", "")
 
-    def version(self, name: str) -> str:
-        """Return the version of etcdctl or etcdutl, "" if it is unknown."""
-        try:
-            return ".".join(map(str, etcd.version(self.looked.pairs.get(f"version {name}", ""))))
-        except ParseError:
-            return ""
-
     @property
     def prefix(self) -> str:
         """The prefix of Kubernetes' objects in etcd."""
@@ -201,7 +203,7 @@ def host_of(url: str) -> str:
 
 def survey(hosts: Hosts, places: Sequence[Node], snapshot: tuple[str, str] = ("", "")) -> tuple[Seen, ...]:
     """Ask all hosts, in three rounds. ``snapshot``: the name of a host and the path of the snapshot on its disk."""
-    got = hosts.ask({p.name: asks.first() for p in places})
+    got = ask_whole(hosts.ask, {p.name: asks.first() for p in places})
     seen = [first(p, got[p.name]) for p in places]
     targets = {s.word: target(s, len(places)) for s in seen}
     wanted = {s.word: round_two(s, targets[s.word]) for s in seen if s.pod}
@@ -209,7 +211,7 @@ def survey(hosts: Hosts, places: Sequence[Node], snapshot: tuple[str, str] = (""
     seen = [second(s, got[s.word]) if s.word in got else s for s in seen]
     others = {s.word: target(s, len(places)) for s in seen if s.client.pair}
     targets |= others
-    again = {s.word: [asks.status(others[s.word], s.tool("etcdctl"))] for s in seen if s.word in others}
+    again = {s.word: [asks.status(others[s.word])] for s in seen if s.word in others}
     got = hosts.ask(again) if again else {}
     seen = [_with_status(s, got[s.word][0]) if s.word in got else s for s in seen]
     questions = round_three(seen, targets, snapshot)
@@ -236,19 +238,23 @@ def first(place: Node, results: Sequence[Result]) -> Seen:
 
 def target(seen: Seen, count: int) -> Target:
     """Return the host as a target without a plan, with the paths and URLs of its etcd.yaml; ``count`` hosts in all."""
-    paths = seen.paths
-    if seen.pod and not seen.tool("etcdctl"):  # asked inside the container, with the paths of its flags
-        flags = {"etcd_ca": CERTIFICATES["etcd_ca"]} if seen.client.pair else CERTIFICATES
-        paths = replace(paths, **{key: seen.pod.flag(flag, getattr(paths, key)) for key, flag in flags.items()})
     urls = seen.client_urls or ("https://127.0.0.1:2379",)
-    node = replace(seen.place, paths=paths, client_urls=urls, peer_urls=())
-    return Target(Plan("init", Snapshot("", Path("/")), (node,) * count), Binding(run="init"), node)
+    node = replace(seen.place, paths=seen.paths, client_urls=urls, peer_urls=(), api_server=seen.api_server)
+    own = Tools(seen.tool("etcdctl") or "etcdctl", seen.tool("etcdutl") or "etcdutl")
+    return Target(Plan("init", Snapshot("", Path("/")), (node,) * count, tools=own), Binding(run="init"), node)
+
+
+def paths_in_container(seen: Seen) -> Paths:
+    """Return the host's paths with etcd's certificates as its container sees them."""
+    paths, pod = seen.paths, seen.pod
+    flags = {"etcd_ca": CERTIFICATES["etcd_ca"]} if seen.client.pair else CERTIFICATES
+    return replace(paths, **{key: pod.flag(flag, getattr(paths, key)) for key, flag in flags.items() if pod})
 
 
 def round_two(seen: Seen, n: Target) -> list[Command]:
     """Return the second round's questions."""
-    more = client_certificate.questions(replace(n, place=replace(n.node, paths=seen.paths)), _candidates(seen))
-    return asks.second(n, seen.tool("etcdctl"), bool(seen.looked.words.get("kubeconfig")), more)
+    more = [*client_certificate.questions(n, _candidates(seen)), *etcd_tools.inventory(n)]
+    return asks.second(n, bool(seen.looked.words.get("kubeconfig")), more)
 
 
 def _candidates(seen: Seen) -> list[client_certificate.Pair]:
@@ -257,13 +263,14 @@ def _candidates(seen: Seen) -> list[client_certificate.Pair]:
 
 def second(seen: Seen, results: Sequence[Result]) -> Seen:
     """Add a host's answers to the second round."""
-    disk, status, tls, files, *api = results
+    disk, status, tls, files, missing, options, where, *api = results
     if disk.unknown:
         return replace(seen, etcd_said=printable(disk.tail(1)), api_said=printable(disk.tail(1)))
     seen = _with_status(seen, status)
     client = client_certificate.choose(_candidates(seen), seen.paths.etcd_ca, seen.pod, tls, files)
     client = Choice() if seen.statuses else client
     seen = replace(seen, disk=asks.stats(asks.disk_paths(seen.paths), disk), client=client)
+    seen = replace(seen, inventory=(missing, options, where))
     if not api:
         return replace(seen, api_said="no kubeconfig on this host")
     if not api[0].ok:
@@ -277,7 +284,7 @@ def second(seen: Seen, results: Sequence[Result]) -> Seen:
 def _with_status(seen: Seen, status: Result) -> Seen:
     """Add the status of the host's own member."""
     living = statuses(status)
-    said = "" if living else _why(status, "etcdctl") if seen.tool("etcdctl") else NO_TOOL
+    said = "" if living else NO_TOOL if status.code in (126, 127) else _why(status, "etcdctl")
     return replace(seen, statuses=living, etcd_said=said)
 
 
@@ -306,26 +313,25 @@ def round_three(
         if s.silent:
             continue
         n, mine = targets[s.word], found.setdefault(s.word, {})
-        etcdctl, etcdutl = s.tool("etcdctl"), s.tool("etcdutl")
         if s.statuses:
-            mine |= asks.members(n, etcdctl)
+            mine |= asks.members(n)
             if "secrets" not in once:
                 once.add("secrets")
-                mine["secrets"] = asks.secrets(n, etcdctl, s.prefix)
+                mine["secrets"] = asks.secrets(n, s.prefix)
         db = f"{s.paths.data_dir}/member/snap/db"
         if s.disk.get(db) and not any(e.leader for e in s.statuses):
             mine["written"] = script(member_database.NAMED, db, timeout=asks.QUICK)
-            if etcdutl and not s.statuses:
-                mine["dead"] = asks.snapshot_status(etcdutl, db, asks.QUICK)
+            if not s.statuses:
+                mine["dead"] = asks.snapshot_status(n, db, asks.QUICK)
         if s.nodes and "kubeadm" not in once:
             once.add("kubeadm")
             mine["kubeadm"] = asks.kubeadm_config(n)
         if snapshot[1] and snapshot[0] in (s.word, s.name):
             mine["lies"] = script(asks.STAT, snapshot[1], timeout=asks.QUICK)
             mine["kind"] = script(asks.KIND, snapshot[1], timeout=asks.QUICK)
-            if etcdutl:
-                mine["snapshot"] = asks.snapshot_status(etcdutl, snapshot[1], 30)
-        mine["backups"] = script(asks.BACKUPS, *asks.DIRECTORIES, timeout=asks.QUICK)  # last: a dead mount may hang
+            mine["snapshot"] = asks.snapshot_status(n, snapshot[1], 30)
+        # Last, also among the parallel questions: a dead mount may hang.
+        mine["backups"] = replace(script(asks.BACKUPS, *asks.DIRECTORIES, timeout=asks.QUICK), parallel=True)
     return found
 
 

@@ -12,7 +12,7 @@ from runbook.discovery.draft import Draft, Source, preview_command, run_command
 from runbook.discovery.observations import NO_TOOL, Seen
 from runbook.discovery.settings import etcd_version
 from runbook.model.durations import format_duration
-from runbook.model.plan import Node, Worker
+from runbook.model.plan import ApiServer, Node, Worker
 from runbook.model.snapshot_url import is_reference
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.schema import RESTORE, path_of
@@ -93,7 +93,7 @@ def ssh(draft: Draft) -> dict[str, Any]:
 
 def tools(draft: Draft) -> Noted:
     """Return ``spec.tools``."""
-    why = "directory on your machine with both tools, for hosts that lack them"
+    why = "directory on your machine with etcdctl, etcdutl or crictl, if needed"
     return Noted(
         {
             **{tool: draft.tools.get(tool, tool) for tool in ("etcdctl", "etcdutl")},
@@ -161,6 +161,7 @@ def _snapshot(source: Source, seen: Sequence[Seen], notes: Sequence[str]) -> dic
 
 def _node(draft: Draft, node: Node, seen: Sequence[Seen]) -> Noted:
     own = {"ssh": _differing(node.ssh, draft.ssh), "paths": _differing(node.paths, draft.paths)}
+    own["apiServer"] = _differing(node.api_server, ApiServer())
     host = next((s for s in seen if node.name in (s.word, s.name)), None)
     value = {
         "name": node.name,

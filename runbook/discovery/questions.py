@@ -14,7 +14,7 @@ from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, whole
 from runbook.checks.preflight import host_locks, manifests
 from runbook.checks.words import script
-from runbook.cluster import clients, distributions, etcd, static_pods
+from runbook.cluster import clients, distributions, etcd, static_pods, tools
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK
@@ -22,12 +22,16 @@ from runbook.snapshots.format import file_kind
 
 QUICK = 5.0
 """Seconds for one question: a running member or API server answers at once, and a dead one must not delay the rest."""
+FINDING = 3.0
+"""Seconds more for finding a tool in etcd's image."""
 LIMIT = 100
 """Maximum number of Secrets to look at."""
 DIRECTORIES = ("/opt/backup", "/opt/backups", "/var/backups", "/var/lib/etcd-backup", "/backup", "/srv/backup")
 """The usual directories for snapshots on a host."""
 
 LOOK = load(__file__, "questions", "questions.LOOK")
+MANIFESTS = "== manifests\n"
+"""The line in the output of :data:`LOOK` after which the manifests follow."""
 
 STAT = load(__file__, "file_facts", "questions.STAT")
 
@@ -44,9 +48,13 @@ def first() -> list[Command]:
     paths = Paths()
     text = LOOK + manifests.READ
     return [
-        script(text, "|".join(distributions.SIGNS), paths.manifests, timeout=20),
+        replace(script(text, "|".join(distributions.SIGNS), paths.manifests, timeout=20), sequel=_elsewhere),
         script(host_locks.READ, LOCK, paths.workspace, timeout=QUICK),
     ]
+
+
+def _elsewhere(result: Result) -> Command | None:
+    return manifests.read_elsewhere(replace(result, out=result.out.partition(MANIFESTS)[2]))
 
 
 @dataclass(frozen=True)
@@ -61,8 +69,8 @@ class Looked:
 
     @property
     def pairs(self) -> dict[str, str]:
-        """Values of ``tool``, ``version`` and ``service``: ``tool etcdctl`` → its path."""
-        rows = ((kind, v.partition(" ")) for kind in ("tool", "version", "service") for v in self.many.get(kind, ()))
+        """Values of ``tool`` and ``service``: ``tool etcdctl`` → its path."""
+        rows = ((kind, v.partition(" ")) for kind in ("tool", "service") for v in self.many.get(kind, ()))
         return {f"{kind} {name}": value for kind, (name, _, value) in rows}
 
     @property
@@ -76,7 +84,7 @@ class Looked:
 
 def looked(result: Result) -> Looked | None:
     """Parse the answer to the first question; None if it is not valid."""
-    head, mark, tail = result.out.partition("== manifests\n")
+    head, mark, tail = result.out.partition(MANIFESTS)
     many: dict[str, list[str]] = {}
     for line in head.splitlines():
         word, _, value = line.partition(" ")
@@ -142,23 +150,21 @@ def backups(result: Result) -> Iterator[Backup]:
             yield Backup(path, size, at)
 
 
-def etcdctl(n: Target, tool: str, *words: str, timeout: float = QUICK, form: str = "json") -> Command:
-    """Return a question to the host's member. Without a ``tool`` on the host, use the container's, and its paths."""
-    asked = clients.etcdctl(n, *words, "-w", form, timeout=timeout)
-    own = [tool or "etcdctl", *asked.words()[1:]]
-    return replace(asked, argv=tuple(own)) if tool else script(clients.ANY_ETCDCTL, *own, timeout=timeout + 3)
+def etcdctl(n: Target, *words: str, timeout: float = QUICK, form: str = "json") -> Command:
+    """Return a question to the host's member."""
+    return replace(clients.etcdctl(n, *words, "-w", form, timeout=timeout, early=True), timeout=timeout + FINDING)
 
 
-def second(n: Target, tool: str, kubectl: bool, more: Sequence[Command] = ()) -> list[Command]:
+def second(n: Target, kubectl: bool, more: Sequence[Command] = ()) -> list[Command]:
     """Return the questions to a host with an etcd.yaml: its disk, its own member, ``more``, its own API server."""
-    nodes = replace(clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=QUICK), large=True)
+    nodes = replace(clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=QUICK, early=True), large=True)
     disk = script(STAT, *disk_paths(n.node.paths), timeout=QUICK)
-    return [disk, status(n, tool), *more, *([nodes] if kubectl else [])]
+    return [disk, status(n), *more, *([nodes] if kubectl else [])]
 
 
-def status(n: Target, tool: str) -> Command:
+def status(n: Target) -> Command:
     """Return the question for the status of the host's own member."""
-    return etcdctl(n, tool, "endpoint", "status")
+    return etcdctl(n, "endpoint", "status")
 
 
 def disk_paths(paths: Paths) -> tuple[str, ...]:
@@ -167,21 +173,21 @@ def disk_paths(paths: Paths) -> tuple[str, ...]:
     return (*data, *([paths.wal_dir] if paths.wal_dir else []))
 
 
-def members(n: Target, tool: str) -> dict[str, Command]:
+def members(n: Target) -> dict[str, Command]:
     """Return the questions to a running member about the whole cluster."""
     return {
-        "members": etcdctl(n, tool, "member", "list"),
-        "everyone": etcdctl(n, tool, "endpoint", "status", "--cluster", timeout=8),
+        "members": etcdctl(n, "member", "list"),
+        "everyone": etcdctl(n, "endpoint", "status", "--cluster", timeout=8),
     }
 
 
 SECRETS = load(__file__, "secret_names", "questions.SECRETS")
 
 
-def secrets(n: Target, tool: str, prefix: str) -> Command:
+def secrets(n: Target, prefix: str) -> Command:
     """Return the question for the names of the first Secrets, see :data:`SECRETS`."""
     words = ("get", f"{prefix}/secrets/", "--prefix", f"--limit={LIMIT}", "--consistency=s")
-    return script(SECRETS, *etcdctl(n, tool, *words, form="fields").words(), timeout=QUICK + 3)
+    return script(SECRETS, *etcdctl(n, *words, form="fields").words(), timeout=QUICK + 3)
 
 
 def secret_names(result: Result, prefix: str) -> dict[str, int]:
@@ -205,9 +211,11 @@ def kubeadm_config(n: Target) -> Command:
     return clients.kubectl(n, "get", "--raw", path, timeout=QUICK)
 
 
-def snapshot_status(etcdutl: str, path: str, timeout: float) -> Command:
+def snapshot_status(n: Target, path: str, timeout: float) -> Command:
     """Return the question for a database's last revision. etcdutl opens it read-only, and waits if etcd has it open."""
-    return Command((etcdutl, "snapshot", "status", path, "-w", "json"), timeout, changes=False)
+    return Command(
+        (*tools.early(n, "etcdutl"), "snapshot", "status", path, "-w", "json"), timeout + FINDING, changes=False
+    )
 
 
 def revision(result: Result) -> int | None:

@@ -50,7 +50,6 @@ for tool in etcdctl etcdutl kubectl; do
   fi
   [ -n "$at" ] || continue
   say tool "$tool $at"
-  case $tool in etcd*) say version "$tool $(timeout 3 "$at" version 2> /dev/null | head -n 1)" ;; esac
 done
 if [ ! -e "$dir/etcd.yaml" ]; then
   IFS='|'

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from pathlib import Path
 
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
+from runbook.checks.preflight.etcd_tools import lacks
 from runbook.checks.preflight.revision_bump import beyond, enough
 from runbook.cluster import etcd, etcd_versions
+from runbook.cluster.tools import ETCD_TOOLS, found, in_directory
 from runbook.discovery.draft import Draft
 from runbook.discovery.observations import Seen
 
@@ -62,9 +65,9 @@ def bump(draft: Draft, seen: Sequence[Seen]) -> None:
 
 
 def tools(draft: Draft, seen: Sequence[Seen]) -> None:
-    """Set the tools' paths if they are the same on all hosts, or add a note on uploading the tools."""
+    """Set the tools' paths if they are the same on all hosts, and warn of every program that a restore would lack."""
     heard = [s for s in seen if s.pod]
-    for tool in ("etcdctl", "etcdutl"):
+    for tool in ETCD_TOOLS:
         paths = dict.fromkeys(path for s in heard if (path := s.tool(tool)))
         if len(paths) == 1 and all(s.tool(tool) for s in heard):
             draft.tools[tool] = next(iter(paths))
@@ -73,36 +76,25 @@ def tools(draft: Draft, seen: Sequence[Seen]) -> None:
                 "tools",
                 f"{tool} has different paths on the hosts ({listed(paths)}): link it into PATH on every host",
             )
-    for s in heard:
-        lacks = [tool for tool in ("etcdctl", "etcdutl") if not s.tool(tool)]
-        if lacks:
-            command, directory = _release(s)
-            text = (
-                f"run `{command}` on this machine, and set spec.tools.upload to {directory}"
-                if command
-                else "put etcdctl and etcdutl, in the same version as the cluster's etcd, into a directory on this "
-                "machine, and set spec.tools.upload to that directory"
-            )
-            draft.warn("upload", f"no {' and no '.join(lacks)} on the host: {text}", s.name)
-    for s in heard:
-        if s.version("etcdutl"):
-            draft.note("tools", f"etcdutl {s.version('etcdutl')}", s.name)
-        mine, etcd = s.version("etcdutl"), etcd_version(s)
-        if mine and etcd and mine.split(".")[:2] != etcd.split(".")[:2]:
-            draft.warn(
-                "tools",
-                f"etcdutl is {mine}, but etcd is {etcd}: upload tools of etcd's version (spec.tools.upload)",
-                s.name,
-            )
+    uploads = in_directory(Path(draft.upload)) if draft.upload else ()
+    for s in (s for s in heard if s.inventory):
+        if lack := lacks(s.inventory, uploads, _version(s), s.looked.words.get("machine", "")):
+            draft.warn("upload", str(lack), s.name)
+        etcdutl, server = found(s.inventory[-1]).get("etcdutl"), etcd_version(s)
+        if etcdutl and etcdutl.version and "etcdutl" not in uploads:
+            origin = "" if etcdutl.origin == "host" else ", from etcd's image"
+            draft.note("tools", f"etcdutl {etcdutl.version}{origin}", s.name)
+            if server and etcdutl.version.split(".")[:2] != server.split(".")[:2]:
+                do = "upload tools of etcd's version (spec.tools.upload)"
+                do += ", or remove the paths in spec.tools to use those of etcd's image" * ("/" in s.tool("etcdutl"))
+                draft.warn("tools", f"etcdutl is {etcdutl.version}, but etcd is {server}: {do}", s.name)
 
 
-def _release(s: Seen) -> tuple[str, str]:
-    """Return the command that downloads this host's etcd tools, and the directory that it creates; "" if unknown."""
+def _version(s: Seen) -> etcd_versions.Version | None:
     try:
-        version = etcd.version(f"etcd version: {etcd_version(s)}")
+        return etcd.version(f"etcd version: {etcd_version(s)}")
     except ParseError:
-        return "", ""
-    return etcd_versions.release(version, s.looked.words.get("machine", ""))
+        return None
 
 
 def etcd_version(s: Seen) -> str:
@@ -129,14 +121,14 @@ def verify(draft: Draft, seen: Sequence[Seen]) -> None:
         draft.rbac = ["clusterrole/cluster-admin"]
     else:
         draft.note("rbac", "no API server with RBAC in --authorization-mode was found")
-    found = {n: r for s in seen for n, r in s.secrets.items() if n.count("/") == 1 and not _fades(n)}
-    if not found:
+    secrets = {n: r for s in seen for n, r in s.secrets.items() if n.count("/") == 1 and not _fades(n)}
+    if not secrets:
         draft.note("secrets", "no etcd could list the Secrets; add one that is in the snapshot, as namespace/name")
         return
-    oldest = min(found, key=lambda name: (found[name], name))
-    if draft.source.revision is not None and found[oldest] <= draft.source.revision:
+    oldest = min(secrets, key=lambda name: (secrets[name], name))
+    if draft.source.revision is not None and secrets[oldest] <= draft.source.revision:
         draft.secrets = [oldest]
-        draft.note("secrets", f"created at revision {found[oldest]}, before the snapshot, and still in the cluster")
+        draft.note("secrets", f"created at revision {secrets[oldest]}, before the snapshot, and still in the cluster")
     else:
         when = "the snapshot's revision is unknown" if draft.source.revision is None else "all Secrets found are newer"
         draft.note("secrets", f"add a Secret that is in the snapshot, as namespace/name, perhaps {oldest}; {when}")

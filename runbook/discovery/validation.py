@@ -32,12 +32,14 @@ def judge(
     resolved: Mapping[str, Iterable[str]] | None = None,
     known: Mapping[str, bool] | None = None,
     stored: StoredNodes | None = None,
+    upload: str = "",
 ) -> Draft:
     """Return the draft of a plan. Raises Refused if none can be made, HostLocked if another run is the reason.
 
-    ``resolved``: the addresses of silent hosts, by host name; ``known``: which names and addresses known_hosts has.
+    ``resolved``: the addresses of silent hosts, by host name; ``known``: which names and addresses known_hosts has;
+    ``upload``: the directory with tools for the hosts.
     """
-    made = Draft(source=source)
+    made = Draft(source=source, upload=upload)
     _refuse(seen)
     given = [s for s in seen if not s.silent and not s.pod]
     for s in seen:
@@ -123,8 +125,8 @@ def _unreadable(heard: Sequence[Seen]) -> None:
             "etcd.yaml is ambiguous: " + "; ".join(f"{s.word}: {why}" for s, why in unclear),
             reference="etcd-manifest-unreadable",
             true=TRUE,
-            means="runbook reads a member's name, URLs and directories from the flags in its etcd.yaml",
-            next=(NextStep(edit, "write each setting as --flag=value, then run runbook init again"),),
+            means="runbook reads a member's name, URLs and directories from its etcd.yaml and its configuration file",
+            next=(NextStep(edit, "give each setting once, with a plain value, then run runbook init again"),),
         )
 
 

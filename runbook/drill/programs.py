@@ -41,10 +41,11 @@ def series_of(version: str) -> str:
 def etcd(directory: Path | None, series: str) -> Program:
     """Return an etcd of this series, with etcdctl and etcdutl next to it. Raises Unavailable.
 
-    Without ``directory``, PATH comes first, then the lab's programs, which are downloaded or built once.
+    Without ``directory``, the cluster's own programs come first, if they were fetched. Then PATH, then the lab's
+    programs, which are downloaded or built once.
     """
     own = on_path("etcd")
-    places = [directory] if directory else [*([own.parent] if own else []), IN_THE_IMAGE / series]
+    places = [directory] if directory else [cached_etcd(series), *([own.parent] if own else []), IN_THE_IMAGE / series]
     why = ""
     for place in places:
         if found := _of_series(place, series):
@@ -65,6 +66,11 @@ def _of_series(directory: Path, series: str) -> Program | None:
     whole = all((directory / name).is_file() for name in toolchain.ETCD)
     version = version_of(directory.absolute() / "etcd") if whole else ""
     return Program(directory.absolute() / "etcd", version) if version and series_of(version) == series else None
+
+
+def cached_etcd(series: str) -> Path:
+    """Return where `drill fetch-etcd` puts the programs of a series; for "", the directory above."""
+    return cache_dir() / "drill" / "etcd" / series
 
 
 def cached_apiserver() -> Path:

@@ -16,7 +16,7 @@ from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.base.text import plural, printable
 from runbook.checks.base import Check
-from runbook.checks.preflight.manifests import read_all
+from runbook.checks.preflight.manifests import read_all, read_elsewhere
 from runbook.checks.registry import all_checks
 from runbook.checks.runner import LOCAL
 from runbook.engine.executor import Executor
@@ -28,6 +28,7 @@ from runbook.model.finding import Severity
 from runbook.model.plan import Plan
 from runbook.model.states import FINISHED, Verdict, Views, complaint
 from runbook.model.step import Phase, Result, Target
+from runbook.model.transport import Hosts
 from runbook.runs.run_state import Replay
 
 SHOWN = 40
@@ -177,7 +178,7 @@ def _accept(
     back: bool,
 ) -> None:
     """Journal the changed manifests, then save them as the run's copies. Raises Halted if a check refuses one."""
-    if bad := blocked(live.plan, n, everything):
+    if bad := blocked(live.plan, n, everything, executor.hosts):
         past, run = live.past, live.bound.run
         names = ", ".join(m.name for m in changed)
         sentences = next_steps.describe(past, run)
@@ -208,13 +209,15 @@ def _accept(
             )
 
 
-def blocked(plan: Plan, n: Target, manifests: Sequence[Manifest]) -> list[str]:
+def blocked(plan: Plan, n: Target, manifests: Sequence[Manifest], hosts: Hosts) -> list[str]:
     """Return what blocks this host's four files, as they would be in place, in checks that read only manifests."""
     lines = []
     for m in manifests:
         text = m.place if m.place is not None else m.saved
         if text is not None:
             lines.append(f"file {base64.b64encode(m.name.encode()).decode()} {base64.b64encode(text).decode()}\n")
+    if sequel := read_elsewhere(Result(0, "".join(lines))):
+        lines += [result.out for result in hosts.ask({n.name: [sequel]})[n.name] if result.ok]
     answers = {n.name: (Result(0, "".join(lines)),), LOCAL: ()}
     moved = data_places.new_directory(n)
     if plan.moves and any(moved.encode() in (m.saved or b"") for m in manifests):  # the swap has edited the hostPath

@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.base.errors import Halted, NextStep, RunbookError, UsageError
+from runbook.cluster import tools
 from runbook.guidance import lost_plan
 from runbook.model.plan import Plan
 from runbook.model.step import Binding
@@ -57,11 +58,10 @@ def bound_plan(run: runs.Run, past: Replay, typed: str, *, settings: bool = True
         _as_journalled(run, past)
         newer = planfile.load(run.settings_path, base=Path(past.settings_base))
         plan = local_checks.held_back(_with_settings(plan, newer), past)
-    sums = {key: header.get(key, "") for key in ("etcdctl_sha256", "etcdutl_sha256")}
     # "" if the last engine ended before its first checks did. Nothing was changed then, and the next engine determines
     # it.
     sha256 = _required(run, header, "snapshot_sha256") or Binding.sha256
-    return plan, Binding(run.id, sha256, runs.holder(), **sums)
+    return plan, tools.as_journalled(Binding(run.id, sha256, runs.holder()), header)
 
 
 def _as_journalled(run: runs.Run, past: Replay) -> None:

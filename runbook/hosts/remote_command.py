@@ -50,7 +50,9 @@ def nonce() -> str:
 
 def ask(link: Link, commands: Sequence[Command]) -> tuple[Result, ...]:
     """Run read-only commands in one exec, and log them."""
-    results = _asked(link, commands)
+    order = sorted(range(len(commands)), key=lambda n: commands[n].parallel)
+    answers = dict(zip(order, _asked(link, [commands[n] for n in order]), strict=True))
+    results = tuple(answers[n] for n in range(len(commands)))
     for command, result in zip(commands, results, strict=True):
         log(link.address.name, command, result)
     return results
@@ -96,8 +98,9 @@ def _ask(link: Link, commands: Sequence[Command], results: list[Result]) -> None
     with Session(link, remote_script.shell(link.address.elevates), word, cap) as session:
         session.send(remote_script.ask(word, commands))
         session.next(START)
+        started = time.monotonic()
         for command in commands:
-            began = time.monotonic()
+            began = started if command.parallel else time.monotonic()
             frame = session.next(remote_script.limit(command.timeout) + MARGIN)
             result = _result(frame, time.monotonic() - began, command.timeout)
             # the text of an answer without an exit code must not look like a message from this machine

@@ -13,7 +13,7 @@ import re
 import shlex
 from collections.abc import Sequence
 
-from runbook.hosts.scripts import GUARD, KEEP, PRELUDE, READ, RECEIVE, RUN, RUNNER, SETTLE
+from runbook.hosts.scripts import GUARD, KEEP, PARALLEL, PRELUDE, READ, RECEIVE, RUN, RUNNER, SETTLE
 from runbook.model.step import Command
 from runbook.model.transport import LOCK, Claim, Copy
 
@@ -96,9 +96,18 @@ def _body(nonce: str, words: Sequence[str], texts: Sequence[str], lines: bytes =
 
 
 def ask(nonce: str, commands: Sequence[Command]) -> bytes:
-    """Return a script with all read-only commands for a host, in order. Frames have their numbers and exit codes."""
-    lines = [b"%s; frame %d $?\n" % (_limited(c, kill=2), n) for n, c in enumerate(commands)]
-    return _script(nonce, (), lines=b"".join(lines))
+    """Return a script with all read-only commands for a host. Frames have their numbers and exit codes, in order.
+
+    The parallel commands at the end of the list run at the same time as the others, which run in turn.
+    """
+    lines = [(n, _limited(c, kill=2)) for n, c in enumerate(commands)]
+    count = max((n + 1 for n, c in enumerate(commands) if not c.parallel), default=0)
+    if count == len(commands) or len(commands) == 1:
+        return _script(nonce, (), lines=b"".join(b"%s; frame %d $?\n" % (line, n) for n, line in lines))
+    in_turn = b"".join(b"%s 5>&- 6>&-; frame %d $?\n" % (line, n) for n, line in lines[:count])
+    at_once = b"".join(b"parallel %d %s |\n" % stage for stage in lines[count:])
+    pipeline = b"{ %secho >&6; } 6>&1 >&5 |\n%sread -r _ || exit\n" % (in_turn, at_once)
+    return _script(nonce, (), PARALLEL, lines=pipeline)
 
 
 def bare(nonce: str, command: Command) -> bytes:

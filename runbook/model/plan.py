@@ -36,7 +36,7 @@ class Ssh:
 
 @dataclass(frozen=True)
 class Tools:
-    """The programs on the hosts. ``upload`` is a directory on this machine with etcdctl and etcdutl for the hosts.
+    """The programs on the hosts. ``upload`` is a directory on this machine with etcdctl, etcdutl or crictl.
 
     ``etcd`` is the server binary for a rollback; "" means the running etcd's own.
     """
@@ -74,6 +74,25 @@ class Timeouts:
 
 
 @dataclass(frozen=True)
+class ApiServer:
+    """Where a node's API server listens. ``bind_address`` is an IP address in its shortest form; "" for all of them."""
+
+    bind_address: str = ""
+    secure_port: int = 6443
+
+    @property
+    def socket(self) -> str:
+        """Address and port at which the host reaches it, as in a URL."""
+        host = self.bind_address or "127.0.0.1"
+        return f"{f'[{host}]' if ':' in host else host}:{self.secure_port}"
+
+    def collides(self, address: str) -> bool:
+        """Return True if a socket on its port with this address, as ``ss`` prints it, is its own or in its way."""
+        bare = address.partition("%")[0].strip("[]").removeprefix("::ffff:")
+        return not self.bind_address or bare in (self.bind_address, "*", "0.0.0.0", "::")  # noqa: S104 - only compared
+
+
+@dataclass(frozen=True)
 class Node:
     """One control-plane host: an etcd member. ``ssh`` and ``paths`` are already merged with the plan's defaults."""
 
@@ -83,6 +102,7 @@ class Node:
     client_urls: tuple[str, ...]
     ssh: Ssh = Ssh()
     paths: Paths = Paths()
+    api_server: ApiServer = ApiServer()
 
 
 @dataclass(frozen=True)
@@ -319,6 +339,9 @@ class Plan:
         # Stored runs pin this digest and must still open, so these keys count only where they are set.
         if not self.notify:
             del plain["notify"]
+        for node in plain["nodes"]:
+            if node["api_server"] == asdict(ApiServer()):
+                del node["api_server"]
         if self.strategy == "swap":
             del plain["strategy"]
         for place in (*plain["nodes"], *plain["workers"]):

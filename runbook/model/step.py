@@ -69,6 +69,10 @@ class Command:
     """What the command waits for on the host, for the responder; "" if its own text is enough."""
     copies: tuple[str, str] | None = None
     """A large file on the host, and the copy that the command makes of it. Their sizes show the progress."""
+    parallel: bool = False
+    """The question may wait for a server, so a host answers it at the same time as its other questions."""
+    sequel: Callable[[Result], Command | None] | None = None
+    """Returns the question that completes an answer, if it needs one; see ``runbook.model.sequels``."""
 
     def words(self) -> tuple[str, ...]:
         """Return the real arguments, secrets included. Only for sending to a host."""
@@ -184,8 +188,8 @@ def probe(
     slow: bool = False,
     more: Callable[[Result], float] | None = None,
 ) -> Probe:
-    """Return a probe with one question. The command is made read-only."""
-    return Probe((Question(says, replace(ask, changes=False), judge, slow, more),))
+    """Return a probe with one question. The command is made read-only, and keeps its place in the order."""
+    return Probe((Question(says, replace(ask, changes=False, parallel=False), judge, slow, more),))
 
 
 NOTHING = Probe()
@@ -217,6 +221,9 @@ class Binding:
     absent: tuple[str, ...] = ()
     joining: str = ""
     back: Generation = FORWARD
+    crictl_sha256: str = ""
+    gathers_tools: bool = False
+    """The run has etcdctl and etcdutl in its own directory. Runs of 0.2.0 have only uploaded tools there."""
 
     @property
     def known(self) -> bool:

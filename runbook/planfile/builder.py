@@ -9,9 +9,11 @@ from typing import Any
 from urllib.parse import unquote
 
 from runbook.model.durations import parse_duration
+from runbook.model.network_address import url_address
 from runbook.model.object_name import rbac_path, secret_path
 from runbook.model.plan import (
     NOWHERE,
+    ApiServer,
     Cluster,
     Node,
     OwnCheck,
@@ -42,6 +44,8 @@ FIELDS = {
     "etcdCert": "etcd_cert",
     "etcdKey": "etcd_key",
     "apiServer": "api_server",
+    "bindAddress": "bind_address",
+    "securePort": "secure_port",
     "nodesReady": "nodes_ready",
     "bumpRevision": "bump_revision",
     "markCompacted": "mark_compacted",
@@ -139,7 +143,14 @@ def built_node(values: Values, ssh: Values, paths: Values, base: Path) -> Node:
         client_urls=tuple(values["clientURLs"]) if "clientURLs" in values else default_client_urls(peers),
         ssh=_ssh({**ssh, **values.get("ssh", {})}, base),
         paths=Paths(**_fields({**paths, **values.get("paths", {})})),
+        api_server=_api_server(values.get("apiServer", {})),
     )
+
+
+def _api_server(values: Values) -> ApiServer:
+    address = url_address(values.get("bindAddress", ""))
+    bound = "" if address is None or address.is_unspecified else str(address)
+    return ApiServer(**{**_fields(values), "bind_address": bound})
 
 
 def _worker(values: str | Values, ssh: Values, paths: Values, base: Path) -> Worker:

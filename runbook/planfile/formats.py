@@ -15,6 +15,7 @@ from runbook.base import age_keys
 from runbook.base.redaction.typed import holds_identity
 from runbook.model.cron import cron
 from runbook.model.durations import parse_age, parse_duration
+from runbook.model.network_address import url_address
 from runbook.model.object_name import rbac_path, secret_path
 from runbook.planfile.characters import LOGIN, MEMBER, USER, Check, strange, word
 from runbook.planfile.locations import (
@@ -216,6 +217,11 @@ def quantity(text: str) -> str:
     return "" if re.fullmatch(r"[0-9]{1,12}(\.[0-9]{1,3})?(m|[MGT]i?)?", text) else "is not a quantity"
 
 
+def address(text: str) -> str:
+    """An IP address without a zone."""
+    return "" if url_address(text) and "%" not in text else "is not an IP address"
+
+
 def network(text: str) -> str:
     """Check a network in CIDR notation."""
     try:
@@ -253,6 +259,7 @@ FORMATS: dict[str, Format] = {
     "object-name-or-empty": Format('a DNS subdomain: a-z, 0-9, . and -; "" for none', or_empty(object_name)),
     "image-or-empty": Format('a container image: REGISTRY/NAME:TAG; "" for none', or_empty(image)),
     "quantity": Format("a Kubernetes quantity, such as 500m or 2Gi", quantity),
+    "address-or-empty": Format('an IPv4 or IPv6 address, without brackets; "" for none', or_empty(address)),
     "network": Format("a network, such as 10.0.8.0/24", network),
     "sha256": Format("64 hexadecimal digits, as sha256sum prints them", sha256),
     "token": Format(f"{_NAME}, at most 128 characters; $RUN stands for the run ID", token),

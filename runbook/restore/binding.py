@@ -14,6 +14,7 @@ from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.checks.preflight.snapshot_content import begin_reading
+from runbook.cluster import tools
 from runbook.guidance.survivors import save_and_restore
 from runbook.model.absent import most_absent
 from runbook.model.command_lines import typed
@@ -29,7 +30,7 @@ def _tool_sums(plan: Plan) -> dict[str, str]:
     if not plan.tools.upload:
         return {}
     sums = {}
-    for tool in ("etcdctl", "etcdutl"):
+    for tool in tools.in_directory(plan.tools.upload) or tools.ETCD_TOOLS:
         path = plan.tools.upload / tool
         try:
             with path.open("rb") as file:
@@ -37,7 +38,7 @@ def _tool_sums(plan: Plan) -> dict[str, str]:
         except OSError as error:
             raise Refused(
                 f"spec.tools.upload: {path}: {error.strerror}; "
-                f"put etcdctl and etcdutl into {plan.tools.upload}, or leave spec.tools.upload empty",
+                f"put etcdctl, etcdutl or crictl into {plan.tools.upload}, or leave spec.tools.upload empty",
                 reference="tools-upload-unreadable",
                 true="no host is changed",
                 means="the run did not start",
@@ -48,7 +49,7 @@ def _tool_sums(plan: Plan) -> dict[str, str]:
 
 def planned_binding(plan: Plan) -> Binding:
     """Return the values in the plan itself, and the checksums of the tools to upload. Raises Refused."""
-    return replace(Binding(sha256=plan.snapshot.sha256 or "$SHA256"), **_tool_sums(plan))  # type: ignore[arg-type]
+    return replace(Binding(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True), **_tool_sums(plan))  # type: ignore[arg-type]
 
 
 def preview_binding(plan: Plan) -> tuple[Binding, str]:
@@ -141,4 +142,4 @@ def binding_for_checks(plan: Plan) -> tuple[Binding, str]:
     try:
         return preview_binding(plan)
     except Refused as error:
-        return Binding(sha256=plan.snapshot.sha256 or "$SHA256"), error.message
+        return Binding(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True), error.message

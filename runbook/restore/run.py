@@ -104,6 +104,8 @@ def _begin(restore: Restore, plan: Plan, progress: Progress, review: Review | No
         "snapshot_sha256": "" if late else bound.sha256,
         "etcdctl_sha256": bound.etcdctl_sha256,
         "etcdutl_sha256": bound.etcdutl_sha256,
+        "crictl_sha256": bound.crictl_sha256,
+        "gathers_tools": bound.gathers_tools,
         "preview_digest": "" if late else restore.digest,
         "version": __version__,
         "installed": program_source.origin(),

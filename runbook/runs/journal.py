@@ -28,7 +28,8 @@ from runbook.runs import journal_schema, regular_files, signing
 ZEROS = "0" * 64
 NAMES = ("run", "plan", "nodes", "workers", "hosts", "joining", "key", "check")
 PLACES = ("plan_file", "plan_base", "file", "base", "holder", "owner", "version")
-SUMS = ("plan_digest", "plan_sha256", "sha256", "snapshot_sha256", "etcdctl_sha256", "etcdutl_sha256", "preview_digest")
+TOOL_SUMS = ("etcdctl_sha256", "etcdutl_sha256", "crictl_sha256")
+SUMS = ("plan_digest", "plan_sha256", "sha256", "snapshot_sha256", *TOOL_SUMS, "preview_digest")
 BACK = ("back_to", "shared", "token", "source", "cut")
 EXACT = frozenset((*NAMES, *PLACES, *SUMS, *BACK, signing.PUBLIC, "lines", "from", "to", "trigger", "severity"))
 """Fields that the program reads back: its own keywords, host names, paths and checksums. All other text may come from

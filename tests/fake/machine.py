@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from runbook.checks.preflight import host_locks
-from runbook.cluster import clients
+from runbook.cluster import clients, tools
 from runbook.model.plan import Node
 from runbook.procedures.kubeadm import scripts
 from runbook.procedures.kubeadm.vocabulary import STATIC_PODS
@@ -183,10 +183,25 @@ class FakeHost(Files):
             argv = argv[3:]
         if argv[0] == "ionice":
             argv = argv[5:]
+        if "/tools/" in argv[0]:
+            if not self.exists(argv[0]):
+                err.append(f"sh: {argv[0]}: not found\n")
+                return self._not_found()
+            argv = [argv[0].rpartition("/")[2], *argv[1:]]
         run = self.programs.get(argv[0]) or self.own_programs.get(argv[0])
         if run is None:
             raise AssertionError(f"the fake does not know {argv}")
         return run(argv, out, err)
+
+    def _not_found(self) -> Step:
+        yield from ()
+        return 127
+
+    def _gather(self, args: list[str], out: list[str], err: list[str]) -> Step:
+        for name in args[2::2]:
+            yield
+            self.put(f"{args[0]}/{name}", name, synced=True)
+        return 0
 
     def _run_sh(self, argv: list[str], out: list[str], err: list[str]) -> Step:
         text, args = argv[2], argv[4:]
@@ -209,6 +224,10 @@ class FakeHost(Files):
             scripts.BOTH: self._both,
             scripts.WHILE_OPEN: self._once_allowed,
             clients.ONCE_ALLOWED: self._once_allowed,
+            clients.WITHOUT_ETCD: self._once_allowed,
+            tools.WITH_CRICTL: self._once_allowed,
+            tools.RUN: lambda args, out, err: self.program(args[3:], out, err),
+            tools.GATHER: self._gather,
         }
         if text in native:
             return (yield from native[text](args, out, err))

@@ -22,6 +22,7 @@ from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from tests.lab.conftest import NAME, eventually
 from tests.lab.kit import BUMP, Desk, mentions
+from tests.support.etcd_settings import CONFIG, into_config_file, into_variables
 
 pytestmark = pytest.mark.lab
 
@@ -361,11 +362,8 @@ def _downward(pod: Pod) -> None:
     pod.flag("initial-advertise-peer-urls", "https://$(HOST_IP):2380")
 
 
-def _variables(pod: Pod) -> None:
-    pairs = [word[2:].split("=", 1) for word in pod.command[1:]]
-    env = [{"name": "ETCD_" + key.upper().replace("-", "_"), "value": value} for key, value in pairs]
-    pod.container["env"] = env
-    pod.command[1:] = []
+def _shadowed(pod: Pod) -> None:
+    pod.container["env"] = [{"name": "ETCD_NAME", "value": "m1"}]
 
 
 def _shell(pod: Pod) -> None:
@@ -377,10 +375,10 @@ def _shell(pod: Pod) -> None:
     [
         (_config, ["/etc/kubernetes/etcd.conf.yaml", "--config-file"]),
         (_downward, ["$(NODE_NAME)", "--name", "$(HOST_IP)"]),
-        (_variables, ["ETCD_NAME"]),
+        (_shadowed, ["ETCD_NAME"]),
         (_shell, ["(/bin/sh -c)"]),
     ],
-    ids=["config file", "downward", "variables", "shell"],
+    ids=["config file", "downward", "flag and variable", "shell"],
 )
 def test_init_names_what_it_cannot_know(desk: Desk, change: Edit, named: list[str]) -> None:
     edit(desk.lab, "m1", "etcd.yaml", change)
@@ -399,6 +397,41 @@ def test_members_advertised_on_the_loopback(fresh_lab: Up, tmp_path: Path) -> No
 
 
 # --- what is no reason to refuse ---
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("way", ["config file", "variables"])
+def test_settings_elsewhere_and_an_api_server_behind_a_balancer(desk: Desk, way: str) -> None:
+    """The API server has its own address and port. Another process has that port. crictl is uploaded."""
+    lab, (host,) = desk.lab, desk.lab.nodes
+
+    def settings(pod: Pod) -> None:
+        if way == "variables":
+            into_variables(pod.document, host.ip)
+        else:
+            lab.exec("m1", ["sh", "-c", f"cat > {CONFIG}"], into_config_file(pod.document), check=True)
+
+    def elsewhere(pod: Pod) -> None:
+        pod.flag("secure-port", "8443")
+        pod.flag("bind-address", host.ip)
+
+    old = lab.exec("m1", ["pgrep", "-x", "etcd"], check=True).stdout
+    edit(lab, "m1", "etcd.yaml", settings)
+    eventually("etcd runs anew", lambda: lab.exec("m1", ["pgrep", "-x", "etcd"]).stdout not in ("", old))
+    edit(lab, "m1", "kube-apiserver.yaml", elsewhere)
+    eventually("the API server has moved", lambda: f"{host.ip}:8443" in lab.exec("m1", ["ss", "-Hltn"]).stdout)
+    balancer = "import socket, time; s = socket.create_server(('127.0.0.1', 8443)); time.sleep(900)"
+    lab.exec("m1", ["sh", "-c", 'setsid /usr/bin/python3 -c "$0" > /dev/null 2>&1 &', balancer], check=True)
+    lab.exec("m1", ["sh", "-c", "sed -i s/:6443/:8443/ /etc/kubernetes/*.conf; rm /usr/local/bin/etcdutl"], check=True)
+    (desk.home / "crictl").write_text(lab.exec("m1", ["cat", "/usr/local/bin/crictl"], check=True).stdout)
+    (desk.home / "crictl").chmod(0o755)
+    lab.exec("m1", ["rm", "/usr/local/bin/crictl"], check=True)
+    assert "cri-tools" in init(desk)
+    desk.plan.write_text(desk.plan.read_text().replace('upload: ""', f"upload: {desk.home}"))
+    desk.runbook("run", desk.plan, "--yes")
+    assert desk.get("m1", "era") == "kept"
+    desk.runbook("rollback", "--discard-writes")
+    assert desk.get("m1", "era") == "lost"
 
 
 def test_api_servers_that_name_all_members(fresh_lab: Up, tmp_path: Path) -> None:

@@ -380,12 +380,9 @@ def toolbox(desk: Keeper) -> Path:
     return home
 
 
-def test_hosts_without_etcds_programs_are_brought_them(desk: Keeper, toolbox: Path) -> None:
-    desk.write_backup(tools=NOWHERE)
-    done = desk.save(code=3)
-    assert mentions(done.stderr, *NOWHERE.values())
-    assert "spec.tools.upload" in done.stderr
-    desk.write_backup(tools=NOWHERE | {"upload": "tools"})
+@pytest.mark.parametrize("upload", ["", "tools"])
+def test_hosts_without_etcds_programs_use_the_images_or_uploads(desk: Keeper, toolbox: Path, upload: str) -> None:
+    desk.write_backup(tools=NOWHERE | {"upload": upload})
     told = desk.saved()
     assert told["warnings"] == []
     assert told["kinds"]["nodes"] == len(desk.lab.nodes)
@@ -399,6 +396,7 @@ def test_what_is_to_be_brought_is_not_there_or_does_not_run_there(desk: Keeper, 
     assert "the uploaded etcdutl does not run on this host: not of this kind" in done.stderr
     desk.nothing_left()
     (toolbox / "etcdutl").unlink()
+    (toolbox / "etcdutl").symlink_to("gone")
     done = desk.save(code=3)
     assert f"spec.tools.upload: {toolbox}/etcdutl: No such file or directory" in done.stderr
     assert not progress(desk, done.stderr)

@@ -14,7 +14,8 @@ from tests.real.cluster import up
 from tests.real.lab import NAME, check_machine, down
 from tests.real.releases import DEFAULT
 
-SCENARIOS = [str(Path(__file__).with_name(name)) for name in ("recoveries.py", "schedules.py", "scenarios.py")]
+FILES = ("recoveries.py", "schedules.py", "stock_hosts.py", "scenarios.py")
+SCENARIOS = [str(Path(__file__).with_name(name)) for name in FILES]
 
 
 def main(argv: list[str]) -> int:

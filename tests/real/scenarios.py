@@ -52,7 +52,7 @@ def test_plain(desk: RealDesk) -> None:
     """From `init` to `finish`, with nothing in the way."""
     before = desk.left()
     desk.take_snapshot()
-    assert len(desk.init().splitlines()) == 1, "of a healthy cluster only one thing is to be said: no host has etcdctl"
+    assert not desk.init(), "of a healthy cluster nothing is to be said"
     desk.runbook("validate", desk.plan)
     warnings = desk.warnings()
     # The load balancer, what came after the snapshot, and that nothing is broken.

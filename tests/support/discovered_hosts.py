@@ -8,9 +8,8 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
-from runbook.checks.preflight import certificates, client_access, host_locks, manifests
-from runbook.cluster import clients as kube
-from runbook.cluster import member_database
+from runbook.checks.preflight import certificates, client_access, etcd_tools, host_locks, manifests
+from runbook.cluster import member_database, tools
 from runbook.discovery import questions as asks
 from runbook.discovery.draft import Draft, Source
 from runbook.discovery.observations import Seen, survey
@@ -22,12 +21,14 @@ from runbook.planfile import load as planfile
 from tests.support.healthy_cluster import (
     NODES,
     PLAN,
+    TOOLS_FOUND,
     certificate,
     certificates_text,
     four,
     framed,
     member_json,
     nodes_json,
+    plain,
     status_json,
 )
 
@@ -67,6 +68,10 @@ class Machine:
     """What it says of the file that is named as the snapshot."""
     extra: Sequence[Mapping[str, object]] = ()
     lock: str = ""
+    missing: str = ""
+    """The programs that it lacks, besides etcd's."""
+    version: str = "3.5.24"
+    """The version of its etcdctl and etcdutl."""
     alias: str = ""
     """A second address at which it is reached."""
     pki: Mapping[str, str] = field(default_factory=dict)
@@ -84,8 +89,11 @@ class Machine:
     def ip(self) -> str:
         return IPS.get(self.name, "10.0.1.50")
 
+    @property
+    def _toolless(self) -> bool:
+        return "no tools" in self.more and "no container" in self.more
+
     def look(self) -> str:
-        tools = ["etcdctl", "etcdutl"]
         words = {
             "uid": "0",
             "machine-id": f"id-{self.name}",
@@ -101,17 +109,15 @@ class Machine:
         }
         lines = [f"{word} {value}" for word, value in (words | self.words).items() if value != "-"]
         if "no tools" not in self.more:
-            lines += [f"tool {t} {t}" for t in tools] + [f"version {t} {t} version: 3.5.24" for t in tools]
+            lines += [f"tool {t} {t}" for t in tools.ETCD_TOOLS]
         return "\n".join([*lines, *self.more, "== manifests\n"])
 
     def answer(self, command: Command) -> Result:
-        words = command.words()
+        words = plain(command)
         if not self.up:
             return Result(None, err="no answer within 10 s; check that the host is up")
         if self.says is not None:
             return Result(0, self.says)
-        if words[2:3] == (kube.ONCE_ALLOWED,):
-            words = words[5:]
         if words[0] == "sh":
             return self._script(words[2], words[4:])
         if "kubectl" in words[0]:
@@ -130,8 +136,11 @@ class Machine:
             return Result(0, "".join(f"{self.lies.get(p, line)}\n" for p, line in zip(words, told, strict=True)))
         if text == asks.KIND:
             return Result(0, f"{self.kind}\n")
-        if text == kube.ANY_ETCDCTL:
-            return self._etcd(words) if "no container" not in self.more else Result(127, err="no etcdctl")
+        if text in (etcd_tools.MISSING, etcd_tools.OPTIONS):
+            return Result(0, self.missing if text == etcd_tools.MISSING else "")
+        if text == tools.WHERE:
+            origin = "image" if "no tools" in self.more else "host"
+            return Result(0, "" if self._toolless else TOOLS_FOUND.replace("host 3.5.24", f"{origin} {self.version}"))
         if text == client_access.TRY:
             return Result(0, self._handshakes(words[3::2]))
         if text == certificates.READ:
@@ -168,7 +177,9 @@ class Machine:
         return Result(0, self.nodes)
 
     def _etcd(self, words: Sequence[str]) -> Result:
-        if words[0] == "etcdutl":
+        if self._toolless:
+            return Result(127, err="not found")
+        if words[0].endswith("etcdutl"):
             told = {"hash": 1, "revision": self.dead, "totalKey": 9, "totalSize": 9}
             return Result(0, json.dumps(told)) if self.dead is not None else Result(1, err="no such file")
         if not self.etcd:

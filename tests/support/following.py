@@ -16,7 +16,7 @@ from runbook.backup.follow.follower import Follower
 from runbook.backup.member_choice import targets
 from runbook.model.backup_plan import Backup
 from runbook.model.plan import Plan
-from runbook.model.step import Result
+from runbook.model.step import Command, Result
 from runbook.planfile.load import load
 from runbook.restore.snapshot_supply import at_hand
 from tests.support.backup_plan import NODES, backup
@@ -38,6 +38,9 @@ class LocalMember(followed.Member):
         assert self.etcd
         out.write(self.etcd.snapshot().read_bytes()[:-32])
         out.flush()
+
+    def _ask(self, commands: Sequence[Command]) -> Sequence[Result]:
+        return [self._run(command.words()[2], *command.words()[4:]) for command in commands]
 
     def _run(self, script: str, *words: str) -> Result:
         if self.etcd and script == followed.STATUS:

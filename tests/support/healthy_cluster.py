@@ -54,7 +54,7 @@ from runbook.checks.preflight import (
 )
 from runbook.checks.runner import inspect
 from runbook.checks.verify import etcd, manifest_links, workloads
-from runbook.cluster import add_ons, identity, member_database
+from runbook.cluster import add_ons, identity, member_database, tools
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
 from runbook.cluster.key_listing import LIST
@@ -86,6 +86,7 @@ PLAN = Plan(
 )
 BOUND = Binding(run=RUN, sha256="$SHA256")
 LIVING = 4711
+TOOLS_FOUND = "".join(f"{name} host 3.5.24 /usr/bin/{name}\n" for name in tools.ETCD_TOOLS)
 
 
 @functools.cache
@@ -293,6 +294,8 @@ def _script(n: Target, text: str) -> str:
     )
     if text in silent:
         return ""
+    if text == tools.WHERE:
+        return TOOLS_FOUND
     if text == manifests.READ:
         return framed(four(n.node))
     if text == listeners.LOOK:
@@ -518,12 +521,15 @@ def bad(found: Sequence[Finding]) -> list[Finding]:
 
 def plain(command: Command) -> tuple[str, ...]:
     """A command's words; of a question to any etcdctl, or to an API server, those that the program is given."""
-    words = command.words()
-    if words[2:3] == (kube.ONCE_ALLOWED,):
-        return words[5:]
-    if words[2:3] == (snapshot_integrity.STATUS,):
-        return words[5:]
-    return words[4:] if words[2:3] == (kube.ANY_ETCDCTL,) else words
+    return unwrapped(command.words())
+
+
+def unwrapped(words: Sequence[str]) -> tuple[str, ...]:
+    """The command that is left without the scripts that only start it."""
+    own = {kube.ONCE_ALLOWED: 1, kube.WITHOUT_ETCD: 1, snapshot_integrity.STATUS: 1, tools.WITH_CRICTL: 1, tools.RUN: 3}
+    while len(words) > 2 and words[2] in own:
+        words = words[4 + own[words[2]] :]
+    return tuple(words)
 
 
 def where(

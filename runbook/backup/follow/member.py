@@ -12,11 +12,12 @@ from urllib.parse import urlsplit
 
 from runbook.backup.member_choice import described, require_unlocked
 from runbook.base.shell import load
-from runbook.cluster import static_pods
+from runbook.checks.preflight import manifests
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.model.backup_plan import Backup
+from runbook.model.sequels import ask_whole
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots.recovery.disks import HostDisk
 from runbook.snapshots.wal import remote_reader
@@ -24,7 +25,6 @@ from runbook.snapshots.wal.remote_reader import Unreadable
 
 STATUS = load(__file__, "member_status", "member.STATUS")
 READ = load(__file__, "read_log", "member.READ")
-MANIFEST = load(__file__, "read_manifest", "member.MANIFEST")
 TIME = 15.0
 """Seconds for the status, which shows a dead member. Reads get more, because they yield to a busy host."""
 
@@ -69,11 +69,10 @@ class Member:
         Without a readable manifest, the last known directories stay.
         """
         node = self._target.node
-        try:
-            pod = static_pods.manifest(self._run(MANIFEST, f"{node.paths.manifests}/etcd.yaml").out)
-        except ValueError:
-            return
-        if pod.data_dir and pod.wal_dir is not None:
+        asks = {node.name: [manifests.read_all(self._target)]}
+        (result,) = ask_whole(lambda own: {node.name: self._ask(own[node.name])}, asks)[node.name]
+        file = (manifests.readable(result) or {}).get("etcd.yaml")
+        if file and (pod := file.pod) and pod.data_dir and pod.wal_dir is not None:
             paths = replace(node.paths, data_dir=pod.data_dir, wal_dir=pod.wal_dir)
             self._target = replace(self._target, place=replace(node, paths=paths))
             self._logs = _logs(self._target)

@@ -11,7 +11,7 @@ from runbook.checks.words import is_node, on, script
 from runbook.cluster.static_pods import StaticPod
 from runbook.model.finding import Finding
 from runbook.model.network_address import Address, host_and_port, host_key, url_address
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import ApiServer, Node, Plan
 from runbook.model.step import Command, Result, Target
 
 CLIENT_PORT = 2379
@@ -24,9 +24,9 @@ ADDRESSES = shell("resolve_names", "apiservers.ADDRESSES")
 
 
 class ApiServerManifest(OnManifests):
-    """Each API server uses port 6443 and the etcd on its host."""
+    """Each API server has the planned port and its host's etcd."""
 
-    advice = "Correct `kube-apiserver.yaml` on the host."
+    advice = "Correct the node's `apiServer` in the plan, or `kube-apiserver.yaml` on the host."
     order = 28
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
@@ -42,13 +42,13 @@ class ApiServerManifest(OnManifests):
         return [script(ADDRESSES, "$NAMES")] if is_node(n) else ()
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
-        """Block on another port or an external etcd, which this procedure does not support."""
+        """Block on another port than the plan's, and on an external etcd, which this procedure does not support."""
         pod = _pod(found, "kube-apiserver")
         if pod is None:
             return  # reported by the check of the four manifests
-        bad = [*_unknown(pod), *_listening(pod)]
-        for saw in bad:
-            yield self.blocks(node.name, saw, "correct this setting in kube-apiserver.yaml on the host")
+        correct = "correct this setting in kube-apiserver.yaml on the host"
+        bad = [(saw, correct) for saw in _unknown(pod)] or list(_listening(node, pod, correct))
+        yield from (self.blocks(node.name, saw, do) for saw, do in bad)
         servers = pod.urls("etcd-servers")
         if not servers:
             yield self.blocks(node.name, "--etcd-servers is not set", "set --etcd-servers in kube-apiserver.yaml")
@@ -72,7 +72,7 @@ class ApiServerManifest(OnManifests):
             yield self.warns(node.name, saw, do)
         yield from self._elsewhere(node, pod)
         if not foreign and not shared and not bad:
-            yield self.ok(node.name, "the API server uses port 6443 and the etcd on its host")
+            yield self.ok(node.name, f"the API server uses port {node.api_server.secure_port} and the etcd on its host")
 
     def _elsewhere(self, node: Node, pod: StaticPod) -> Iterator[Finding]:
         """Warn about objects outside ``/registry`` or in another etcd, which checks and steps do not see."""
@@ -111,13 +111,16 @@ def _unknown(pod: StaticPod) -> Iterator[str]:
     yield from pod.main.settings.faults
 
 
-def _listening(pod: StaticPod) -> Iterator[str]:
-    port = pod.flag("secure-port", "6443")
-    bound = pod.flag("bind-address", "0.0.0.0")  # noqa: S104 - kubeadm's default
-    if port != "6443":
-        yield f"--secure-port is {port}; only kubeadm's 6443 is supported"
-    if bound not in ("0.0.0.0", "::", "127.0.0.1"):  # noqa: S104
-        yield f"--bind-address is {bound}, but runbook needs the API server on 127.0.0.1:6443"
+def _listening(node: Node, pod: StaticPod, correct: str) -> Iterator[tuple[str, str]]:
+    """Yield the difference from the plan, with its advice. A plan without an address reaches 127.0.0.1."""
+    at, planned = pod.api_server, node.api_server
+    flags = listed(f"--{name}={pod.flag(name)}" for name in ("bind-address", "secure-port") if name in pod.settings)
+    if at is None:
+        yield f"{flags} is no valid address and port", correct
+    elif at != planned and (planned.bind_address or at != ApiServer("127.0.0.1", planned.secure_port)):
+        saw = f"kube-apiserver.yaml has {flags or 'no address and no port'}, but the plan has {planned.socket}"
+        keys = f'apiServer: {{bindAddress: "{at.bind_address}", securePort: {at.secure_port}}}'
+        yield saw, f"set `{keys}` for {node.name} in spec.nodes, or let `runbook init` write the plan"
 
 
 def _members(plan: Plan, node: Node, etcd: StaticPod | None) -> tuple[set[Address], set[Address]]:

@@ -68,7 +68,9 @@ def handshakes(n: Target, tried: Sequence[tuple[str, str]]) -> Command:
     words = [word for pair in tried for word in pair]
 
     def within(seconds: float) -> Command:
-        return script(TRY, server, ca, f"{seconds:g}", *words, timeout=(seconds + 1) * len(tried))
+        return replace(
+            script(TRY, server, ca, f"{seconds:g}", *words, timeout=(seconds + 1) * len(tried)), parallel=True
+        )
 
     return replace(within(HANDSHAKE), decides=True, longer=within(HANDSHAKE * SECOND_CHANCE))
 

@@ -122,13 +122,11 @@ class WhatIsLost(OfContent):
         """All keys with their revisions, from the first host with a running etcd. This needs no quorum."""
         if not is_node(n):
             return ()
-        asked = clients.etcdctl(n, timeout=6, early=True).words()
-        own = next(word for word in asked if word.startswith("--endpoints="))
-        etcdctl = [word for word in asked if word != own]
         earlier = n.plan.nodes[: n.plan.nodes.index(n.node)]
         before = " ".join(",".join(node.client_urls) for node in earlier)
-        words = (own.removeprefix("--endpoints="), before, str(SECONDS), "0", "", *etcdctl)
-        return [replace(script(key_listing.LIST, *words, timeout=SECONDS + 6 * len(n.plan.nodes) + 10), large=True)]
+        words = ("".join(n.node.client_urls[:1]), before, str(SECONDS), "0", "", *clients.etcdctl_words(n, 6))
+        listing = script(key_listing.LIST, *words, timeout=SECONDS + 6 * len(n.plan.nodes) + 10)
+        return [replace(listing, large=True, parallel=True)]
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Only warn: the responder decides which losses are acceptable.

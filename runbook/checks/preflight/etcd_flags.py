@@ -13,27 +13,28 @@ from runbook.model.step import Result
 
 
 class EtcdFlags(OnManifests):
-    """Etcd's flags are plain, and none endangers the restored data."""
+    """Etcd's settings are clear, and none endangers the data."""
 
-    advice = "Remove the flag from `etcd.yaml`, or write it as kubeadm does."
+    advice = "Correct the setting in `etcd.yaml`, or in etcd's configuration file."
     order = 29
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
-        """Check all forms of a flag, and its ETCD_… variable. A setting that cannot be read in etcd.yaml blocks."""
+        """Check flags, ETCD_… variables and the configuration file. A setting that cannot be read blocks."""
         file = found.get("etcd.yaml")
         if file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
-        edit = on(node, "vi", f"{node.paths.manifests}/etcd.yaml")
+        edit = on(node, "vi", file.pod.config_file or f"{node.paths.manifests}/etcd.yaml")
+        place = file.pod.config_file or "etcd.yaml"
         destroys, unknown = list(etcd_pod.destroys(file.pod)), list(etcd_pod.unknown(file.pod))
         weakens = list(etcd_pod.weakens(file.pod))
         if destroys:
-            yield self.blocks(node.name, "; ".join(destroys), f"remove this setting from etcd.yaml: {edit}")
+            yield self.blocks(node.name, "; ".join(destroys), f"remove this setting from {place}: {edit}")
         if unknown:
-            do = f"in etcd.yaml, write every setting as a flag of its own, as kubeadm does: {edit}"
+            do = f"in {place}, give every setting once, with a plain value: {edit}"
             yield self.blocks(node.name, f"etcd.yaml: {'; '.join(unknown)}", do)
         if weakens:
             yield self.warns(
-                node.name, "; ".join(weakens), f"remove this setting from etcd.yaml unless you need it: {edit}"
+                node.name, "; ".join(weakens), f"remove this setting from {place} unless you need it: {edit}"
             )
         if not destroys and not unknown and not weakens:
-            yield self.ok(node.name, "etcd.yaml has only plain flags, and none endangers the data")
+            yield self.ok(node.name, f"etcd's settings in {place} are clear, and none endangers the data")

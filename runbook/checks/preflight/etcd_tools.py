@@ -3,109 +3,131 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
 
 from runbook.base import untrusted
-from runbook.base.text import listed
+from runbook.base.text import listed, printable
 from runbook.checks.base import Answers, Check, heard, places
 from runbook.checks.preflight.members import own_status
 from runbook.checks.scripts import shell
 from runbook.checks.words import ask, is_node, on, script
-from runbook.cluster import clients, static_pods
+from runbook.cluster import clients, static_pods, tools
 from runbook.cluster import etcd as parse
 from runbook.cluster.etcd_versions import BUMP_SINCE, Version, better, dots, faults, release
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
 
-COMMON = (
-    *(
-        "sh",
-        "setsid",
-        "timeout",
-        "flock",
-        "install",
-        "touch",
-        "rm",
-        "cat",
-        "date",
-        "stat",
-        "mkdir",
-        "rmdir",
-        "systemctl",
-    ),
-    *("sync", "mv", "head", "tail"),
-)
-NODES = (
-    *(
-        "crictl",
-        "kubectl",
-        "ss",
-        "cp",
-        "cmp",
-        "ln",
-        "ls",
-        "find",
-        "chown",
-        "chmod",
-        "readlink",
-        "nice",
-        "ionice",
-        "grep",
-        "sed",
-        "tr",
-    ),
-    *("od", "base64", "getent", "mountpoint", "openssl|sha256sum"),
-)
+COMMON = {
+    "sh": "dash",
+    "systemctl": "systemd",
+    **dict.fromkeys(("setsid", "flock"), "util-linux"),
+    **dict.fromkeys(("timeout", "install", "touch", "rm", "cat", "date", "stat", "mkdir", "rmdir"), "coreutils"),
+    **dict.fromkeys(("sync", "mv", "head", "tail"), "coreutils"),
+}
+"""The programs that every host needs, each with its package."""
+NODES = {
+    "crictl": "cri-tools",
+    "kubectl": "kubectl",
+    "ss": "iproute2 (iproute on Red Hat)",
+    "cmp": "diffutils",
+    "find": "findutils",
+    "grep": "grep",
+    "sed": "sed",
+    "getent": "libc-bin (glibc-common on Red Hat)",
+    "openssl|sha256sum": "openssl",
+    **dict.fromkeys(("ionice", "mountpoint"), "util-linux"),
+    **dict.fromkeys(("cp", "ln", "ls", "chown", "chmod", "readlink", "nice", "tr", "od", "base64"), "coreutils"),
+}
+"""The programs that a control-plane host needs as well."""
 
 MISSING = shell("missing_tools", "tools.MISSING")
 
 OPTIONS = shell("missing_options", "tools.OPTIONS")
 
 
-class Tools(Check):
-    """Every host has the programs that the steps need."""
-
-    advice = "Install the missing programs on the host."
-    order = 10
-
-    def asks(self, n: Target) -> Sequence[Command]:
-        """Missing tools and missing options; for the download command, the machine and etcd's version."""
-        wanted: tuple[str, ...] = COMMON
-        if is_node(n):
-            wanted += NODES
-            if not n.plan.tools.upload:
-                wanted += (n.plan.tools.etcdctl, n.plan.tools.etcdutl)
-        kind = "node" if is_node(n) else "worker"
-        release_of = (ask("uname", "-m"), _etcd_yaml(n), own_status(n)) if is_node(n) else ()
-        return [script(MISSING, *wanted), script(OPTIONS, kind), *release_of]
-
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
-        """Missing tools block. Etcd's own two tools can also be uploaded."""
-        for place, (missing, options, *release_of) in heard(answers, places(plan)):
-            gone = missing.out.split() + [line for line in options.out.splitlines() if line]
-            if not missing.ok or not options.ok:
-                saw = f"cannot find out which tools the host has: {(missing if not missing.ok else options).tail()}"
-                yield self.blocks(place.name, saw, f"check the host's PATH: {on(place, 'sh', '-c', 'echo $PATH')}")
-            elif gone:
-                etcd = {plan.tools.etcdctl, plan.tools.etcdutl} & set(gone)
-                todo = ["install the missing tools on the host"] if set(gone) - etcd else []
-                todo += [_upload(*release_of)] if etcd else []
-                yield self.blocks(place.name, f"missing on the host: {listed(gone)}", "; ".join(todo))
-            else:
-                yield self.ok(place.name, "all tools are installed")
+def inventory(n: Target) -> list[Command]:
+    """Return the questions for all programs that a restore needs on a host; see :func:`lacks`."""
+    if not is_node(n):
+        return [script(MISSING, *COMMON), script(OPTIONS, "worker")]
+    return [script(MISSING, *COMMON, *NODES), script(OPTIONS, "node"), tools.where(n)]
 
 
-def _upload(machine: Result, manifest: Result, status: Result) -> str:
+@dataclass(frozen=True)
+class Lack:
+    """The programs that a restore would miss on a host, and how to provide them."""
+
+    programs: tuple[str, ...]
+    do: str
+
+    def __str__(self) -> str:
+        return f"a restore would lack {listed(self.programs)} on the host: {self.do}"
+
+
+def lacks(
+    answers: Sequence[Result], uploads: Collection[str] = (), version: Version | None = None, machine: str = ""
+) -> Lack | None:
+    """Judge the answers to :func:`inventory`; None if nothing is known to be missing.
+
+    ``uploads`` are brought along. With etcd's ``version`` and the ``machine``, the advice has the exact download.
+    """
+    missing, options, *where = answers
+    gone = [name for name in missing.out.split() if name not in uploads] + list(filter(None, options.out.splitlines()))
+    etcd = [name for r in where if r.ok for name in tools.ETCD_TOOLS if name not in (*tools.found(r), *uploads)]
+    todo = []
+    if packages := dict.fromkeys((COMMON | NODES).get(name, "coreutils") for name in gone):
+        todo.append(f"install the package{'s' * (len(packages) > 1)} {listed(packages)} on the host")
+    if "crictl" in gone:
+        todo.append("or put crictl into a directory on this machine, and set spec.tools.upload to that directory")
+    if etcd:
+        todo.append(f"etcd's image does not provide {listed(etcd)}: {_upload(version, machine)}")
+    return Lack(tuple(map(printable, (*gone, *etcd))), "; ".join(todo)) if todo else None
+
+
+def _upload(version: Version | None, machine: str) -> str:
     """Return how to let runbook upload etcdctl and etcdutl, with the exact download command if possible."""
-    version = _member_version(status) or _image_version(manifest)
-    command, directory = release(version, machine.out.strip()) if version else ("", "")
+    command, directory = release(version, machine) if version else ("", "")
     if command:
         return f"on this machine, run `{command}`, and set spec.tools.upload to {directory}"
     return (
         "set spec.tools.upload to a directory on this machine with etcdctl and etcdutl, in the same version as the "
-        "cluster's etcd"
+        "cluster's etcd (Debian's package is etcd-client)"
     )
+
+
+class Tools(Check):
+    """Every host has the programs that the steps need."""
+
+    advice = "Install the package that the message names, or upload the program with `spec.tools.upload`."
+    order = 10
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """Missing tools and missing options; for the download command, the machine and etcd's version."""
+        return [*inventory(n), *((ask("uname", "-m"), _etcd_yaml(n), own_status(n)) if is_node(n) else ())]
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """Missing tools block, unless they are uploaded or etcd's image has them."""
+        for place, results in heard(answers, places(plan)):
+            asked, version, machine = results[:3], None, ""
+            if results[3:]:
+                version, machine = _member_version(results[5]) or _image_version(results[4]), results[3].out.strip()
+            if failed := next((r for r in asked if not r.ok), None):
+                saw = f"cannot find out which tools the host has: {failed.tail()}"
+                yield self.blocks(place.name, saw, f"check the host's PATH: {on(place, 'sh', '-c', 'echo $PATH')}")
+            elif lack := lacks(asked, tools.uploaded(plan, bound), version, machine):
+                yield self.blocks(place.name, f"missing on the host: {listed(lack.programs)}", lack.do)
+            else:
+                found = {name: it for r in asked[2:] for name, it in tools.found(r).items() if it.origin != "host"}
+                taken = listed(name for name in tools.of_hosts(plan, bound) if name in found)
+                yield self.ok(place.name, f"etcd's image provides {taken}" if taken else "all tools are installed")
+
+
+OPTION_QUESTIONS = (
+    ("etcdutl", "snapshot", "restore", "--help"),
+    ("etcdctl", "endpoint", "hashkv", "--help"),
+    ("etcdctl", "version"),
+)
 
 
 class EtcdTools(Check):
@@ -116,76 +138,71 @@ class EtcdTools(Check):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The help texts of both tools. Etcdctl is called with all flags that the steps use."""
-        if not is_node(n) or n.plan.tools.upload:
-            return ()
+        own = tools.of_hosts(n.plan, n.bound) if is_node(n) else ()
         return [
-            ask(n.plan.tools.etcdutl, "snapshot", "restore", "--help"),
-            clients.etcdctl(n, "endpoint", "hashkv", "--help"),
-            clients.etcdctl(n, "version"),
+            clients.etcdctl(n, *words, early=True) if name == "etcdctl" else ask(*tools.early(n, name), *words)
+            for name, *words in OPTION_QUESTIONS
+            if name in own
         ]
 
     def local(self, plan: Plan, bound: Binding) -> Sequence[Command]:
         """The same for tools that will be uploaded, if they run on this machine."""
-        if not plan.tools.upload:
-            return ()
-        etcdctl, etcdutl = (str(plan.tools.upload / name) for name in ("etcdctl", "etcdutl"))
-        return [
-            ask(etcdutl, "snapshot", "restore", "--help"),
-            ask(etcdctl, "endpoint", "hashkv", "--help"),
-            ask(etcdctl, "version"),
-        ]
+        uploads = tools.uploaded(plan, bound)
+        return [ask(f"{plan.tools.upload}/{name}", *words) for name, *words in OPTION_QUESTIONS if name in uploads]
 
     def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
         """Tools to upload that are not executable files."""
         if not plan.tools.upload:
             return ()
-        files = [plan.tools.upload / name for name in ("etcdctl", "etcdutl")]
+        files = [plan.tools.upload / name for name in tools.uploaded(plan, bound)]
         bad = [str(f) for f in files if not (f.is_file() and os.access(f, os.X_OK))]
         return [Result(0, "\n".join(bad))]
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Without the flags for the revision bump, a restore to an old revision would leave every watch stale."""
-        if plan.tools.upload:
+        uploads, own = tools.uploaded(plan, bound), tools.of_hosts(plan, bound)
+        if uploads:
             *asked, bad = answers[""]
             if bad.out:
-                do = f"put etcdctl and etcdutl there, and make them executable: chmod +x {plan.tools.upload}/etcd*"
+                do = f"put the tools there, and make them executable: chmod +x {plan.tools.upload}/*tl"
                 yield self.blocks(
                     "", f"missing on this machine, or not executable: {listed(bad.out.split(chr(10)))}", do
                 )
             elif any(r.code in (126, 127) for r in asked):
                 saw = (
-                    f"etcdctl and etcdutl in {plan.tools.upload} do not run on this machine, so their options were not "
-                    "checked"
+                    f"etcd's tools in {plan.tools.upload} do not run on this machine, so their options were not checked"
                 )
                 do = "no action needed if they are for the hosts' system, and in the same version as the cluster's etcd"
                 yield self.warns("", saw, do)
-            else:
-                yield self._one(plan, "", asked)
+            elif asked:
+                yield self._one(plan, "", uploads, asked)
         for node, results in heard(answers, plan.nodes):
-            if results[0].code != 127:  # not installed, which the check of all tools reports
-                yield self._one(plan, node.name, results)
+            if results[0].code != 127:  # not found, which the check of all tools reports
+                yield self._one(plan, node.name, own, results)
 
-    def _one(self, plan: Plan, host: str, results: Sequence[Result]) -> Finding:
-        restore, hashkv, version = results
+    def _one(self, plan: Plan, host: str, names: Collection[str], results: Sequence[Result]) -> Finding:
+        """Judge the answers of these tools to :data:`OPTION_QUESTIONS`."""
+        given = iter(results)
+        restore, hashkv, version = (next(given) if name in names else None for name, *_ in OPTION_QUESTIONS)
         wanted = ["--initial-cluster-token", "--initial-advertise-peer-urls", "--skip-hash-check"]
         if plan.cluster.bump_revision:
             wanted += ["--bump-revision", "--mark-compacted"]
-        lacks = [w for w in wanted if w not in restore.out + restore.err]
+        absent = [w for w in wanted if restore and w not in restore.out + restore.err]
         do = (
             "set spec.tools.upload to a directory on this machine with newer tools: etcdctl and etcdutl from the "
             "latest patch release of the cluster's etcd version"
         )
-        if len(lacks) == len(wanted):
+        if restore and len(absent) == len(wanted):
             saw = f"`etcdutl snapshot restore --help` shows none of the options that runbook needs: {restore.tail()}"
             return self.blocks(host, saw, do)
-        if lacks:
+        if absent:
             old = f" (available since {dots(BUMP_SINCE)})" if plan.cluster.bump_revision else ""
-            return self.blocks(host, f"`etcdutl snapshot restore` has no {listed(lacks)}{old}", do)
-        if "--rev" not in hashkv.out + hashkv.err:
+            return self.blocks(host, f"`etcdutl snapshot restore` has no {listed(absent)}{old}", do)
+        if hashkv and "--rev" not in hashkv.out + hashkv.err:
             return self.blocks(host, f"`etcdctl endpoint hashkv` has no --rev: {hashkv.tail()}", do)
-        if not version.ok:
+        if version and not version.ok:
             return self.blocks(host, f"etcdctl fails: {version.tail()}", f"try `etcdctl version` on the host; or {do}")
-        return self.ok(host, "etcdutl and etcdctl have all options")
+        return self.ok(host, f"all options are there in {listed(n for n in tools.ETCD_TOOLS if n in names)}")
 
 
 class EtcdVersion(Check):
@@ -198,22 +215,23 @@ class EtcdVersion(Check):
         """The versions of the manifest's image, the member and the tools."""
         if not is_node(n):
             return ()
-        tools = () if n.plan.tools.upload else (n.plan.tools.etcdutl, n.plan.tools.etcdctl)
-        return [_etcd_yaml(n), own_status(n), *(ask(tool, "version") for tool in tools)]
+        return [_etcd_yaml(n), own_status(n), tools.where(n)]
 
     def local(self, plan: Plan, bound: Binding) -> Sequence[Command]:
         """The versions of the tools that will be uploaded."""
-        return [ask(str(plan.tools.upload / t), "version") for t in ("etcdutl", "etcdctl")] if plan.tools.upload else ()
+        uploads = tools.uploaded(plan, bound)
+        return [ask(f"{plan.tools.upload}/{name}", "version") for name in tools.ETCD_TOOLS if name in uploads]
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """The tools must have the major and minor version of the etcd that will run on the data."""
-        brought = [_tool_version(r) for r in answers[""]]
+        brought = [_tool_version(r.out) for r in answers[""]]
         reported: dict[str, Version] = {}
         guessed: dict[str, Version] = {}
-        for node, (text, status, *own) in heard(answers, plan.nodes):
+        for node, (text, status, where) in heard(answers, plan.nodes):
             asked = _member_version(status)
             server = asked or _image_version(text)
-            tools = [v for v in (brought if plan.tools.upload else map(_tool_version, own)) if v]
+            own = (it.version for name, it in tools.found(where).items() if name in tools.of_hosts(plan, bound))
+            used = [v for v in (*brought, *(_tool_version(f"etcd version: {it}") for it in own)) if v]
             if server is None:
                 look = on(node, plan.tools.etcdutl, "version")
                 look = f"{on(node, 'crictl', 'ps', '--name', 'etcd')}, and {look}"
@@ -222,22 +240,22 @@ class EtcdVersion(Check):
                 yield self.warns(node.name, saw, do)
                 continue
             (reported if asked else guessed)[node.name] = server
-            yield self._one(node, server, tools, "" if asked else " according to its image")
+            yield self._one(node, server, used, "" if asked else " according to its image")
         running = reported or guessed  # an image's tag may be older than its program
         if len(set(running.values())) > 1:
             shown = listed(f"{host} {dots(v)}" for host, v in running.items())
             do = "after the restore, finish the etcd upgrade"
             yield self.warns("", f"the hosts run different versions of etcd: {shown}", do, LATER)
 
-    def _one(self, node: Node, server: Version, tools: Sequence[Version], how: str) -> Finding:
-        other = [t for t in tools if t[:2] != server[:2]]
+    def _one(self, node: Node, server: Version, used: Sequence[Version], how: str) -> Finding:
+        other = [t for t in used if t[:2] != server[:2]]
         if other:
             saw = f"etcdctl or etcdutl is {listed(sorted(set(map(dots, other))))}, but etcd is {dots(server)}{how}"
             do = (
                 f"set spec.tools.upload to a directory on this machine with etcdctl and etcdutl {server[0]}.{server[1]}"
             )
             return self.blocks(node.name, saw, do)
-        if bad := faults(server, *tools):
+        if bad := faults(server, *used):
             saw = f"etcd is {dots(server)}{how}; this version or that of the tools has known bugs: {'; '.join(bad)}"
             do = f"after the restore, upgrade etcd and its tools to {dots(better(server))} or later"
             return self.warns(node.name, saw, do, LATER)
@@ -248,9 +266,9 @@ def _etcd_yaml(n: Target) -> Command:
     return ask("cat", "--", f"{n.node.paths.manifests}/etcd.yaml")
 
 
-def _tool_version(result: Result) -> Version | None:
+def _tool_version(text: str) -> Version | None:
     try:
-        return parse.version(result.out)
+        return parse.version(text)
     except untrusted.ParseError:
         return None
 

@@ -11,7 +11,7 @@ from runbook.checks.preflight.members import is_down, nodes_listing
 from runbook.checks.preflight.peer_network import api_address
 from runbook.checks.scripts import shell
 from runbook.checks.words import ask, is_node, on, script
-from runbook.cluster import crictl
+from runbook.cluster import crictl, tools
 from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.plan import Node, Plan
@@ -57,7 +57,11 @@ class Runtime(Check):
                 found = crictl.containers(result.out) if result.ok else None
             except untrusted.ParseError:
                 found = None
-            if found is None:
+            if result.code == 127 and self.group == "preflight":  # the check of all tools reports a missing crictl
+                if "crictl" in tools.uploaded(plan, bound):
+                    saw = "the host has no crictl, so its runtime and its ports are checked only after the upload"
+                    yield self.warns(node.name, saw, "no action needed: the run checks them before it stops anything")
+            elif found is None:
                 saw = f"`crictl ps` fails: {result.tail()}"
                 do = (
                     "start the container runtime, or set its endpoint in /etc/crictl.yaml (runbook ignores "

@@ -21,7 +21,6 @@ from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Target
 
 ETCD, API = "etcd", "kube-apiserver"
-API_PORT = 6443
 METRICS_PORT = 2381
 """kubeadm's port for etcd's metrics. The steps do not wait for it, but etcd cannot start if another process uses it."""
 SETTLING = 15.0
@@ -108,7 +107,7 @@ def ports(node: Node) -> Mapping[int, str]:
     """Return the ports that the steps wait for, each with its container."""
     urls = [*((url, 2379) for url in node.client_urls), *((url, 2380) for url in node.peer_urls)]
     etcd = {address[1]: ETCD for url, usual in urls if (address := host_and_port(url, usual))}
-    return {**etcd, API_PORT: API}
+    return {**etcd, node.api_server.secure_port: API}
 
 
 class Listeners(Check):
@@ -139,7 +138,8 @@ class Listeners(Check):
             found = seen(result.out)
             if not found.runtime:
                 continue  # reported by the check of the runtime
-            mine = ports(node)
+            mine, api = ports(node), node.api_server
+            found.sockets = [s for s in found.sockets if s.port != api.secure_port or api.collides(s.address)]
             metrics = pods[node.name].urls("listen-metrics-urls") if node.name in pods else ()
             if any(a and a[1] == METRICS_PORT for a in (host_and_port(url, 0) for url in metrics)):
                 mine = {METRICS_PORT: ETCD, **mine}

@@ -6,7 +6,7 @@ import base64
 import posixpath
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 
 from runbook.base import untrusted
@@ -32,11 +32,21 @@ EVERYWHERE = ("", "0.0.0.0", "::")  # noqa: S104 - only compared
 """Hosts in a listen URL that stand for all addresses."""
 
 READ = shell("read_manifests", "manifests.READ")
+ELSEWHERE = shell("read_elsewhere", "manifests.ELSEWHERE")
 
 
 def read_all(n: Target) -> Command:
     """Return the command that reads the manifests directory. Several checks use it, but it runs only once."""
-    return script(READ, n.node.paths.manifests)
+    return replace(script(READ, n.node.paths.manifests), sequel=read_elsewhere)
+
+
+def read_elsewhere(result: Result) -> Command | None:
+    """Return the question for what the manifests in this answer refer to; None if they refer to nothing."""
+    found = readable(result) or {}
+    pods = [file.pod for name in ("etcd.yaml", "kube-apiserver.yaml") if (file := found.get(name)) and file.pod]
+    config = next((pod.config_file for pod in pods if pod.config_file and pod.runs("etcd")), "")
+    pairs = [word for pod in pods for name in pod.wanted_variables for word in (pod.container, name)]
+    return script(ELSEWHERE, config, *pairs) if (config or pairs) and "".join([config, *pairs]).isprintable() else None
 
 
 @dataclass(frozen=True)
@@ -55,11 +65,11 @@ class File:
 
 @lru_cache(maxsize=16)
 def files(text: str) -> Mapping[str, File]:
-    """Parse the output of :data:`READ`, by name. Raises ParseError if it was cut off.
+    """Parse the output of :data:`READ` and its sequel, by name. Raises ParseError if it was cut off.
 
     Cached, because a dozen checks parse the same few texts.
     """
-    found = {}
+    rows = []
     for line in text.splitlines():
         words = line.split()
         if len(words) not in (2, 3):
@@ -68,12 +78,20 @@ def files(text: str) -> Mapping[str, File]:
             name, body = (base64.b64decode(w, validate=True) for w in [*words, ""][1:3])
         except ValueError as error:
             raise untrusted.ParseError(f"the manifests could not be read: {error}") from None
-        file = _file(name.decode(errors="replace"), words[0], body)
-        found[file.name] = file
-    return found
+        rows.append((words[0], name.decode(errors="replace"), body))
+    texts = [(kind, name, body.decode(errors="replace")) for kind, name, body in rows if kind in _NO_FILES]
+    pairs = [(of, text.partition("=")) for kind, of, text in texts if kind == "variable"]
+    elsewhere = static_pods.Elsewhere(
+        next((text for kind, _, text in texts if kind == "config"), None),
+        tuple((of, name, value) for of, (name, _, value) in pairs),
+    )
+    return {name: _file(name, kind, body, elsewhere) for kind, name, body in rows if kind not in _NO_FILES}
 
 
-def _file(name: str, kind: str, body: bytes) -> File:
+_NO_FILES = ("config", "variable")
+
+
+def _file(name: str, kind: str, body: bytes, elsewhere: static_pods.Elsewhere) -> File:
     if kind not in ("file", "link"):
         return File(name, kind, "", None, "a directory" if kind == "directory" else "not a readable file")
     try:
@@ -81,7 +99,7 @@ def _file(name: str, kind: str, body: bytes) -> File:
     except ValueError:
         return File(name, kind, body.decode(errors="replace"), None, "not UTF-8, which the kubelet requires")
     try:
-        return File(name, kind, text, static_pods.manifest(text))
+        return File(name, kind, text, static_pods.manifest(text, elsewhere))
     except untrusted.ParseError as error:
         return File(name, kind, text, None, str(error))
 
@@ -217,18 +235,21 @@ class EtcdManifest(OnManifests):
         file = found.get("etcd.yaml")
         if file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
-        if "config-file" in file.pod.settings:
-            return  # etcd then ignores all other flags; reported by the check of etcd's flags
+        if list(file.pod.settings) == ["config-file"]:
+            return  # the file could not be read; reported by the check of etcd's flags
         differ = list(_differences(node, file.pod, alone=len(plan.nodes) == 1))
         if differ:
-            yield self.blocks(node.name, "; ".join(differ), "correct the plan, or etcd.yaml on the host")
+            yield self.blocks(
+                node.name, "; ".join(differ), f"correct the plan, or {file.pod.config_file or 'etcd.yaml'} on the host"
+            )
         else:
             yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}")
 
 
 def _differences(node: Node, pod: static_pods.StaticPod, *, alone: bool) -> Iterator[str]:
     def differs(what: str, manifest: object, plan: object) -> str:
-        return f"{what} is {manifest or 'not set'} in etcd.yaml, but {plan or 'not set'} in the plan"
+        place = pod.config_file or "etcd.yaml"
+        return f"{what} is {manifest or 'not set'} in {place}, but {plan or 'not set'} in the plan"
 
     if pod.flag("name") != node.name:
         yield differs("--name", pod.flag("name"), node.name)

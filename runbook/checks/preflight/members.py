@@ -103,7 +103,9 @@ class Members(Check):
         if len(no_tool) == len(answered):
             if answered:
                 do = "check manually that every member of the old cluster is in the plan"
-                saw = "cannot query any etcd member: no host has etcdctl, installed or in a running etcd container"
+                saw = (
+                    "cannot query any etcd member: no host has etcdctl, installed or in the image of its etcd container"
+                )
                 yield self.warns("", saw, do)
             return
         if not living:
@@ -170,7 +172,7 @@ def _planned(plan: Plan, member: etcd.Member) -> Node | None:
 
 def nodes_listing(n: Target) -> Command:
     """Return the command that lists the nodes, with this host's kubeconfig."""
-    return replace(clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=LISTING), large=True)
+    return replace(clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=LISTING, early=True), large=True)
 
 
 def is_down(said: str) -> bool:

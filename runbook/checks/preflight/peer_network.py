@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from urllib.parse import urlsplit
 
 from runbook.base.text import listed
@@ -52,7 +53,7 @@ class PeerPorts(Check):
         if not is_node(n):
             return ()
         words = [word for node in n.plan.nodes for pair in _peers(node) for word in pair]
-        return [script(REACH, str(PATIENCE), *words), own_status(n)]
+        return [replace(script(REACH, str(PATIENCE), *words), parallel=True), own_status(n)]
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Only connections between hosts that both answer are judged; dead hosts are reported already.

@@ -16,7 +16,7 @@ from runbook.checks.base import Answers, Check, heard
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.scripts import shell
 from runbook.checks.words import on, script
-from runbook.cluster import clients, etcd
+from runbook.cluster import clients, etcd, tools
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -47,13 +47,18 @@ NEWEST = "/root/etcd-newest.db"
 """Where :func:`save_there` puts the snapshot on its host."""
 BROUGHT = "/root/etcd-newest.etcdctl"
 """Where :func:`save_there` puts the etcdctl of ``tools.upload``: no run has staged one yet."""
+OR_CONTAINERS = (
+    "PATH=$PATH:/proc/$(crictl inspect -o go-template --template {{.info.pid}} $(crictl ps -q --name ^etcd$ --label "
+    'io.kubernetes.pod.namespace=kube-system))/root/usr/local/bin; exec "$0" "$@"'
+)
+"""Runs the host's etcdctl, or else that of the running etcd's container. Short enough to paste."""
 
 
 def save_there(n: Target) -> list[str]:
     """Return the commands to type that save a snapshot of this host's member, which needs no quorum."""
     etcdctl, *words = clients.etcdctl(n, "snapshot", "save", NEWEST, timeout=600).words()
-    if not n.plan.tools.upload:
-        return [on(n.node, etcdctl, *words)]
+    if not (n.plan.tools.upload and "etcdctl" in tools.in_directory(n.plan.tools.upload)):
+        return [on(n.node, "sh", "-c", OR_CONTAINERS, etcdctl, *words)]
     copy = f"{on(n.node, 'dd', f'of={BROUGHT}', 'status=none')} < {shlex.quote(str(n.plan.tools.upload / 'etcdctl'))}"
     return [
         f"{copy} && {on(n.node, 'chmod', '700', BROUGHT)}",
@@ -64,7 +69,7 @@ def save_there(n: Target) -> list[str]:
 def status_there(n: Target) -> Command:
     """Return the question for the status of the plan's snapshot, which is on this host."""
     path = str(n.plan.snapshot.path)
-    return script(STATUS, path, n.plan.tools.etcdutl, "snapshot", "status", path, "-w", "json", timeout=60)
+    return script(STATUS, path, *tools.early(n, "etcdutl"), "snapshot", "status", path, "-w", "json", timeout=60)
 
 
 class SnapshotWhole(Check):

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from runbook.base import untrusted
 from runbook.base.text import listed
@@ -250,9 +250,8 @@ class Peers(Check):
 
 
 def _questions(n: Target, urls: Sequence[str], knocks: Sequence[str]) -> list[Command]:
-    status = kube.etcdctl(n, timeout=EACH, early=True).words()
-    words = [word for word in status if not word.startswith("--endpoints=")]
-    return [script(ASK, " ".join(urls), *words, timeout=EACH * 5), script(REACH, str(PATIENCE), *knocks)]
+    status = script(ASK, " ".join(urls), *kube.etcdctl_words(n, EACH), timeout=EACH * 5)
+    return [replace(status, parallel=True), script(REACH, str(PATIENCE), *knocks)]
 
 
 def _client_ports(node: Node) -> list[int]:

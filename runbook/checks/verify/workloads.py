@@ -17,6 +17,7 @@ from runbook.checks.scripts import shell
 from runbook.checks.words import ask, is_node, on, script
 from runbook.cluster import etcd, kubernetes
 from runbook.cluster.clients import kubectl
+from runbook.cluster.tools import with_crictl
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -170,7 +171,7 @@ class Pods(_FromApi):
 
     def of(self, n: Target) -> Sequence[Command]:
         """Also query the host's containers, because their names contain the kubelet's name for this node."""
-        return [*super().of(n), ask("crictl", "ps", "-a", "-o", "json")]
+        return [*super().of(n), with_crictl(n, ask("crictl", "ps", "-a", "-o", "json"))]
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Control-plane pods block. Other unhealthy pods are only a warning: they may have been unhealthy before."""

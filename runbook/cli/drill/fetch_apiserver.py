@@ -11,7 +11,7 @@ from runbook.cli.login_options import logs_in
 from runbook.cli.options import OUTPUT
 from runbook.cli.snapshot.output import show
 from runbook.discovery.init import login
-from runbook.drill.fetch_apiserver import fetch
+from runbook.drill import fetching
 from runbook.drill.programs import cached_apiserver
 from runbook.hosts.host_argument import targets_of
 from runbook.model.login_options import LoginOptions
@@ -30,5 +30,5 @@ def fetch_apiserver(host: str, login_options: LoginOptions, out: Path | None, ou
     """
     (target,) = targets_of([host], login(login_options))
     out = out or cached_apiserver()
-    fetch(target, out)
+    fetching.fetch_apiserver(target, out)
     show({"file": str(out)}, f"{out}: copied from {target.name}", output)

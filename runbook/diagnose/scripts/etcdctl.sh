@@ -1,6 +1,7 @@
-# Arguments: the run's own etcdctl, the plan's, and the arguments for it. The first one that exists is used.
+# Arguments: the run's own etcdctl, the plan's, the kubelet's directory, and the arguments for it. Follows find_tool.sh.
+# shellcheck disable=SC2034 # find_tool.sh reads `manifests`
 
-tool=$1
-have "$tool" || tool=$2
-shift 2
+tool=$1 manifests=$3
+have "$tool" || { read_image; choose etcdctl "$2" || tool=$2; }
+shift 3
 say "$tool" "$@"

@@ -1,9 +1,9 @@
 # Arguments: a peer URL, CA, certificate and key for it, then those of etcdctl.sh.
-# shellcheck disable=SC2154 # say.sh comes first and sets `worst`
+# shellcheck disable=SC2154,SC2034 # say.sh comes first and sets `worst`; find_tool.sh reads `manifests`
 
-url=$1 ca=$2 cert=$3 key=$4 tool=$5
-have "$tool" || tool=$6
-shift 6
+url=$1 ca=$2 cert=$3 key=$4 tool=$5 manifests=$7
+have "$tool" || { read_image; choose etcdctl "$6" || tool=$6; }
+shift 7
 say "$tool" "$@"
 # Without a quorum etcdctl has no answer; the member's peer port tells what it knows itself.
 if [ "$worst" -ne 0 ] && have curl; then

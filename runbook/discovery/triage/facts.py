@@ -90,6 +90,8 @@ class Member:
     dangers: tuple[str, ...] = ()
     """The settings in etcd.yaml that destroy data when etcd starts."""
     forces_new_cluster: bool = False
+    config_file: str = ""
+    """etcd's configuration file on the host. With one, the flags in its manifest have no effect."""
     has_room: bool = False
     """Whether its disk is known to have free space and free inodes."""
     room_to_defragment: bool = True

@@ -18,7 +18,7 @@ from runbook.checks.words import ask, script
 from runbook.cluster import clients, crictl, etcd_pod
 from runbook.cluster.certificates import certificate
 from runbook.discovery import questions
-from runbook.discovery.observations import Seen, host_of, target
+from runbook.discovery.observations import Seen, host_of, paths_in_container, target
 from runbook.discovery.triage import exits
 from runbook.discovery.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Member
 from runbook.model.plan import Node
@@ -27,6 +27,8 @@ from runbook.model.step import SECOND_CHANCE, Command, Result, Target
 Answers = Mapping[str, Result]
 LAST_EXIT = load(__file__, "last_exit", "triage.LAST_EXIT")
 KUBELET_CERTIFICATE = load(__file__, "kubelet_certificate", "triage.KUBELET_CERTIFICATE")
+CONTAINERS = load(__file__, "containers", "triage.CONTAINERS")
+NOT_INSTALLED = 127
 WAL_FILE_KIB = 62_500
 """etcd stops if it cannot allocate its next WAL file."""
 OWN = "--label io.kubernetes.pod.namespace=kube-system"
@@ -59,7 +61,8 @@ def second_questions(n: Target, seen: Seen, first: Answers, quorum_possible: boo
     slow = {"status": not serves and ETCD not in stopped, "api": not first["api"].ok and not {ETCD, API} & stopped}
     again = _health(n, seen, questions.QUICK * SECOND_CHANCE)
     asked = {key: again[key] for key in again if slow[key] and quorum_possible}
-    return asked | _services() | {f"exit {pod}": script(LAST_EXIT, pod) for pod in PODS}
+    pods = () if first["containers"].code == NOT_INSTALLED else PODS
+    return asked | _services() | {f"exit {pod}": script(LAST_EXIT, pod) for pod in pods}
 
 
 def may_run_etcd(first: Answers) -> bool:
@@ -68,19 +71,19 @@ def may_run_etcd(first: Answers) -> bool:
 
 
 def _services() -> dict[str, Command]:
-    return {"kubelet": ask("systemctl", "is-active", KUBELET), "containers": ask("crictl", "ps", "-a", "-o", "json")}
+    return {"kubelet": ask("systemctl", "is-active", KUBELET), "containers": script(CONTAINERS)}
 
 
 def _health(n: Target, seen: Seen, seconds: float) -> dict[str, Command]:
     return {
         "status": etcdctl(n, seen, "endpoint", "status", timeout=seconds),
-        "api": clients.kubectl(n, "get", "--raw", "/readyz", timeout=seconds),
+        "api": clients.kubectl(n, "get", "--raw", "/readyz", timeout=seconds, early=True),
     }
 
 
 def etcdctl(n: Target, seen: Seen, *words: str, timeout: float = questions.QUICK, form: str = "json") -> Command:
-    """Return a question to the host's own member, with the host's etcdctl or the container's."""
-    return questions.etcdctl(target(seen, len(n.plan.nodes)), seen.tool("etcdctl"), *words, timeout=timeout, form=form)
+    """Return a question to the host's own member, with the host's etcdctl or the image's."""
+    return questions.etcdctl(target(seen, len(n.plan.nodes)), *words, timeout=timeout, form=form)
 
 
 def _certificates(node: Node) -> list[str]:
@@ -100,7 +103,7 @@ def member(node: Node, seen: Seen, first: Answers, second: Answers, asked: tuple
     """
     answers = {**first, **{key: result for key, result in second.items() if not result.unknown}}
     own, tool = statuses(answers["status"]), seen.tool("etcdctl")
-    paths = target(seen, 1).node.paths
+    paths = seen.paths if tool else paths_in_container(seen)
     tls = (f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}", f"--key={paths.etcd_key}")
     free = [int(kib) for kib in re.findall(r"\b\d{1,20}\b", answers["free"].out)]
     full = any(kib < WAL_FILE_KIB for kib in free)
@@ -123,6 +126,7 @@ def member(node: Node, seen: Seen, first: Answers, second: Answers, asked: tuple
         lost_addresses=() if own else tuple(_lost_addresses(seen)),
         dangers=tuple(etcd_pod.destroys(seen.pod)) if seen.pod else (),
         forces_new_cluster=bool(seen.pod and etcd_pod.forces_new_cluster(seen.pod)),
+        config_file=(seen.pod and seen.pod.config_file) or "",
         etcdctl=(*((tool,) if tool else IN_CONTAINER), f"--endpoints={node.client_urls[0]}", *tls),
     )
     return _with_certificates(replace(m, exits=tuple(_exits(m, first, answers))), answers, asked)
@@ -139,6 +143,9 @@ def _api_said(result: Result) -> str:
 def _stopped(answers: Answers) -> Iterator[str]:
     if not answers["kubelet"].ok:
         yield KUBELET
+    if answers["containers"].code == NOT_INSTALLED:
+        yield from (pod for pod in PODS if pod[:15] not in answers["containers"].out.splitlines())
+        return
     try:
         containers = crictl.containers(answers["containers"].out)
     except ParseError:

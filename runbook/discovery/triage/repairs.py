@@ -20,7 +20,7 @@ NO_LOGIN = "the commands need a healthy member: fix the login on one, and name i
 END_POD = "crictl pods -q --namespace kube-system --label component=etcd | xargs -r crictl stopp"
 """A kubelet that cannot reach an API server never ends the pod of an old manifest, and the new pod waits for that."""
 SET_ASIDE = 'test ! -e "$0" || mv -T "$0" "$(mktemp -d "$0.replaced-XXXXXX")"'
-DROP_FORCE = 'sed -i --follow-symlinks "/^ *- --*force-new-cluster/d" "$0" && ! grep -i "^[^#]*force.new.cluster" "$0"'
+DROP_FORCE = 'sed -i --follow-symlinks "/^[ -]*force-new-cluster/d" "$0" && ! grep -i "^[^#]*force.new.cluster" "$0"'
 SAME_HASH = 'h=$("$0" "$@") && echo "$h" && test "$(echo "$h" | cut -d, -f2 | sort -u | wc -l)" = 1'
 UNTIL_IT_WORKS = 'for _ in $(seq 60); do "$0" "$@" && exit; sleep 2; done; exit 1'
 PROMOTE = (
@@ -47,7 +47,7 @@ def _stop(*pods: str) -> str:
 def precautions(c: Cluster) -> Iterator[NextStep]:
     """Yield what comes before every way: no etcd may start with a setting that destroys data."""
     for m in c.members:
-        manifest = m.stray or f"{m.node.paths.manifests}/etcd.yaml"
+        manifest = m.config_file or m.stray or f"{m.node.paths.manifests}/etcd.yaml"
         if m.forces_new_cluster:
             note = f"removes --force-new-cluster on {m.name}; if this fails, remove it by hand before you go on"
             yield NextStep(on(m.node, "sh", "-c", DROP_FORCE, manifest), note)
@@ -201,8 +201,13 @@ def _rejoin(m: Member, helper: Member, members: list[Member]) -> Iterator[NextSt
     escaped, manifest = re.sub(r"[\\|&]", r"\\\g<0>", peers), f"{paths.manifests}/etcd.yaml"
     flags = rf"\1--initial-cluster={escaped}\n\1--initial-cluster-state=existing"
     edit = rf"/^ *- --initial-cluster-state=/d; s|^\( *- \)--initial-cluster=.*|{flags}|"
+    wanted = f"--initial-cluster={peers}"
+    if m.config_file:
+        manifest, wanted = m.config_file, f"initial-cluster: {peers}"
+        keys = rf"initial-cluster: {escaped}\ninitial-cluster-state: existing"
+        edit = f"/^initial-cluster-state:/d; s|^initial-cluster:.*|{keys}|"
     yield NextStep(on(m.node, "sed", "-i", edit, manifest), "makes etcd join the current members")
-    check = on(m.node, "grep", "-F", "-A1", "-e", f"--initial-cluster={peers}", manifest)
+    check = on(m.node, "grep", "-F", "-A1", "-e", wanted, manifest)
     yield NextStep(check, "must show both flags; otherwise set them by hand")
     add = _etcdctl(helper, "member", "add", m.name, "--learner", f"--peer-urls={','.join(m.node.peer_urls)}")
     yield NextStep(add, "a learner cannot cost the quorum; after `unhealthy cluster`, repeat this in five seconds")

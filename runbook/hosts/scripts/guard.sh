@@ -11,7 +11,7 @@ refuse() {
   printf '%s\n' "$2" >&2
   answer "$1"
 }
-fsync() { sync "$@" 2>/dev/null || sync; }
+fsync() { sync -d "$@" 2>/dev/null || sync; }
 for tool in flock timeout setsid; do
   command -v "$tool" >/dev/null || refuse 127 "$tool is missing on this host (packages util-linux and coreutils)"
 done

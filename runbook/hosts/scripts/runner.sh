@@ -6,5 +6,5 @@ shift 3
 timeout -k "$kill" "$limit" /bin/sh -c 'exec 9>&-; exec "$@"' sh "$@"
 code=$?
 printf '%s\n' "$code" >"$f.rc.new"
-sync "$f.rc.new" 2>/dev/null || sync
+sync -d "$f.rc.new" 2>/dev/null || sync
 mv -f "$f.rc.new" "$f.rc"

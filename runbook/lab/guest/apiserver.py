@@ -261,7 +261,8 @@ def main(argv: list[str]) -> int:
     threading.Thread(target=server.keep_lease, daemon=True).start()
     server.serving_since = time.monotonic()
     print(f"pid {os.getpid()} serving on port {server.flags['secure-port']}", flush=True)
-    serve("0.0.0.0", int(server.flags["secure-port"]), context, server.handle)  # noqa: S104 - like the real one
+    address = server.flags.get("bind-address", "0.0.0.0")  # noqa: S104 - like the real one
+    serve(address, int(server.flags["secure-port"]), context, server.handle)
     return 0
 
 

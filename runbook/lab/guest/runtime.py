@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import signal
 import sys
 import time
@@ -197,6 +198,11 @@ def grace_of(pod: Json) -> int:
     return 30 if value is None else int(value)
 
 
+def expanded(text: str, variables: dict[str, str]) -> str:
+    """Resolve ``$(NAME)`` and ``$$`` as a kubelet does; an unknown reference stays."""
+    return re.sub(r"\$\$|\$\(([^)]*)\)", lambda found: variables.get(found[1], found[0]) if found[1] else "$", text)
+
+
 def become_container(pod: Json, container: Json, ident: str, log: str) -> None:
     """Become the container's program; never returns."""
     try:
@@ -212,8 +218,11 @@ def become_container(pod: Json, container: Json, ident: str, log: str) -> None:
         argv = [str(word) for word in (container.get("command") or []) + (container.get("args") or [])]
         # All hosts share this machine's cores, and idle threads of Go spin.
         env = {"PATH": PATH, "HOSTNAME": os.uname().nodename, "GOMAXPROCS": "1"}
-        env.update({e["name"]: str(e.get("value", "")) for e in container.get("env") or []})
-        argv = argv or ["sleep", "infinity"]
+        own: dict[str, str] = {}
+        for variable in container.get("env") or []:
+            own[variable["name"]] = expanded(str(variable.get("value", "")), own)
+        env.update(own)
+        argv = [expanded(word, own) for word in argv] or ["sleep", "infinity"]
         if "heartbeat-interval" not in str(argv):  # halves the cost of an idle etcd; elections take as long as ever
             env.setdefault("ETCD_HEARTBEAT_INTERVAL", "200")
         argv += bootstrap_args(container["name"])

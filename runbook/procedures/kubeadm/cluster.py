@@ -9,7 +9,7 @@ from runbook.cluster import kubernetes
 from runbook.cluster.clients import etcdctl, kubectl
 from runbook.model.step import Command, Probe, Result, Target, probe
 from runbook.procedures.kubeadm import scripts
-from runbook.procedures.kubeadm.pods import API_PORT, client_port, peer_port
+from runbook.procedures.kubeadm.pods import client_port, peer_port
 from runbook.procedures.kubeadm.vocabulary import in_generation, in_run, script, yes
 
 
@@ -21,10 +21,10 @@ def leader_last(n: Target, *, note: bool) -> Command:
 
 
 def note_api(n: Target) -> Command:
-    """Note that this API server is ready, for the command that starts it again."""
-    ask = kubectl(n, "get", "--raw", "/readyz", timeout=5).words()
-    words = (in_generation(n, "api-answered"), str(API_PORT), *ask)
-    return script(scripts.ANSWERED, *words, timeout=n.plan.timeouts.command, optional=True)
+    """Note whether this API server is ready, for the commands that stop it and start it again."""
+    ask = kubectl(n, "get", "--raw", "/readyz", timeout=5, early=True).words()
+    words = (in_generation(n, "api-answered"), in_run(n, "api-unready"), str(n.node.api_server.secure_port), *ask)
+    return script(scripts.NOTE_API, *words, timeout=n.plan.timeouts.command, optional=True)
 
 
 def await_api(n: Target) -> Command:

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from runbook.base import untrusted
-from runbook.cluster import etcd
-from runbook.cluster.clients import etcdctl
+from runbook.cluster import etcd, tools
+from runbook.cluster.clients import client_port, etcdctl
 from runbook.model import data_places
 from runbook.model.plan import Node
 from runbook.model.step import Command, Probe, Result, Target, probe
@@ -15,7 +15,6 @@ from runbook.procedures.kubeadm import new_directory, scripts
 from runbook.procedures.kubeadm.vocabulary import (
     data_words,
     in_generation,
-    in_run,
     look,
     restore_words,
     script,
@@ -29,13 +28,14 @@ INTO_DATA, INTO_WAL = "/proc/self/fd/7/data", "/proc/self/fd/8/data"
 
 def etcdutl(n: Target) -> str:
     """The path of this run's etcdutl on the host."""
-    return in_run(n, "tools/etcdutl") if n.plan.tools.upload else n.plan.tools.etcdutl
+    return tools.staged(n, "etcdutl")
 
 
 def keep_figures(n: Target) -> Command:
     """Save the snapshot's revision and size, as etcdutl reads them, next to it; and the running etcd's status."""
     status = etcdctl(n, "endpoint", "status", "-w", "json", timeout=5).words()
-    return script(scripts.FIGURES, etcdutl(n), n.generation_dir, *status, timeout=n.plan.timeouts.restore)
+    if_open = ("sh", "-c", scripts.IF_OPEN, "runbook", str(client_port(n.node)), *status)
+    return script(scripts.FIGURES, etcdutl(n), n.generation_dir, *if_open, timeout=n.plan.timeouts.restore)
 
 
 def figures(n: Target) -> Probe:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from runbook.cluster import tools
 from runbook.model.host_lock import foreign
 from runbook.model.reason import Reason
-from runbook.model.step import Command, Probe, Result, Target, Upload, probe
+from runbook.model.step import Action, Command, Probe, Result, Target, Upload, probe
 from runbook.model.transport import LOCK
 from runbook.procedures.kubeadm import scripts
 from runbook.procedures.kubeadm.vocabulary import in_generation, in_run, look, script
@@ -103,9 +104,15 @@ def remove(n: Target, *names: str) -> Command:
     return script(scripts.REMOVE, *(in_generation(n, name) for name in names), timeout=n.plan.timeouts.command)
 
 
-def bring(n: Target, name: str, source: str, sha256: str) -> Upload:
-    """Upload a tool to the run's directory, executable by root."""
-    return Upload(in_run(n, f"tools/{name}"), sha256, source=source, mode=0o700)
+def stage_tools(n: Target) -> list[Action]:
+    """Put the tools into the run's directory, executable by root: first the uploads, then the host's or the image's."""
+    sums, source = tools.checksums(n.bound), n.plan.tools.upload
+    actions: list[Action] = [
+        Upload(f"{tools.directory(n)}/{name}", sums[name], source=f"{source}/{name}", mode=0o700)
+        for name in tools.uploaded(n.plan, n.bound)
+    ]
+    actions += [tools.with_crictl(n, command) for command in tools.gather(n)]
+    return [make_dir(n, "tools"), *actions] if actions else []
 
 
 def bring_snapshot(n: Target) -> Upload:

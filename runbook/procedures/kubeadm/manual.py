@@ -22,7 +22,7 @@ def by_hand(n: Target) -> Sequence[str]:
     marks = shlex.quote(n.generation_dir)
     saved = f"{run_dir}/manifests/etcd.yaml {run_dir}/manifests/kube-apiserver.yaml"
     swapped = f"[ -e {marks}/moving ]" if n.plan.moves else f"[ -e {marks}/old-aside ] && [ ! -e {marks}/new-away ]"
-    one = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync {manifests}/".${{f##*/}}"'
+    one = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync -d {manifests}/".${{f##*/}}"'
     return [
         f"if ls {saved}; then mkdir -p {run_dir}/by-hand",
         f"  mv {manifests}/etcd.yaml {manifests}/kube-apiserver.yaml {run_dir}/by-hand/   # missing files are fine",
@@ -89,7 +89,7 @@ def give_back(n: Target, names: Sequence[str]) -> Sequence[str]:
     """One line for a root shell per manifest, which puts the saved copy back atomically for the kubelet."""
     place, saved = shlex.quote(n.node.paths.manifests), shlex.quote(f"{n.run_dir}/manifests")
     return [
-        f"cp -a {saved}/{name} {place}/.{name}.{n.bound.run} && sync {place}/.{name}.{n.bound.run} && "
-        f"mv -T {place}/.{name}.{n.bound.run} {place}/{name} && sync {place}"
+        f"cp -a {saved}/{name} {place}/.{name}.{n.bound.run} && sync -d {place}/.{name}.{n.bound.run} && "
+        f"mv -T {place}/.{name}.{n.bound.run} {place}/{name} && sync -d {place}"
         for name in map(shlex.quote, names)
     ]

@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
 from runbook.base import untrusted
 from runbook.base.text import printable
 from runbook.base.untrusted import whole
-from runbook.cluster import container_logs, crictl
+from runbook.cluster import clients, container_logs, crictl
+from runbook.cluster.tools import with_crictl
 from runbook.model.step import Command, Probe, Result, Target, probe
 from runbook.procedures.kubeadm import scripts
 from runbook.procedures.kubeadm.vocabulary import STATIC_PODS, in_run, look, script, silent
 
 KUBE_SYSTEM = "kube-system"
-API_PORT = 6443
-PORTS = {"kube-apiserver": API_PORT, "kube-controller-manager": 10257, "kube-scheduler": 10259}
+PORTS = {"kube-controller-manager": 10257, "kube-scheduler": 10259}
 """Ports of the components without data: once the port is closed, a short grace period loses nothing."""
 BOOT = 90
 """Seconds after a boot in which a kubelet without an API server may still start its static pods."""
@@ -37,7 +37,7 @@ METRICS_PORT = 2381
 
 def client_port(n: Target) -> int:
     """The port on which this host's member listens for clients."""
-    return _port(n.node.client_urls, 2379)
+    return clients.client_port(n.node)
 
 
 def peer_port(n: Target) -> int:
@@ -79,11 +79,13 @@ def stop(n: Target, *names: str) -> Command:
     kubelet has reread its manifests: data never moves while etcd may start again.
     """
     limit, relist = max(n.plan.timeouts.stop, RELIST + 8), RELIST if "etcd" in names else 0
-    words = [f"{name}/{PORTS[name]}" if name in PORTS else name for name in names]
+    api = n.node.api_server
+    ports = {**PORTS, "kube-apiserver": api.socket if api.bind_address else api.secure_port}
+    words = [f"{name}/{ports[name]}" if name in ports else name for name in names]
     asked = (*_manifests(n), str(int(limit)), str(relist), *words)
     stopped = "etcd" if "etcd" in names else "the pods"  # the others are only kept from restarting
     waits = f"{stopped} to stop (can take 30 s; do not restart the kubelet)"
-    return replace(script(scripts.STOP, *asked, timeout=limit + BOOT + 60 * len(names)), waits=waits)
+    return with_crictl(n, replace(script(scripts.STOP, *asked, timeout=limit + BOOT + 60 * len(names)), waits=waits))
 
 
 def start(n: Target, *names: str, unless: str = "") -> Command:
@@ -135,7 +137,8 @@ def stopped(n: Target, *names: str) -> Probe:
             return str(error)
 
     says = f"{', '.join(names)} stopped: manifest removed, no container, no pod"
-    return look(says, scripts.STOPPED, *_manifests(n), *names, timeout=n.plan.timeouts.command, judge=judge)
+    ask = script(scripts.STOPPED, *_manifests(n), *names, timeout=n.plan.timeouts.command)
+    return probe(says, with_crictl(n, ask), judge)
 
 
 def _left(
@@ -180,7 +183,7 @@ def runs(n: Target, *names: str) -> Probe:
 
     says = f"{', '.join(names)} run{'s' if len(names) == 1 else ''}"
     ask = script(scripts.RUNNING, timeout=n.plan.timeouts.command)
-    return probe(says, ask, judge, more=_booting)
+    return probe(says, with_crictl(n, ask), judge, more=_booting)
 
 
 def _booting(result: Result) -> float:
@@ -199,14 +202,24 @@ def last_words(n: Target, name: str) -> Probe:
     ask = script(
         scripts.LAST_WORDS, name, in_run(n, "logs"), timeout=min(LISTENING, n.plan.timeouts.command), changes=False
     )
-    return probe(f"the end of {name}'s log", ask, lambda result: container_logs.of(name, result.out))
+    return probe(f"the end of {name}'s log", with_crictl(n, ask), lambda result: container_logs.of(name, result.out))
 
 
-def closed(n: Target, *ports: int) -> Probe:
-    """Nothing listens on these ports of the host."""
+def api_closed(n: Target) -> Probe:
+    """Nothing listens where the API server does. A load balancer may have the same port on another address."""
+    return closed(n, n.node.api_server.secure_port, at=n.node.api_server.collides)
+
+
+def api_listens(n: Target) -> Probe:
+    """Something listens where the API server does."""
+    return listens(n, n.node.api_server.secure_port, at=n.node.api_server.collides)
+
+
+def closed(n: Target, *ports: int, at: Callable[[str], bool] = bool) -> Probe:
+    """Nothing listens on these ports of the host. ``at`` selects the addresses that count."""
 
     def judge(result: Result) -> str:
-        held = _listening(result)
+        held = _listening(result, at)
         if held is None:
             return f"ss failed: {result.tail()}"
         mine = [port for port in ports if port in held]
@@ -217,11 +230,11 @@ def closed(n: Target, *ports: int) -> Probe:
     return probe(says, Command(("ss", "-Hltnp"), n.plan.timeouts.command), judge)
 
 
-def listens(n: Target, port: int) -> Probe:
+def listens(n: Target, port: int, at: Callable[[str], bool] = bool) -> Probe:
     """Something listens on the port. This is quick, while a question to the server itself may take long to fail."""
 
     def judge(result: Result) -> str:
-        held = _listening(result)
+        held = _listening(result, at)
         if held is None:
             return f"ss failed: {result.tail()}"
         return "" if port in held else f"nothing listens on port {port}"
@@ -232,7 +245,7 @@ def listens(n: Target, port: int) -> Probe:
 _PROCESS = re.compile(r'\("([^"]*)",pid=(\d+),')
 
 
-def _listening(result: Result) -> dict[int, list[str]] | None:
+def _listening(result: Result, at: Callable[[str], bool]) -> dict[int, list[str]] | None:
     """Return the ports in the output of ``ss -Hltn``, with the processes that ``-p`` adds; None if it failed."""
     if not result.ok:
         return None
@@ -240,7 +253,7 @@ def _listening(result: Result) -> dict[int, list[str]] | None:
     for line in result.out.splitlines():
         words = line.split()
         port = whole(words[3].rsplit(":", 1)[-1], 5) if len(words) > 3 else None
-        if port is not None:
+        if port is not None and at(words[3].rpartition(":")[0]):
             found.setdefault(port, []).extend(
                 f"{printable(name)} (process {pid})" for name, pid in _PROCESS.findall(line)
             )

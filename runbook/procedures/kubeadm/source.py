@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from runbook.cluster.clients import staged
 from runbook.cluster.kept_server import ask_server, kept_version, server
+from runbook.cluster.tools import staged, with_crictl
 from runbook.model.step import Command, Probe, Result, Target, probe
 from runbook.procedures.kubeadm import scripts
 from runbook.procedures.kubeadm.data import etcdutl
@@ -22,7 +22,7 @@ def keep_server(n: Target, series: str = "") -> Command:
     ``series``: accept only a server of this series ("3.5"), and replace a kept server of another series.
     """
     words = (server(n), _own_server(n), series)
-    return script(scripts.KEEP_SERVER, *words, timeout=n.plan.timeouts.restore, optional=not series)
+    return with_crictl(n, script(scripts.KEEP_SERVER, *words, timeout=n.plan.timeouts.restore, optional=not series))
 
 
 def _own_server(n: Target) -> str:

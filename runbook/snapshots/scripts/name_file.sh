@@ -11,4 +11,4 @@ else
   ln -- "$part" "$2" 2>/dev/null || { [ -e "$2" ] && code=4 || code=1; rm -f -- "$part"; exit "$code"; }
   rm -f -- "$part"
 fi
-sync . 2>/dev/null || sync
+sync -d . 2>/dev/null || sync

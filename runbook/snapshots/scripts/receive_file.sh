@@ -15,7 +15,7 @@ exec 8<"$part"
 flock 8
 frame go 0
 cat >"$part" || { frame failed 0; exit 0; }
-sync "$part" 2>/dev/null || sync
+sync -d "$part" 2>/dev/null || sync
 # The end of the data may also mean that the sender died. Only a sender that reads this answer has sent everything.
 frame got "$(stat -c %s "$part")"
 trap - EXIT

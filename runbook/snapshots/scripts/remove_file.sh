@@ -1,4 +1,4 @@
 # Arguments: directory, file name. Remove the file durably.
 
 cd -- "$1" 2>/dev/null || exit 3
-rm -f -- "$2" && { sync . 2>/dev/null || sync; }
+rm -f -- "$2" && { sync -d . 2>/dev/null || sync; }

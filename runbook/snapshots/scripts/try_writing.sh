@@ -5,4 +5,4 @@ cd -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
 part=.trial.$2.part linked=.trial.$2.2.part
 trap 'rm -f -- "$part" "$linked"' EXIT
 trap 'exit 1' HUP INT TERM PIPE
-head -c 1048576 /dev/urandom >"$part" && { sync "$part" 2>/dev/null || sync; } && ln -- "$part" "$linked"
+head -c 1048576 /dev/urandom >"$part" && { sync -d "$part" 2>/dev/null || sync; } && ln -- "$part" "$linked"

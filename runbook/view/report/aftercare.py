@@ -14,6 +14,7 @@ from runbook.checks.preflight.members import Members
 from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.verify.work_by_hand import WorkByHand
+from runbook.cluster import tools
 from runbook.model.finding import LATER, reference
 from runbook.model.generation import tag
 from runbook.model.step import Binding
@@ -39,7 +40,8 @@ def to_do(past: Replay, plan: Plan | None) -> list[dict[str, str]]:
     """
     if not restored(past):
         return []
-    always = follow_up(plan, Binding(past.run, absent=tuple(past.absent), back=past.back), _found(past)) if plan else []
+    bound = tools.as_journalled(Binding(past.run, absent=tuple(past.absent), back=past.back), past.header)
+    always = follow_up(plan, bound, _found(past)) if plan else []
     return [*_revoke_again(past), *always, *_from_checks(past)]
 
 

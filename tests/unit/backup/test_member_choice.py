@@ -8,13 +8,16 @@ from typing import Any, cast
 
 import pytest
 
-from runbook.backup.member_choice import choose
+from runbook.backup.capture import TIDY
+from runbook.backup.member_choice import FACTS, choose
 from runbook.base.errors import Refused
-from runbook.checks.preflight import workspace
-from runbook.model.step import Result
+from runbook.checks.preflight import etcd_tools, workspace
+from runbook.cluster import tools
+from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Hosts
 from tests.support.backup_plan import backup
 from tests.support.golden_errors import raises_golden
+from tests.support.healthy_cluster import BOUND, PLAN, healthy
 
 
 class Answering:
@@ -41,3 +44,22 @@ class Answering:
 def test_no_program_runs_as_root_from_where_others_can_replace_it(tmp_path: Path, said: str) -> None:
     with raises_golden(Refused, mask=r"ssh .*@\S+"):
         choose(backup(tmp_path), cast("Hosts", Answering(said)), datetime.now(UTC))
+
+
+class WithoutPrograms:
+    """Healthy hosts without crictl. Only etcd's image has etcdctl and etcdutl."""
+
+    def ask(self, questions: dict[str, Any]) -> dict[str, list[Result]]:
+        return {host: [self._answer(host, asked) for asked in commands] for host, commands in questions.items()}
+
+    def _answer(self, host: str, asked: Command) -> Result:
+        own = {etcd_tools.MISSING: "crictl\n", tools.WHERE: "etcdctl image 3.5.24 /a\netcdutl image 3.5.24 /b\n"}
+        own |= {FACTS: "", TIDY: "", "health": ""}
+        known = [out for word, out in own.items() if word in asked.argv]
+        return Result(0, known[0]) if known else healthy(Target(PLAN, BOUND, PLAN.node(host)), asked)
+
+
+def test_a_backup_uses_the_images_tools_and_warns_of_what_a_restore_would_lack(tmp_path: Path) -> None:
+    chosen = choose(backup(tmp_path), cast("Hosts", WithoutPrograms()), datetime.now(UTC))
+    assert chosen.tools == {"etcdctl": "/a", "etcdutl": "/b"}
+    assert sum("cri-tools" in warning for warning in chosen.warnings) == 3

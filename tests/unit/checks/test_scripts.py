@@ -136,7 +136,7 @@ def test_other_tools_lack_the_options(tmp_path: Path) -> None:
         (tmp_path / name).write_text("#!/bin/sh\necho 'BusyBox: usage' >&2\nexit 1\n")
         (tmp_path / name).chmod(0o755)
     said = sh(etcd_tools.OPTIONS, "node", path=str(tmp_path)).out.splitlines()
-    assert said == ["mv -T", "cp -a", "sync FILE", "chown --reference", "chmod --reference"]
+    assert said == ["mv -T", "cp -a", "sync -d", "chown --reference", "chmod --reference"]
 
 
 def damage(plan: Snapshot, path: Path) -> str:

@@ -230,7 +230,7 @@ FAKE = r"""#!/bin/sh
 for word; do case $word in --rev=*) rev=${word#--rev=} ;; --endpoints=*) url=${word#--endpoints=} ;; esac; done
 case " $* " in *" endpoint status -w fields "*) echo '"DBSize" :' "$SIZE"; exit ;; esac
 case " $* " in *" endpoint status "*) [ "$url" = "$ALIVE" ]; exit ;; esac
-[ "$url" = https://own:2379 ] || exit 9
+[ "$url" = https://own ] || exit 9
 echo "$*" >> "$LOG"
 while [ "$1" != get ]; do shift; done
 printf '"ClusterID" : 1\n"MemberID" : 17\n"Revision" : %s\n"RaftTerm" : 2\n' "$((90 + $(wc -l < "$LOG")))"
@@ -251,7 +251,7 @@ def ran(
     (tmp_path / "keys").write_text(keys)
     (tmp_path / "log").write_text("")
     env = os.environ | {"KEYS": str(tmp_path / "keys"), "LOG": str(tmp_path / "log"), "ALIVE": alive, "SIZE": size}
-    words = script(LIST, "https://own:2379", before, str(seconds), "0", "", str(tool), "--cacert=x y").words()
+    words = script(LIST, "https://own", before, str(seconds), "0", "", str(tool), "--cacert=x y").words()
     done = subprocess.run(words, capture_output=True, text=True, env=env, check=False)
     return Result(done.returncode, done.stdout, done.stderr)
 

@@ -71,13 +71,6 @@ def _repeated(pod: Pod) -> None:
     command(pod).insert(1, "--initial-cluster=x=https://10.9.9.9:2380")
 
 
-def _beaten(pod: Pod) -> None:
-    pod["spec"]["containers"][0]["env"] = [
-        {"name": "ETCD_INITIAL_CLUSTER", "value": "x=https://10.9.9.9:2380"},
-        {"name": "ETCD_NAME", "value": "x"},
-    ]
-
-
 def _second(pod: Pod) -> None:
     """A sidecar stands first: the position decides nothing."""
     pod["spec"]["containers"].insert(0, {"name": "metrics", "image": "x", "command": ["/exporter", "--name=x"]})
@@ -105,7 +98,6 @@ FORMS: dict[str, Callable[[Pod], None]] = {
     "variables": _variables,
     "references": _references,
     "repeated": _repeated,
-    "flag beats variable": _beaten,
     "second container": _second,
     "init container": _init,
     "path": _path,
@@ -229,7 +221,6 @@ FORCE: dict[str, tuple[list[str], dict[str, str], bool]] = {
     "last counts, off": (["--force-new-cluster", "--force-new-cluster=false"], {}, False),
     "variable off": ([], {"ETCD_FORCE_NEW_CLUSTER": "false"}, False),
     "variable empty": ([], {"ETCD_FORCE_NEW_CLUSTER": ""}, False),
-    "flag beats variable": (["--force-new-cluster=false"], {"ETCD_FORCE_NEW_CLUSTER": "true"}, False),
     "another program's": ([], {"FORCE_NEW_CLUSTER": "true"}, False),
     "a value": (["--name", "--force-new-cluster"], {}, False),
 }

@@ -8,6 +8,7 @@ import random
 import shlex
 from collections.abc import Iterable
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -19,6 +20,7 @@ from runbook.discovery.draft import PUT_BACK, Source
 from runbook.discovery.duplicate_hosts import one_machine
 from runbook.discovery.observations import survey
 from runbook.discovery.validation import judge
+from runbook.model.plan import ApiServer
 from runbook.model.step import Command, Result
 from runbook.planfile.load import PlanErrors
 from tests.support.discovered_hosts import (
@@ -270,20 +272,35 @@ def test_where_no_old_data_is_the_manifest_says_whose_it_is() -> None:
 
 
 def test_hosts_without_tools() -> None:
-    draft = drafted(cluster(m2={"more": ["no tools"]}))
-    golden(*having("3.5.24", draft.warnings))
+    assert not drafted(cluster(m2={"more": ["no tools"]})).warnings, "etcd's image has them"
     _, plan = written(cluster(m2={"more": ["no tools"]}))
     assert plan.tools.etcdutl == "etcdutl"
+    golden(*having("3.5.24", drafted(cluster(m2={"more": ["no tools", "no container"]})).warnings))
 
 
-def test_without_etcdctl_the_one_in_the_container_is_asked() -> None:
-    inside = ("trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt", "trusted-ca-file=/pki/ca.crt")
-    machines = cluster(**{n: {"more": ["no tools"], "files": edited(n, "etcd.yaml", inside)} for n in IPS})
+def test_what_a_restore_would_lack_is_named_with_its_package(tmp_path: Path) -> None:
+    seen = seen_of(cluster(m2={"missing": "crictl\nss\n"}))
+    (warning,) = judge(seen, Source()).warnings
+    assert all(word in warning for word in ("m2", "cri-tools", "iproute2"))
+    (tmp_path / "crictl").touch()
+    (warning,) = judge(seen, Source(), upload=str(tmp_path)).warnings
+    assert ("crictl" in warning, "iproute2" in warning) == (False, True)
+
+
+def test_an_api_server_elsewhere_is_asked_there_and_written_into_the_plan() -> None:
+    def moved(name: str) -> dict[str, object]:
+        flags = ("--secure-port=6443", f"--secure-port=8443\n    - --bind-address={IPS[name]}")
+        return {"files": edited(name, "kube-apiserver.yaml", flags)}
+
+    machines = cluster(m1=moved("m1"), m2=moved("m2"), m3={"up": False})
+    assert [n.api_server for n in written(machines)[1].nodes] == [ApiServer(ip, 8443) for ip in IPS.values()]
     hosts = Machines({m.ip: m for m in machines})
-    seen = survey(hosts, places(machines))  # type: ignore[arg-type]
-    assert all(s.members and s.statuses for s in seen)
-    words = [w for round_ in hosts.rounds for commands in round_.values() for c in commands for w in c.words()]
-    assert words.count("--cacert=/pki/ca.crt") == 3 * 3 + 1
+    survey(hosts, places(machines))  # type: ignore[arg-type]
+    assert any("https://10.0.1.11:8443" in command.words() for command in hosts.rounds[1]["10.0.1.11"])
+
+
+def test_without_etcdctl_the_one_in_the_image_is_asked() -> None:
+    assert all(s.members and s.statuses for s in seen_of(cluster(**{n: {"more": ["no tools"]} for n in IPS})))
     machines = cluster(**{n: {"more": ["no tools", "no container"]} for n in IPS})
     draft = drafted(machines)
     golden(*having("(m1, m2, m3: ", draft.warnings))
@@ -304,8 +321,7 @@ def test_tools_beside_path() -> None:
 
 
 def test_tools_of_another_version() -> None:
-    more = ["no tools", "tool etcdctl etcdctl", "tool etcdutl etcdutl", "version etcdutl etcdutl version: 3.6.5"]
-    draft = drafted(cluster(m1={"more": more}))
+    draft = drafted(cluster(m1={"version": "3.6.5"}))
     golden(*having("3.6.5", draft.warnings))
 
 

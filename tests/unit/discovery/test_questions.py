@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.preflight import manifests
-from runbook.cluster import clients, distributions, member_database
+from runbook.cluster import distributions, member_database, tools
 from runbook.discovery import questions
 from runbook.discovery.questions import Backup, Looked, Stat
 from runbook.model.step import Result
@@ -225,6 +225,10 @@ def test_names_of_secrets(tmp_path: Path) -> None:
         assert questions.secret_names(Result(0, bad), "/registry") == {}
 
 
+def _any_etcdctl(path: Path) -> str:
+    return f'PATH="{path}:$PATH"\nset -- etcdctl /nowhere "" "$@"\n{tools.RUN}'
+
+
 def test_any_etcdctl_is_the_hosts_own_or_the_containers(tmp_path: Path) -> None:
     crictl = tmp_path / "crictl"
     kubeadms = "*io.kubernetes.pod.namespace=kube-system*"
@@ -233,7 +237,7 @@ def test_any_etcdctl_is_the_hosts_own_or_the_containers(tmp_path: Path) -> None:
     crictl.chmod(0o755)
     own = tmp_path / "own"
     own.write_text('#!/bin/sh\necho "own $*"\n')
-    text = f'PATH="{tmp_path}:$PATH"\n{clients.ANY_ETCDCTL}'
+    text = _any_etcdctl(tmp_path)
     (tmp_path / "crictl.ids").write_text("abc\ndef\n")
     words = ("--endpoints=x", "member", "list")
     assert sh(tmp_path, text, "own", *words).out == "exec abc etcdctl --endpoints=x member list\n"
@@ -263,7 +267,7 @@ esac
     etcdctl.write_text('#!/bin/sh\necho "${ETCDCTL_CERT-none} $*"\n')
     for file in (crictl, etcdctl):
         file.chmod(0o755)
-    text = f'PATH="{tmp_path}:$PATH"\n{clients.ANY_ETCDCTL}'.replace("sbin:/usr", f"sbin:{tmp_path}:/usr", 1)
+    text = _any_etcdctl(tmp_path).replace("sbin:/usr", f"sbin:{tmp_path}:/usr", 1)
     answers = []
     for variables, env in (
         ("PATH=/bin\nETCDCTL_API=3\n", False),

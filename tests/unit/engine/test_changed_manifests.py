@@ -19,7 +19,7 @@ from tests.fake.sessions import BOUND, RUN, Life, plan
 from tests.fake.sweep import no_checks
 from tests.fake.world import FakeHost
 from tests.support.golden import golden
-from tests.support.healthy_cluster import NODES, PLAN, four
+from tests.support.healthy_cluster import NODES, PLAN, FakeHosts, four
 from tests.support.patching import everywhere
 
 pytestmark = pytest.mark.slow
@@ -93,7 +93,7 @@ def test_it_stops_at_once_and_both_ways_out_are_printed(what: str) -> None:
     assert error.next[1].startswith(f"runbook {verb} {RUN}")
     line = error.by_hand[1]
     assert line.startswith(f"cp -a {SAVED}/etcd.yaml {MANIFESTS}/.etcd.yaml.{RUN} && sync ")
-    assert line.endswith(f"mv -T {MANIFESTS}/.etcd.yaml.{RUN} {MANIFESTS}/etcd.yaml && sync {MANIFESTS}")
+    assert line.endswith(f"mv -T {MANIFESTS}/.etcd.yaml.{RUN} {MANIFESTS}/etcd.yaml && sync -d {MANIFESTS}")
 
 
 @pytest.mark.parametrize("what", ["forward", "backward"])
@@ -193,5 +193,5 @@ def test_a_file_that_a_check_blocks_is_not_accepted(old: str, new: str, why: str
     n = Target(PLAN, BOUND, NODES[0])
     text = four(NODES[0])["etcd.yaml"] or ""
     assert old in text, text
-    assert REAL(n.plan, n, files()) == []
-    assert any(why in told for told in REAL(n.plan, n, files(etcd=text.replace(old, new))))
+    assert REAL(n.plan, n, files(), FakeHosts(n.plan)) == []
+    assert any(why in told for told in REAL(n.plan, n, files(etcd=text.replace(old, new)), FakeHosts(n.plan)))

@@ -188,6 +188,21 @@ def test_each_answer_has_its_own_output_errors_and_code(host: Host, shell: list[
     assert path.endswith(":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
 
 
+@pytest.mark.parametrize("shell", SHELLS, ids=lambda s: Path(s[0]).name)
+def test_parallel_questions_run_at_once_and_answer_in_order(host: Host, shell: list[str]) -> None:
+    """Each command waits for the next one, so none would end if they ran in turn."""
+    text = 'until [ -e "$1" ]; do sleep 0.05; done; printf "out.$0.\\n\\n"; printf "err.$0" >&2; touch "$2"; exit $0'
+    marks = [str(host.root / name) for name in "abc"] + ["/"]
+    asks = [
+        Command(("sh", "-c", text, str(n), marks[n + 1], marks[n]), changes=False, parallel=n > 0) for n in range(3)
+    ]
+    nonce = secrets.token_hex(16)
+    answers = host.run(nonce, remote_script.ask(nonce, asks))[1:]
+    assert [(o.name, o.code, o.body, e.body) for o, e in answers] == [
+        (str(n), str(n), b"out.%d.\n\n" % n, b"err.%d" % n) for n in range(3)
+    ]
+
+
 def test_a_question_writes_no_file(host: Host) -> None:
     nonce = secrets.token_hex(16)
     before = sorted(host.root.rglob("*"))

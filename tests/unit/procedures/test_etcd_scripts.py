@@ -121,6 +121,15 @@ def test_who_serves_is_noted_for_the_way_back(host: Host, says: str, noted: bool
     assert host.noted is noted
 
 
+@pytest.mark.parametrize(("code", "noted"), [(0, ["ready"]), (1, ["unready"])])
+def test_an_api_server_is_noted_as_ready_or_not(host: Host, code: int, noted: list[str]) -> None:
+    marks = [host.dir / name for name in ("ready", "unready")]
+    (host.place / "open").write_text("LISTEN 0 4096 *:6443 *:*\n")
+    host.tool("etcdctl", f"exit {code}")
+    assert host.run(scripts.NOTE_API, *map(str, marks), "6443").returncode == 0
+    assert [mark.name for mark in marks if mark.exists()] == noted
+
+
 def test_who_was_ready_is_waited_for_on_the_way_back_and_nobody_else(host: Host, tmp_path: Path) -> None:
     mark = str(host.dir / "api-answered")
     host.closed()

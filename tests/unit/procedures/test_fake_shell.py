@@ -41,7 +41,7 @@ echo '{"revision": 7}'
 STUBS = {
     "crictl": """if [ "$1" = pods ]; then echo '{"items": []}'; else echo '{"containers": []}'; fi\n""",
     # What it does cannot be seen here, and on a busy machine it takes seconds; that it names what is there can.
-    "sync": 'if [ "$1" = -f ]; then shift; fi; shift; for f; do [ -e "$f" ] || exit 1; done\n',
+    "sync": 'shift 2; for f; do [ -e "$f" ] || exit 1; done\n',
 }
 
 

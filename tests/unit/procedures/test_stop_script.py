@@ -255,6 +255,15 @@ def test_an_api_server_with_a_shutdown_delay_is_waited_for_while_its_port_is_ope
     assert runtime.asked("stop") == ["stop --timeout 0 0a2b"]
 
 
+def test_an_api_server_that_was_not_ready_is_ended_at_once(runtime: Runtime) -> None:
+    put(runtime, "saved", "kube-apiserver", "  - --shutdown-delay-duration=300s\n")
+    runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
+    runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
+    (runtime.place / "api-unready").touch()
+    done = runtime.stop(API)
+    assert (done.returncode, done.stderr, runtime.asked("stop")) == (0, "", ["stop --timeout 0 0a2b"])
+
+
 def test_a_shutdown_delay_above_the_time_limit_ends_with_the_limit(runtime: Runtime) -> None:
     put(runtime, "saved", "kube-apiserver", "  - --shutdown-delay-duration=300s\n")
     runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))

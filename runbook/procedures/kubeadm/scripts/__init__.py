@@ -5,7 +5,9 @@ command a line, ``if``, ``for``, ``while``, no functions, no pipes that change f
 the tests' fake shell can interpret the same text and stop between any two commands.
 
 Every script that changes files can be run again after an interruption at any point, and makes its changes durable
-(``sync``) before it records them as done.
+before it records them as done. It does so with ``sync -d``: without an option, the ``sync`` of uutils (Ubuntu 26.04)
+ignores its files and flushes every file system, so one hung mount would stall the outage. On a directory, Linux's
+fdatasync(2) does the same as fsync(2), and every file is followed by its directory.
 """
 
 from __future__ import annotations
@@ -39,6 +41,7 @@ LOCK = load(__file__, "LOCK")
 MAKE_DIR = load(__file__, "MAKE_DIR")
 MOVED_DIRECTORY = load(__file__, "MOVED_DIRECTORY")
 MOVE_DIRECTORY = load(__file__, "MOVE_DIRECTORY")
+NOTE_API = load(__file__, "NOTE_API")
 OLD = load(__file__, "OLD")
 OURS = load(__file__, "OURS")
 PROVEN = load(__file__, "PROVEN")

@@ -1,4 +1,4 @@
-# Arguments: marker file, port, command that asks this host's member or API server. Skipped if the port is closed.
+# Arguments: marker file, port, command that asks this host's member. Skipped if the port is closed.
 
 set -eu
 mark=$1

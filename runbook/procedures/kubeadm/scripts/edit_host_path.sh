@@ -18,6 +18,6 @@ if [ "$before" != "$after" ]; then
   echo "the edit of $1/etcd.yaml changed more than the hostPath" >&2
   exit 1
 fi
-sync -- "$1/.etcd.yaml"
+sync -d -- "$1/.etcd.yaml"
 mv -T -- "$1/.etcd.yaml" "$1/etcd.yaml"
-sync -- "$1"
+sync -d -- "$1"

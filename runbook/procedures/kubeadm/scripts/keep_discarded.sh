@@ -10,5 +10,5 @@ shift 2
 rm -f -- "$to.part"
 "$@" "$to" || { rm -f -- "$to.part"; exit 1; }
 chmod 600 -- "$to"
-sync -- "$to" "${to%/*}"
+sync -d -- "$to" "${to%/*}"
 touch -- "$mark.saved"

@@ -29,10 +29,10 @@ keep() {
     return
   fi
   rm -f -- "$to.version"
-  sync -- "$to.part" "$to.version.part"
+  sync -d -- "$to.part" "$to.version.part"
   mv -T -- "$to.part" "$to"
   mv -T -- "$to.version.part" "$to.version"
-  sync -- "${to%/*}"
+  sync -d -- "${to%/*}"
   exit 0
 }
 trap unmount EXIT

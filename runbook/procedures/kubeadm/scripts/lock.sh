@@ -5,9 +5,9 @@
 set -eu
 if [ ! -e "$1" ]; then
   printf '{"run": "%s", "holder": "%s", "since": "%s", "dir": "%s"}\n' "$2" "$3" "$(date -u +%FT%TZ)" "$4" > "$1.$2"
-  sync -- "$1.$2"
+  sync -d -- "$1.$2"
   ln -T -- "$1.$2" "$1" || :
 fi
 rm -f -- "$1.$2"
-sync -- "${1%/*}"
+sync -d -- "${1%/*}"
 grep -qF -- "\"run\": \"$2\"," "$1"

@@ -5,4 +5,4 @@ set -eu
 place=$1
 shift
 mkdir -p -m 700 -- "$place" "$@"
-sync -- "$@" "$place" "${place%/*}/"
+sync -d -- "$@" "$place" "${place%/*}/"

@@ -61,7 +61,7 @@ case $action in
     fi ;;
   retire)
     if [ -d "$from/member" ]; then touch -- "$dir/had-data"; fi
-    sync -- "$dir"
+    sync -d -- "$dir"
     if [ "$from" = "$fixed" ]; then
       mkdir -p -- "$fixed/.$tag.old"
       [ -L "$aside" ] || ln -sT -- "$fixed/.$tag.old" "$aside"
@@ -71,7 +71,7 @@ case $action in
   unretire)
     [ -e "$dir/moving" ] || exit 0
     rm -f -- "$dir/retired"
-    sync -- "$dir"
+    sync -d -- "$dir"
     if [ -f "$old" ]; then rm -f -- "$old"; fi
     if [ -e "$kept" ]; then mv -T -- "$kept" "$old"; fi
     if [ "$from" = "$fixed" ]; then
@@ -84,7 +84,7 @@ case $action in
     fi ;;
   enter)
     touch -- "$dir/entering"
-    sync -- "$dir"
+    sync -d -- "$dir"
     if [ "$target" = "$planned" ] && [ -f "$blocker" ]; then rm -f -- "$blocker"; fi
     if [ "$target" != "$fixed" ]; then
       mkdir -p -- "$target"
@@ -103,7 +103,7 @@ case $action in
     fi
     [ -e "$dir/entering" ] || exit 0
     rm -f -- "$dir/entered"
-    sync -- "$dir"
+    sync -d -- "$dir"
     if [ -d "$target/member" ]; then mv -T -- "$target/member" "$real_staging/member"; fi
     if [ "$target" != "$fixed" ] && [ -d "$target" ]; then mv -T -- "$target" "$real_staging/directory"; fi
     block=yes ;;
@@ -121,11 +121,11 @@ if [ -n "$block" ]; then
   cp -T --remove-destination -- "$dir/blocker" "$blocker"
 fi
 for place in "$created" "$real_staging" "$aside" "$blocker" "$fixed" "$parent/"; do
-  if [ -e "$place" ]; then sync -- "$place"; fi
+  if [ -e "$place" ]; then sync -d -- "$place"; fi
 done
 case $action in
   retire) touch -- "$dir/retired" ;;
   enter) touch -- "$dir/entered" ;;
   leave) rm -f -- "$dir/entering" ;;
 esac
-sync -- "$dir"
+sync -d -- "$dir"

@@ -18,7 +18,7 @@ sha256=$5
 owner=$6
 shift 6
 rm -f -- "$dir/restored" "$dir/.restored"
-sync -- "$dir"
+sync -d -- "$dir"
 mkdir -p -m 700 -- "$data"
 rm -rf -- "$data/.$run.restoring" "$data/.$run.restored"
 mkdir -m 700 -- "$data/.$run.restoring"
@@ -73,11 +73,11 @@ for place in "$data" "$wal"; do
     mv -T -- "$new" "$place/.$run.restored"
     rmdir -- "$place/.$run.restoring"
     sync -f -- "$place/.$run.restored"
-    sync -- "$place"
+    sync -d -- "$place"
   fi
   at=8
 done
 printf '%s\n' "$sha256" > "$dir/.restored"
-sync -- "$dir/.restored"
+sync -d -- "$dir/.restored"
 mv -T -- "$dir/.restored" "$dir/restored"
-sync -- "$dir"
+sync -d -- "$dir"

@@ -9,7 +9,7 @@ mkdir -p -m 700 -- "$saved"
 for f in "$@"; do
   if [ -L "$from/$f" ]; then cp -aT -- "$from/$f" "$saved/.$f.link"; fi
   cp -aL -- "$from/$f" "$saved/.$f"
-  sync -- "$saved/.$f"
+  sync -d -- "$saved/.$f"
   mv -T -- "$saved/.$f" "$saved/$f"
 done
-sync -- "$saved" "${saved%/*}"
+sync -d -- "$saved" "${saved%/*}"

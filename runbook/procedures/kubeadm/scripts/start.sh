@@ -15,7 +15,9 @@ if [ -n "$unless" ]; then
   fi
 fi
 for name in "$@"; do
-  if [ "$name" = kube-apiserver ]; then rm -f -- "${saved%/*}/kubelet-refuses" "${saved%/*}/etcd-unseen"; fi
+  if [ "$name" = kube-apiserver ]; then
+    rm -f -- "${saved%/*}/kubelet-refuses" "${saved%/*}/etcd-unseen" "${saved%/*}/api-unready"
+  fi
   if [ ! -e "$from/$name.yaml" ]; then
     new=$from/.$name.yaml.$run
     if [ -L "$saved/.$name.yaml.link" ]; then
@@ -24,9 +26,9 @@ for name in "$@"; do
     fi
     if [ ! -L "$new" ]; then
       cp -a -- "$saved/$name.yaml" "$new"
-      sync -- "$new"
+      sync -d -- "$new"
     fi
     mv -T -- "$new" "$from/$name.yaml"
   fi
 done
-sync -- "$from"
+sync -d -- "$from"

@@ -1,5 +1,5 @@
 # Arguments: manifest directory, saved copies, time limit in seconds, the kubelet's relist interval in seconds, then
-# ``NAME`` or ``NAME/PORT``.
+# ``NAME``, ``NAME/PORT`` or ``NAME/ADDRESS:PORT``.
 #
 # - A manifest is removed only if its saved, durable copy is identical.
 # - Then the pod must be gone: no ready sandbox and no running container. A missing container is not enough: in a crash
@@ -8,7 +8,8 @@
 # - ``NAME/PORT`` is a process without data: once its port is closed, the runtime ends it at once. An API server closes
 #   its port on SIGTERM, then waits for its clients' watches until its grace period of 30 s is over. With
 #   ``--shutdown-delay-duration`` it keeps the port open first; the script waits for that, up to the time limit. etcd
-#   has no port here, so it always gets SIGTERM and its whole grace period.
+#   has no port here, so it always gets SIGTERM and its whole grace period. An API server that was not ready
+#   (``api-unready``) has no clients to hand over, so it is ended at once too.
 # - A kubelet that started while its API server was down refuses to delete pods ("skipping delete because sources aren't
 #   ready yet"). Others act within 4 s. So after 5 s the runtime stops the container, and 5 s after the container's end,
 #   the sandbox. If the kubelet starts the pod again, it is stopped again: it must stay away for 3 s, and until the
@@ -61,7 +62,7 @@ for word in "$@"; do
   name=${word%/*}
   rm -f -- "$from/$name.yaml" "$from/.$name.yaml.$run"
 done
-sync -- "$from"
+sync -d -- "$from"
 begun=$(cut -d. -f1 /proc/uptime)
 ended=$begun
 since=$begun
@@ -162,8 +163,10 @@ while :; do
       case $word in
         */*)
           grace=1
-          case $ports in
-            unknown | *":${word##*/} "*)
+          open=$ports
+          if [ "$name" = kube-apiserver ] && [ -e "$place/api-unready" ]; then open=; fi
+          case $open in
+            unknown | *":${word##*/} "* | *" ${word##*/} "*)
               if grep -qs shutdown-delay-duration "$saved/$name.yaml"; then
                 delay=0
                 for each in $(sed -n -e '/shutdown-delay-duration[^0-9=]*$/N' \

@@ -8,38 +8,38 @@ if [ ! -e "$4/old-aside" ]; then
   mkdir -p -m 700 -- "$1/.$3.old"
   if [ -e "$1/member" ]; then
     touch -- "$4/had-member"
-    sync -- "$4"
+    sync -d -- "$4"
     mv -T -- "$1/member" "$1/.$3.old/member"
   fi
-  sync -- "$1" "$1/.$3.old"
+  sync -d -- "$1" "$1/.$3.old"
   if [ -n "$2" ]; then
     if ls "$2"/*.wal > /dev/null 2>&1; then
       touch -- "$4/had-wal"
-      sync -- "$4"
+      sync -d -- "$4"
     fi
     mkdir -p -m 700 -- "$2/.$3.old"
     find -H "$2" -mindepth 1 -maxdepth 1 ! -name '.*' ! -name lost+found -exec mv -t "$2/.$3.old" -- {} +
-    sync -- "$2" "$2/.$3.old"
+    sync -d -- "$2" "$2/.$3.old"
     if ls "$2"/*.wal > /dev/null 2>&1; then
       echo "an old WAL file is still in $2" >&2
       exit 1
     fi
   fi
   touch -- "$4/old-aside"
-  sync -- "$4"
+  sync -d -- "$4"
 fi
 if [ ! -e "$4/swapped" ]; then
   if [ -e "$1/.$3.restored/member" ]; then
     mv -T -- "$1/.$3.restored/member" "$1/member"
   fi
-  sync -- "$1" "$1/.$3.restored"
+  sync -d -- "$1" "$1/.$3.restored"
   if [ -n "$2" ]; then
     find -H "$2/.$3.restored" -mindepth 1 -maxdepth 1 -exec mv -t "$2" -- {} +
-    sync -- "$2" "$2/.$3.restored"
+    sync -d -- "$2" "$2/.$3.restored"
   fi
   test -d "$1/member/snap"
   stat -c '%i %W' -- "$1/member" > "$4/swapped.part"
-  sync -- "$4/swapped.part"
+  sync -d -- "$4/swapped.part"
   mv -T -- "$4/swapped.part" "$4/swapped"
-  sync -- "$4"
+  sync -d -- "$4"
 fi

@@ -9,18 +9,18 @@ for dir in "$1" "$2"; do
     for child in "$dir/.$3".*; do
       if [ -e "$child" ]; then
         mv -T -- "$child" "$dir/.$3.trash" || exit 1
-        sync -- "$dir" || exit 1
+        sync -d -- "$dir" || exit 1
         rm -rf -- "$dir/.$3.trash" || exit 1
       fi
     done
   fi
 done
 for dir in "$1" "$2"; do
-  if [ -n "$dir" ]; then sync -- "$dir" || exit 1; fi
+  if [ -n "$dir" ]; then sync -d -- "$dir" || exit 1; fi
 done
 rm -rf -- "$4" || exit 1
 space=${4%/*}
 above=${space%/*}
-if [ -d "$space" ]; then sync -- "$space" || exit 1; fi
+if [ -d "$space" ]; then sync -d -- "$space" || exit 1; fi
 rmdir --ignore-fail-on-non-empty -- "$space" 2>/dev/null || :
-if [ ! -d "$space" ]; then sync -- "${above:-/}" || exit 1; fi
+if [ ! -d "$space" ]; then sync -d -- "${above:-/}" || exit 1; fi

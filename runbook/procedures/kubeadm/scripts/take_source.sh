@@ -63,9 +63,9 @@ seal() {
 publish() {
   trap - EXIT
   chmod 600 -- "$out.taking"
-  sync -- "$out.taking"
+  sync -d -- "$out.taking"
   mv -T -- "$out.taking" "$out"
-  sync -- "${out%/*}"
+  sync -d -- "${out%/*}"
 }
 stop
 rm -f -- "$out.taking" "$out.taking.part"

@@ -5,6 +5,6 @@ rm -f -- "$1.$2"
 if [ -e "$1" ]; then
   if grep -qF -- "\"run\": \"$2\"," "$1"; then
     rm -- "$1"
-    sync -- "${1%/*}"
+    sync -d -- "${1%/*}"
   fi
 fi

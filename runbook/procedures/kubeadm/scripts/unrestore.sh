@@ -5,10 +5,10 @@
 set -eu
 [ -e "$1/old-aside" ] || rm -f -- "$1/swapped" "$1/swapped.part" "$1/new-away" "$1/had-member" "$1/had-wal"
 rm -f -- "$1/restored" "$1/.restored"
-sync -- "$1"
+sync -d -- "$1"
 for place in "$2" "$3"; do
   if [ -d "$place" ]; then
     rm -rf -- "$place/.$4.restoring" "$place/.$4.restored"
-    sync -- "$place"
+    sync -d -- "$place"
   fi
 done

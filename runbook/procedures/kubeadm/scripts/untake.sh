@@ -11,4 +11,4 @@ while left=$(grep -lszxF "-e--data-dir=$1/data" /proc/[0-9]*/cmdline || :) && [ 
 done
 rm -rf -- "$1"
 rm -f -- "$2" "$2.taking" "$2.taking.part"
-sync -- "${2%/*}"
+sync -d -- "${2%/*}"

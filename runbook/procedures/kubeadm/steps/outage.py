@@ -40,7 +40,7 @@ class StopApiServers(Step):
         return [cluster.note_api(n), pods.stop(n, "kube-apiserver", *CONTROLLERS)]
 
     def done(self, n: Target) -> Probe:
-        return (pods.stopped(n, "kube-apiserver", *CONTROLLERS) & pods.closed(n, pods.API_PORT)).within(10)
+        return (pods.stopped(n, "kube-apiserver", *CONTROLLERS) & pods.api_closed(n)).within(10)
 
     def undo(self, n: Target) -> Sequence[Action]:
         start_api = [cluster.await_etcd(n), pods.start(n, "kube-apiserver"), cluster.await_api(n)]
@@ -69,7 +69,7 @@ class StopEtcd(Step):
     undoing = "runbook was starting etcd with the {kept} data"
 
     def ready(self, n: Target) -> Probe:
-        return pods.stopped(n, "kube-apiserver") & pods.closed(n, pods.API_PORT) & bump_enough(n)
+        return pods.stopped(n, "kube-apiserver") & pods.api_closed(n) & bump_enough(n)
 
     def do(self, n: Target) -> Sequence[Action]:
         return [*cluster.keep_discarded(n), cluster.leader_last(n, note=True), pods.stop(n, *COMPONENTS)]
@@ -145,7 +145,7 @@ class StartEtcd(Step):
     undoing = "runbook was stopping etcd"
 
     def ready(self, n: Target) -> Probe:
-        return data.swapped(n) & pods.stopped(n, "etcd", "kube-apiserver") & pods.closed(n, pods.API_PORT)
+        return data.swapped(n) & pods.stopped(n, "etcd", "kube-apiserver") & pods.api_closed(n)
 
     def do(self, n: Target) -> Sequence[Action]:
         return [pods.start(n, "etcd", unless="kube-apiserver")]
@@ -194,7 +194,7 @@ class StartApiServers(Step):
         up = (
             pods.in_place(n, "kube-apiserver")
             & pods.runs(n, "kube-apiserver")
-            & pods.listens(n, pods.API_PORT)
+            & pods.api_listens(n)
             & cluster.api_ready(n)
         )
         return up.within(n.plan.timeouts.api_server)
@@ -206,7 +206,7 @@ class StartApiServers(Step):
         return [pods.stop(n, "kube-apiserver")]
 
     def undone(self, n: Target) -> Probe:
-        return (pods.stopped(n, "kube-apiserver") & pods.closed(n, pods.API_PORT)).within(10)
+        return (pods.stopped(n, "kube-apiserver") & pods.api_closed(n)).within(10)
 
 
 class StartControllers(Step):

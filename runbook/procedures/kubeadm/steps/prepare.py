@@ -141,8 +141,8 @@ class CheckWayBack(Step):
 class StageSnapshot(Step):
     """Copy the snapshot to every host and verify its SHA-256.
 
-    If the plan has `tools.upload`, etcdctl and etcdutl are copied too. The running etcd's status is saved next to the
-    snapshot, for the bump.
+    The tools are put next to it: those in `tools.upload`, else the host's own etcdctl and etcdutl if they fit its etcd,
+    else those of etcd's image. The running etcd's status is saved too, for the bump.
     """
 
     short = "Copy the snapshot to the hosts"
@@ -153,16 +153,9 @@ class StageSnapshot(Step):
     after = "the snapshot was copied; the {kept} cluster is unchanged"
 
     def do(self, n: Target) -> Sequence[Action]:
-        tools: list[Action] = []
-        if n.plan.tools.upload:
-            tools = [
-                host.make_dir(n, "tools"),
-                host.bring(n, "etcdctl", f"{n.plan.tools.upload}/etcdctl", n.bound.etcdctl_sha256),
-                host.bring(n, "etcdutl", f"{n.plan.tools.upload}/etcdutl", n.bound.etcdutl_sha256),
-            ]
         # A rollback replays the old data with an etcd server, which must be kept before the old one is stopped.
         server = [] if n.bound.back.number else [source.keep_server(n)]
-        return [*tools, *server, host.bring_snapshot(n), data.keep_figures(n)]
+        return [*host.stage_tools(n), *server, host.bring_snapshot(n), data.keep_figures(n)]
 
     def done(self, n: Target) -> Probe:
         return host.proven_file(n, "snapshot.db", n.bound.sha256) & data.figures(n)

@@ -204,3 +204,10 @@ def test_the_hashes_overrule_an_alarm_that_blames_a_member_of_the_majority() -> 
     status = {"header": {"cluster_id": 1, "member_id": 1}, "errors": ["memberID:1 alarm:CORRUPT "]}
     said = {"status": Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}]))}
     assert [m.name for m in _with_etcds_view(cluster("hash-1 hash-1 diverged"), [said]).broken] == ["m3"]
+
+
+def test_a_host_without_crictl_is_judged_by_its_processes() -> None:
+    names = "systemd\ncontainerd\nkube-apiserver\nkube-controller\nkube-scheduler\n"
+    said = answers() | {"containers": Result(127, names)}
+    assert list(host_state._stopped(said)) == [ETCD]
+    assert host_state.may_run_etcd(said | {"containers": Result(127, f"{names}etcd\n")})

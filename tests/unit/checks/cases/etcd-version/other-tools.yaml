@@ -1,9 +1,8 @@
 hosts:
   m2:
     answers:
-      etcdutl version: |
-        etcdutl version: 3.6.5
-        API version: 3.6
+      tools.WHERE:
+        replace: {etcdutl host 3.5.24: etcdutl host 3.6.5}
 finds:
 - host: m2
   severity: blocks

@@ -1,10 +1,8 @@
 hosts:
   m2:
     answers:
-      tools.MISSING: |
-        etcdctl
-        etcdutl
-      etcdutl snapshot restore --help: {code: 127, err: "sh: etcdutl: not found"}
+      tools.WHERE: ""
+      etcdutl snapshot restore --help: {code: 127, err: "etcdutl was found neither on this host nor in the image"}
 finds:
 - host: m2
   severity: blocks

@@ -1,8 +1,8 @@
 hosts:
   m2:
     answers:
-      tools.MISSING: |
-        etcdutl
+      tools.WHERE: |
+        etcdctl image 3.5.24 /layer/usr/local/bin/etcdctl
 finds:
 - host: m2
   severity: blocks

@@ -2,8 +2,9 @@ hosts:
   m2:
     answers:
       tools.OPTIONS: |
-        sync FILE
+        sync -d
 finds:
 - host: m2
   severity: blocks
-  saw: sync FILE
+  saw: sync -d
+  do: coreutils

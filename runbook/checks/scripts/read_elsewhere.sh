@@ -1,0 +1,30 @@
+# Arguments: etcd's configuration file or "", then pairs of a container and a variable that only the kubelet can fill in.
+# Continues the output of read_manifests.sh with what can be read: `config` with the file's name and content, and
+# `variable` with the container and NAME=VALUE as its newest instance got them; all in base64.
+
+encoded() { printf '%s' "$1" | base64 -w 0; }
+if [ -f "$1" ] && [ -r "$1" ]; then
+  printf 'config %s %s\n' "$(encoded "$1")" "$(head -c 1048576 -- "$1" | base64 -w 0)"
+fi
+shift
+described() {
+  if command -v crictl > /dev/null; then
+    for id in $(crictl ps -a -q --label io.kubernetes.pod.namespace=kube-system \
+      --label "io.kubernetes.container.name=$1" | head -n 1); do crictl inspect -o json "$id"; done
+  else
+    filter='labels."io.kubernetes.pod.namespace"==kube-system,labels."io.kubernetes.container.name"=='$1
+    for id in $(ctr --connect-timeout 3s -n k8s.io containers list -q "$filter" | head -n 1); do
+      ctr -n k8s.io containers info "$id"
+    done
+  fi
+}
+last=
+while [ $# -gt 1 ]; do
+  [ "$1" = "$last" ] || json=$(described "$1" 2> /dev/null)
+  last=$1
+  pair=$(printf '%s\n' "$json" | sed -n 's/^ *"\([^"\\]*=[^"\\]*\)",\{0,1\}$/\1/p' | while read -r line; do
+    case $line in "$2="*) printf '%s\n' "$line" ;; esac
+  done | tail -n 1)
+  [ -z "$pair" ] || printf 'variable %s %s\n' "$(encoded "$1")" "$(encoded "$pair")"
+  shift 2
+done

@@ -1,0 +1,61 @@
+"""etcd's configuration file, translated to the names of its flags.
+
+etcd converts the YAML to JSON and decodes it with Go's package, so the case of a key does not matter, and unknown keys
+are ignored (etcd: ``configFromFile`` in ``server/embed/config.go``).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from runbook.base.untrusted import ParseError, from_yaml
+
+_TLS = (
+    "cert-file",
+    "key-file",
+    "client-cert-file",
+    "client-key-file",
+    "client-cert-auth",
+    "trusted-ca-file",
+    "auto-tls",
+)
+SECTIONS = {
+    "client-transport-security": {
+        **{key: key for key in _TLS},
+        "allowed-cn": "client-cert-allowed-cn",
+        "allowed-hostname": "client-cert-allowed-hostname",
+    },
+    "peer-transport-security": {
+        **{key: f"peer-{key}" for key in _TLS},
+        "allowed-cn": "peer-cert-allowed-cn",
+        "allowed-hostname": "peer-cert-allowed-hostname",
+    },
+}
+"""The flag for each key of the two sections. At the top level, etcd ignores keys with the names of these flags."""
+_ONLY_IN_SECTIONS = {flag for section in SECTIONS.values() for flag in section.values()}
+BOOLEANS = {**dict.fromkeys(("y", "yes", "on"), "true"), **dict.fromkeys(("n", "no", "off"), "false")}
+"""The further words of YAML 1.1 for true and false, in lower case."""
+
+
+def flags(text: str) -> Iterator[tuple[str, str, str]]:
+    """Yield each setting as its flag's name, its key in the file, and its value. Raises ParseError."""
+    for key, value in _mapping(from_yaml(text), "the file").items():
+        name = key.lower()
+        if name in SECTIONS:
+            for inner, own in _mapping(value, key).items():
+                if (flag := SECTIONS[name].get(inner.lower())) and (written := _text(own)):
+                    yield flag, f"{key}.{inner}", written
+        elif name not in (*_ONLY_IN_SECTIONS, "config-file") and (written := _text(value)):
+            yield name, key, written
+
+
+def _mapping(value: Any, what: str) -> Mapping[str, Any]:
+    if value is not None and not isinstance(value, dict):
+        raise ParseError(f"{what} is not a mapping")
+    return {key: inner for key, inner in (value or {}).items() if isinstance(key, str)}
+
+
+def _text(value: Any) -> str:
+    """Return a value as a flag would have it; "" for none."""
+    return ",".join(item for item in (value if isinstance(value, list) else [value]) if isinstance(item, str))

@@ -1,0 +1,91 @@
+# Functions that find etcd's programs on a host, for the scripts that follow this text. Read-only.
+#
+# kubeadm installs neither etcdctl nor etcdutl, but etcd's image has them, and they are linked statically. A container's
+# layers stay unpacked on the disk after it has exited, and the kubelet keeps the last exited container. So the programs
+# are started where they lie, and nothing is mounted or copied. They run as root: only the kubelet's labels select the
+# container, never a process name, and containerd is asked only for static pods, whose UID has no dashes.
+#
+# The script that follows sets ``manifests``, the kubelet's directory, and calls ``read_image`` first.
+# shellcheck disable=SC2154,SC2086,SC2034 # it also reads `tool`, `origin` and `version`; $labels has several words
+
+labels='--label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.container.name=etcd'
+containerd() { ctr --connect-timeout 3s -n k8s.io "$@" 2> /dev/null; }
+read_image() {
+  image=$(sed -n -E "s/^[^#]*[ {,\"]image\"?: *[\"']?([^ \"',}]*etcd[^ \"',}]*).*/\\1/p" "$manifests/etcd.yaml" \
+    2> /dev/null | head -n 1)
+  series=$(printf '%s\n' "${image%%@*}" | sed -n -E 's/.*:v?([0-9]+\.[0-9]+)\.[^:/]*$/\1/p')
+  searched=
+}
+in_layers() { while read -r layer; do printf '%s\n' "$layer/usr/local/bin" "$layer/opt/bitnami/etcd/bin"; done; }
+of_containerd() {
+  filter='labels."io.kubernetes.pod.namespace"==kube-system,labels."io.kubernetes.container.name"==etcd'
+  rows=$(containerd containers list "$filter"',labels."io.kubernetes.pod.uid"~="^[0-9a-f]{32}$"' | tail -n +2)
+  # The manifest's image first: a container from before an upgrade may still exist.
+  for id in $({ printf '%s\n' "$rows" | grep -F " $image "; printf '%s\n' "$rows"; } | cut -d ' ' -f 1); do
+    lower=$(containerd snapshots mounts / "$id" | sed -n 's/.*lowerdir=\([^, ]*\).*/\1/p')
+    [ -z "$lower" ] || { printf '%s\n' "$lower" | tr : '\n' | in_layers; return; }
+  done
+}
+of_running() {
+  for id in $(crictl ps -q --state Running $labels 2> /dev/null); do
+    pid=$(crictl inspect -o go-template --template '{{.info.pid}}' "$id" 2> /dev/null)
+    exe=$(readlink "/proc/$pid/exe") && printf '%s\n' "/proc/$pid/root${exe%/*}"
+  done
+}
+# CRI-O's file ``lower`` lists a container's layers, relative to the directory of all layers.
+of_crio() {
+  for id in $(crictl ps -a -q $labels 2> /dev/null); do
+    root=$(crictl inspect -o go-template --template '{{.info.runtimeSpec.root.path}}' "$id" 2> /dev/null)
+    case $root in /*/merged) ;; *) continue ;; esac
+    lower=$(cat "${root%/*}/lower" 2> /dev/null) || continue
+    printf '%s\n' "$lower" | tr : '\n' | while read -r link; do printf '%s\n' "${root%/*/*}/$link"; done | in_layers
+    return
+  done
+}
+search_image() {
+  [ -z "$searched" ] || return 0
+  searched=yes
+  directories=$(of_containerd)
+  [ -n "$directories" ] || directories=$(of_running)
+  [ -n "$directories" ] || directories=$(of_crio)
+}
+# Arguments: name, path. Succeeds if the program runs on this host.
+runs() {
+  case $1 in etcd) word=--version ;; *) word=version ;; esac
+  version=$(env -i "$2" "$word" 2> /dev/null < /dev/null | sed -n 's/^etcd[ctlu]* [Vv]ersion: v\{0,1\}//p')
+  tool=$2
+  [ -n "$version" ]
+}
+in_image() {
+  search_image
+  origin=image
+  for directory in $directories; do
+    if [ -f "$directory/$1" ] && runs "$1" "$directory/$1"; then return 0; fi
+  done
+  return 1
+}
+# A path in the plan is somebody's choice, and is left to the checks. etcdutl has --bump-revision since 3.5.10.
+fitting() {
+  origin=host
+  path=$(command -v -- "$2") || return 1
+  runs "$1" "$path"
+  case $2 in /*) return 0 ;; esac
+  case $version in 3.5.[0-9]) return 1 ;; "${series:-none}".*) ;; *) return 1 ;; esac
+}
+# Arguments: etcdctl or etcdutl, and the plan's name or path for it. Sets ``tool``, ``origin`` and ``version``.
+# Kubernetes' images of etcd 3.5 have no etcdutl, but etcdctl 3.5 has the same commands for snapshots. A tool of the
+# host that does not fit is the last choice: the checks then say what is wrong with it.
+choose() {
+  if fitting "$1" "$2" || in_image "$1"; then return 0; fi
+  if [ "$1" = etcdutl ] && { in_image etcdctl || fitting etcdctl etcdctl; }; then
+    case $version in 3.5.*) return 0 ;; esac
+  fi
+  origin=host
+  path=$(command -v -- "$2") || return 1
+  runs "$1" "$path" || :
+}
+# Succeeds if containerd has the image, but no container of it. Only a run may mount the image.
+unopened() {
+  search_image
+  [ -z "$directories" ] && [ -n "$image" ] && [ -n "$(containerd images list -q "name==\"$image\"")" ]
+}

@@ -1,0 +1,36 @@
+# Arguments: the run's directory for tools, the kubelet's directory, then pairs of a tool and the plan's name or path
+# for it. Links each tool of the host there, and copies each one of etcd's image: a run removes etcd's containers, and
+# their layers are then out of reach. An image without a container is mounted for the copy.
+# shellcheck disable=SC2154,SC2034 # find_tool.sh sets `tool`, `origin` and `image`, and reads the others
+
+to=$1 manifests=$2
+shift 2
+unmount() {
+  [ -d "$to/image" ] || return 0
+  containerd images unmount --rm "$to/image" > /dev/null
+  rmdir -- "$to/image"
+}
+trap unmount EXIT
+trap 'exit 143' HUP INT TERM
+unmount
+read_image
+while [ $# -gt 1 ]; do
+  if [ ! -x "$to/$1" ]; then
+    if ! fitting "$1" "$2" && unopened && mkdir -m 700 -- "$to/image"; then
+      containerd images mount "$image" "$to/image" > /dev/null && directories=$(printf '%s\n' "$to/image" | in_layers)
+    fi
+    choose "$1" "$2" || {
+      echo "$1 was found neither on this host nor in etcd's image: set spec.tools.upload to a directory that has it" >&2
+      exit 1
+    }
+    rm -f -- "$to/$1.part" || exit 1
+    if [ "$origin" = host ]; then
+      ln -s -- "$tool" "$to/$1.part" || exit 1
+    else
+      { cp -- "$tool" "$to/$1.part" && chmod 700 -- "$to/$1.part" && sync -d -- "$to/$1.part"; } || exit 1
+    fi
+    mv -T -- "$to/$1.part" "$to/$1" || exit 1
+  fi
+  shift 2
+done
+sync -d -- "$to"

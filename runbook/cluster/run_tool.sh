@@ -1,0 +1,34 @@
+# Arguments: etcdctl or etcdutl, the kubelet's directory, the client port of the host's member or "", then the command,
+# which begins with the plan's name for the tool. Runs it with the tool that ``choose`` finds.
+#
+# etcdctl dials a closed port again and again until its time is over. So it then gets only a moment, which is enough for
+# its own errors, such as an unreadable certificate.
+#
+# If the image's etcdctl does not run on the host, it runs in the container. It does not start if a variable there sets
+# the same option as a flag.
+# shellcheck disable=SC2154,SC2086,SC2034 # find_tool.sh sets `tool` and `labels`, and reads `manifests`
+
+name=$1 manifests=$2 port=$3 own=$4
+shift 4
+read_image
+if choose "$name" "$own"; then
+  if [ -n "$port" ] && open=$(ss -Hltn sport = ":$port" 2> /dev/null) && [ -z "$open" ]; then
+    "$tool" "$@" --dial-timeout=500ms --command-timeout=500ms && exit
+    code=$?
+    echo "connection refused: nothing listens on port $port" >&2
+    exit "$code"
+  fi
+  exec "$tool" "$@"
+fi
+id=
+[ "$name" != etcdctl ] || id=$(timeout 3 crictl ps -q --state Running $labels 2> /dev/null | head -n 1)
+[ -n "$id" ] || { echo "$name was found neither on this host nor in the image of its etcd container" >&2; exit 127; }
+set -- etcdctl "$@"
+variables='{{range .info.runtimeSpec.process.env}}{{println .}}{{end}}'
+if crictl inspect -o go-template --template "$variables" "$id" 2> /dev/null | grep -v '^ETCDCTL_API=' |
+  grep -q '^ETCDCTL_'; then
+  crictl exec "$id" env > /dev/null 2>&1 ||
+    { echo "the etcd container sets ETCDCTL_... variables, and has no program to unset them" >&2; exit 127; }
+  set -- env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$@"
+fi
+exec crictl exec "$id" "$@"

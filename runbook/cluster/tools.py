@@ -1,0 +1,127 @@
+"""Where a host's etcdctl, etcdutl and crictl come from: uploaded, else installed on the host, else from etcd's image.
+
+A question before the run uses them where they lie, and changes nothing. A run gathers them in its own directory.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from runbook.base.shell import Script, load
+from runbook.model.plan import Plan
+from runbook.model.step import Binding, Command, Result, Target
+
+ETCD_TOOLS = ("etcdctl", "etcdutl")
+UPLOADABLE = (*ETCD_TOOLS, "crictl")
+
+FIND = load(__file__, "find_tool")
+RUN = Script("tools.RUN", FIND + load(__file__, "run_tool"))
+WHERE = Script("tools.WHERE", FIND + load(__file__, "where_tools"))
+GATHER = Script("GATHER_TOOLS", FIND + load(__file__, "gather_tools"))
+WITH_CRICTL = load(__file__, "with_crictl", "tools.WITH_CRICTL")
+
+
+@dataclass(frozen=True)
+class Found:
+    """A program on a host. ``version`` is "" if it does not run.
+
+    ``origin`` is ``host``, ``image``, or ``unopened``: the host has etcd's image but no container of it, so only a run
+    can look inside, and ``path`` is "".
+    """
+
+    origin: str
+    version: str
+    path: str
+
+
+def in_directory(directory: Path) -> tuple[str, ...]:
+    """Return the tools in a directory on this machine. A broken link counts, so that it is reported later."""
+    try:
+        names = {path.name for path in directory.iterdir()}
+    except OSError:
+        return ()
+    return tuple(name for name in UPLOADABLE if name in names)
+
+
+def checksums(bound: Binding) -> dict[str, str]:
+    """Return the SHA-256 of each tool, "" for one that is not uploaded."""
+    return {"etcdctl": bound.etcdctl_sha256, "etcdutl": bound.etcdutl_sha256, "crictl": bound.crictl_sha256}
+
+
+def as_journalled(bound: Binding, header: Mapping[str, Any]) -> Binding:
+    """Return the binding with the tools that the first line of a run's journal names."""
+    sums = {f"{name}_sha256": header.get(f"{name}_sha256", "") for name in UPLOADABLE}
+    return replace(bound, gathers_tools=header.get("gathers_tools") is True, **sums)
+
+
+def uploaded(plan: Plan, bound: Binding) -> tuple[str, ...]:
+    """Return the tools that a run uploads; etcd's two as long as the directory has not been read."""
+    if not plan.tools.upload:
+        return ()
+    return tuple(name for name, sha256 in checksums(bound).items() if sha256) or ETCD_TOOLS
+
+
+def of_hosts(plan: Plan, bound: Binding) -> tuple[str, ...]:
+    """Return those of etcd's tools that each host must provide."""
+    return tuple(name for name in ETCD_TOOLS if name not in uploaded(plan, bound))
+
+
+def planned(plan: Plan, name: str) -> str:
+    """Return the plan's name or path for a program on the hosts."""
+    return {"etcdctl": plan.tools.etcdctl, "etcdutl": plan.tools.etcdutl}.get(name, name)
+
+
+def early(n: Target, name: str, port: int | None = None) -> tuple[str, ...]:
+    """Return the words that start etcdctl or etcdutl without a run's directory.
+
+    ``port``: etcdctl asks the host's own member, which listens there.
+    """
+    return ("sh", "-c", RUN, "runbook", name, n.node.paths.manifests, str(port or ""), planned(n.plan, name))
+
+
+def staged(n: Target, name: str) -> str:
+    """Return the path of the run's etcdctl or etcdutl; the plan's name for it in a run that gathers no tools."""
+    if n.bound.gathers_tools or name in uploaded(n.plan, n.bound):
+        return f"{directory(n)}/{name}"
+    return planned(n.plan, name)
+
+
+def directory(n: Target) -> str:
+    """Return the run's directory for tools on the host."""
+    return f"{n.run_dir}/tools"
+
+
+def gather(n: Target) -> list[Command]:
+    """Return the command that puts the tools which are not uploaded into the run's directory, if there are any."""
+    names = of_hosts(n.plan, n.bound) if n.bound.gathers_tools else ()
+    words = (directory(n), n.node.paths.manifests, *_pairs(n, names))
+    return [Command(("sh", "-c", GATHER, "runbook", *words), n.plan.timeouts.restore)] if names else []
+
+
+def with_crictl(n: Target, command: Command) -> Command:
+    """Return the command so that it finds an uploaded crictl, once the run has staged it."""
+    if "crictl" not in uploaded(n.plan, n.bound):
+        return command
+    return replace(command, argv=("sh", "-c", WITH_CRICTL, "runbook", directory(n), *command.argv))
+
+
+def where(n: Target, names: Sequence[str] = ETCD_TOOLS) -> Command:
+    """Return the question for the programs that a run would use on this host; see :func:`found`."""
+    return Command(("sh", "-c", WHERE, "runbook", n.node.paths.manifests, *_pairs(n, names)), 20.0, changes=False)
+
+
+def found(result: Result) -> dict[str, Found]:
+    """Parse the answer to :func:`where`, by program. Missing programs and invalid lines are left out."""
+    rows = (line.split(" ", 3) for line in result.out.splitlines() if line.isprintable())
+    return {
+        row[0]: Found(row[1], *("" if word == "-" else word for word in row[2:]))
+        for row in rows
+        if len(row) == 4 and row[1] in ("host", "image", "unopened")
+    }
+
+
+def _pairs(n: Target, names: Sequence[str]) -> list[str]:
+    return [word for name in names for word in (name, planned(n.plan, name))]

@@ -1,0 +1,118 @@
+"""Hosts as people have them: without etcd's tools or crictl, and with etcd and the API server configured by hand."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from runbook.lab import Lab
+from runbook.lab.layout import Host
+from tests.real.building import ensure
+from tests.real.cluster import is_serving
+from tests.real.desk import RealDesk
+from tests.real.judge import eventually
+from tests.support.etcd_settings import CONFIG, into_config_file, into_variables
+
+pytestmark = pytest.mark.real
+TRACES = """
+ctr -n k8s.io leases list -q; ctr -n k8s.io snapshots list | grep -F runbook
+grep -F etcd-runbook /proc/mounts; ls -dA /var/lib/etcd-runbook* /root/* 2> /dev/null; :
+"""
+"""What a look into an image could leave behind."""
+
+
+def sh(lab: Lab, host: Host, text: str, input: str | None = None) -> str:
+    return lab.exec(host.name, ["sh", "-c", text], input, check=True).stdout
+
+
+def restore(desk: RealDesk, *options: str | Path) -> None:
+    """Type what the README says, and edit nothing. Until the run begins, no host is changed."""
+    before = [sh(desk.lab, host, TRACES) for host in desk.lab.nodes]
+    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan, *options)
+    assert not {"Tools", "EtcdTools", "StepCommands"} & set(desk.warnings())
+    assert [sh(desk.lab, host, TRACES) for host in desk.lab.nodes] == before
+    with desk.outage("run"):
+        desk.runbook("run", desk.plan, "--yes")
+    assert desk.era() == "kept"
+
+
+def test_stock(desk: RealDesk) -> None:
+    """No host has etcdctl or etcdutl. A backup, a drill and the restore of a dead cluster use those of the image."""
+    assert not any(sh(desk.lab, host, "command -v etcdctl; command -v etcdutl; :") for host in desk.lab.nodes)
+    before = desk.left()
+    desk.take_snapshot()
+    desk.store.mkdir(mode=0o700)
+    desk.write_backup()
+    assert desk.saved()["revision"] <= desk.revision_shown()
+    one = desk.hosts()[2 * (len(desk.lab.nodes) - 1) :]
+    fetched = desk.runbook("drill", "fetch-etcd", *one, "-o", desk.home / "etcd")
+    assert desk.lab.spec["etcd"] in fetched.stdout
+    assert (desk.home / "etcd/etcdutl").read_bytes() == (desk.tools() / "etcdutl").read_bytes()
+    desk.destroy()
+    restore(desk)
+    desk.judge("run")
+    desk.runbook("finish", "--yes")
+    assert desk.left() == before
+
+
+@contextlib.contextmanager
+def edited(lab: Lab, edits: dict[tuple[Host, str], Callable[[dict[str, Any]], object]]) -> Iterator[None]:
+    """Change manifests, by host and component, and put the originals back afterwards."""
+    originals = {(host, name): sh(lab, host, f"cat /etc/kubernetes/manifests/{name}.yaml") for host, name in edits}
+
+    def install(texts: dict[tuple[Host, str], str]) -> None:
+        old = {key: running(*key) for key in texts}
+        for (host, name), text in texts.items():
+            sh(lab, host, f"cd /etc/kubernetes/manifests && cat > .new && mv .new {name}.yaml", text)
+        eventually("the new pods run", lambda: " ".join(k[1] for k in texts if running(*k) in ("", old[k])))
+        eventually("the API servers are ready", lambda: " ".join(h.name for h in lab.nodes if not is_serving(lab, h)))
+
+    def running(host: Host, name: str) -> str:
+        return sh(lab, host, f"crictl ps -q --name '^{name}$'")
+
+    pods = {key: yaml.safe_load(text) for key, text in originals.items()}
+    for key, edit in edits.items():
+        edit(pods[key])
+    install({key: yaml.safe_dump(pod) for key, pod in pods.items()})
+    yield
+    install(originals)
+
+
+@contextlib.contextmanager
+def without_crictl(lab: Lab) -> Iterator[None]:
+    """The hosts' crictl is a mount of this machine's file."""
+    for host in lab.nodes:
+        sh(lab, host, "touch /run/crictl && mount --bind /usr/bin/crictl /run/crictl")
+        sh(lab, host, "umount /usr/bin/crictl && rm /usr/bin/crictl && ! command -v crictl")
+    try:
+        yield
+    finally:
+        for host in lab.nodes:
+            sh(lab, host, "touch /usr/bin/crictl && mount --bind /run/crictl /usr/bin/crictl && umount /run/crictl")
+
+
+def test_customised(desk: RealDesk) -> None:
+    """One etcd has a configuration file, one has variables, an API server has one address, and no host has crictl."""
+    lab, (first, second, third) = desk.lab, desk.lab.nodes
+    uploads = desk.home / "uploads"
+    uploads.mkdir()
+    (uploads / "crictl").symlink_to(ensure(lab.spec["kubernetes"][1:], lab.spec["etcd"][:3]).programs["crictl"])
+    edits: dict[tuple[Host, str], Callable[[dict[str, Any]], object]] = {
+        (first, "etcd"): lambda pod: sh(lab, first, f"cat > {CONFIG}", into_config_file(pod)),
+        (second, "etcd"): lambda pod: into_variables(pod, second.ip, {"fieldRef": {"fieldPath": "status.hostIP"}}),
+        (third, "kube-apiserver"): lambda pod: pod["spec"]["containers"][0]["command"].append(
+            f"--bind-address={third.ip}"
+        ),
+    }
+    with edited(lab, edits):
+        desk.take_snapshot()
+        with without_crictl(lab):
+            assert "cri-tools" in desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot).stderr
+            restore(desk, "--tools", uploads)
+            desk.runbook("finish", "--yes")
+        desk.judge("run")

@@ -1,0 +1,117 @@
+"""etcd's settings from a configuration file and from variables, read on the host in a real shell."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from runbook.checks.preflight import manifests
+from runbook.cluster import etcd_pod
+from runbook.cluster.container_flags import Word, etcd_settings
+from runbook.cluster.static_pods import StaticPod, manifest
+from runbook.model.plan import ApiServer, Paths
+from runbook.model.sequels import ask_whole
+from runbook.model.step import Binding, Command, Result, Target
+from tests.support import healthy_cluster
+from tests.support.etcd_settings import into_config_file, into_variables
+from tests.support.healthy_cluster import NODES, PLAN
+
+KUBEADMS = healthy_cluster.manifest(NODES[0], "etcd")
+
+
+def read(root: Path, pod: dict[str, Any]) -> StaticPod:
+    """Read the pod as the checks do. Its certificates' directory is ``root``."""
+    (root / "manifests").mkdir(exist_ok=True)
+    next(v for v in pod["spec"]["volumes"] if v["name"] == "etcd-certs")["hostPath"]["path"] = str(root)
+    (root / "manifests/etcd.yaml").write_text(yaml.safe_dump(pod))
+    n = Target(PLAN, Binding(), replace(NODES[0], paths=Paths(manifests=str(root / "manifests"))))
+
+    def ask(asks: Mapping[str, Sequence[Command]]) -> dict[str, list[Result]]:
+        env = {"PATH": f"{root}:{os.environ['PATH']}"}
+        done = subprocess.run(asks["m1"][0].words(), env=env, capture_output=True, text=True, check=False)
+        return {"m1": [Result(done.returncode, done.stdout, done.stderr)]}
+
+    (name,) = found = manifests.files(ask_whole(ask, {"m1": [manifests.read_all(n)]})["m1"][0].out)
+    parsed = found[name].pod
+    assert parsed
+    return parsed
+
+
+def same_as_kubeadms(pod: StaticPod) -> bool:
+    return not list(etcd_pod.unknown(pod)) and all(pod.flag(f) == manifest(KUBEADMS).flag(f) for f in etcd_pod.NEEDED)
+
+
+def test_a_configuration_file_overrides_flags_and_variables(tmp_path: Path) -> None:
+    pod = yaml.safe_load(KUBEADMS)
+    text = into_config_file(pod)
+    pod["spec"]["containers"][0]["env"] = [{"name": "ETCD_NAME", "value": "ignored"}]
+    assert str(tmp_path / "etcd.conf.yml") in next(etcd_pod.unknown(read(tmp_path, pod)))
+    (tmp_path / "etcd.conf.yml").write_text(text)
+    assert same_as_kubeadms(read(tmp_path, pod))
+    (tmp_path / "etcd.conf.yml").write_text(f"{text}force-new-cluster: yes\n")
+    assert list(etcd_pod.destroys(read(tmp_path, pod)))
+
+
+def test_variables_with_references(tmp_path: Path) -> None:
+    pod = yaml.safe_load(KUBEADMS)
+    into_variables(pod, "10.0.1.10")
+    assert same_as_kubeadms(read(tmp_path, pod))
+
+
+def test_a_value_from_the_pods_fields_is_read_from_its_newest_container(tmp_path: Path) -> None:
+    pod = yaml.safe_load(KUBEADMS)
+    into_variables(pod, "10.0.1.10", {"fieldRef": {"fieldPath": "status.podIP"}})
+    crictl = tmp_path / "crictl"
+    crictl.write_text('#!/bin/sh\nif [ "$1" = ps ]; then echo new; echo old; else cat "$0.$4"; fi\n')
+    crictl.chmod(0o755)
+    assert list(etcd_pod.unknown(read(tmp_path, pod)))
+    process = {"env": ["OTHER_IP=10.9.9.9", "IP=10.0.1.10", "IP6=::1"]}
+    (tmp_path / "crictl.new").write_text(json.dumps({"info": {"runtimeSpec": {"process": process}}}, indent=2))
+    assert same_as_kubeadms(read(tmp_path, pod))
+
+
+@pytest.mark.parametrize(
+    ("text", "found"),
+    [
+        ("Name: a\nwal-dir:\nunknown: 1", {"name": "a"}),
+        ('{"name": "a", "force-new-cluster": false}', {"name": "a", "force-new-cluster": "false"}),
+        ("force-new-cluster: Off\nproxy: 'off'", {"force-new-cluster": "false", "proxy": "off"}),
+        ("cert-file: /ignored\npeer-transport-security: {cert-file: /p}", {"peer-cert-file": "/p"}),
+        ("client-transport-security: {allowed-hostname: [a, b]}", {"client-cert-allowed-hostname": "a,b"}),
+        ("- a list", None),
+        ("client-transport-security: 3", None),
+        ("name: [", None),
+    ],
+)
+def test_the_files_keys(text: str, found: dict[str, str] | None) -> None:
+    settings = etcd_settings([], {"ETCD_CONFIG_FILE": Word("/c")}, text)
+    assert {name: it.value for name, it in settings.found.items()} == {"config-file": "/c", **(found or {})}
+    assert bool(settings.faults) == (found is None)
+
+
+@pytest.mark.parametrize(
+    ("variable", "value", "starts"), [("ETCD_NAME", "a", 0), ("ETCD_NAME", "", 0), ("ETCD_name", "b", 1)]
+)
+def test_etcd_does_not_start_with_a_flag_and_its_variable(variable: str, value: str, starts: int) -> None:
+    assert bool(etcd_settings([Word("--name=a")], {variable: Word(value)}).faults) != starts
+
+
+@pytest.mark.parametrize(
+    ("bound", "socket", "own", "others"),
+    [
+        ("", "127.0.0.1:8443", ["*", "10.0.1.10", "[::1]"], []),
+        ("10.0.1.10", "10.0.1.10:8443", ["10.0.1.10", "*", "[::]"], ["10.0.1.100", "127.0.0.1"]),
+        ("fd00::1", "[fd00::1]:8443", ["[fd00::1]"], ["[fd00::10]"]),
+    ],
+)
+def test_which_sockets_are_the_api_servers(bound: str, socket: str, own: list[str], others: list[str]) -> None:
+    at = ApiServer(bound, 8443)
+    assert (at.socket, list(filter(at.collides, own + others))) == (socket, own)

@@ -1,0 +1,184 @@
+"""Which etcdctl and etcdutl a host uses. The scripts run in a real shell; ctr and crictl answer as the real ones do."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import socket
+import subprocess
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import pytest
+
+from runbook.cluster import clients, tools
+from runbook.model.plan import Paths, Tools
+from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.timeouts import timed_out
+from tests.support.healthy_cluster import NODES, PLAN, manifest
+
+COMMON = ("sh", "sed", "head", "tail", "grep", "cut", "tr", "env", "cat", "readlink", "timeout", "ss")
+COMMON += ("cp", "mv", "rm", "ln", "chmod", "sync", "mkdir", "rmdir")
+IMAGE = "registry.k8s.io/etcd:3.5.24-0"
+CTR = """shift 4
+case "$1 $2" in
+  "containers list") echo "CONTAINER IMAGE RUNTIME"; cat "$HOME/containers" ;;
+  "snapshots mounts") echo "mount -t overlay overlay / -o upperdir=$HOME/upper,lowerdir=$HOME/$4:$HOME/base" ;;
+  "images list") [ "$4" != 'name=="IMAGE"' ] || echo IMAGE ;;
+  "images mount") cp -a "$HOME/packed/." "$4" ;;
+  "images unmount") rm -rf "$4"/* ;;
+esac""".replace("IMAGE", IMAGE)
+
+
+@dataclass
+class Host:
+    root: Path
+
+    def program(self, path: str, text: str) -> None:
+        file = self.root / path
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(f"#!/bin/sh\n{text}\n")
+        file.chmod(0o755)
+
+    def etcd_tools(self, directory: str, version: str, names: tuple[str, ...] = tools.ETCD_TOOLS) -> None:
+        for name in names:
+            self.program(f"{directory}/{name}", f'echo "{name} version: {version}"; [ "$1" = version ] || echo "$*"')
+
+    def container(self, name: str, version: str, names: tuple[str, ...] = tools.ETCD_TOOLS, image: str = IMAGE) -> None:
+        """An exited container of containerd."""
+        self.program("bin/ctr", CTR)
+        self.etcd_tools(f"{name}/usr/local/bin", version, names)
+        with (self.root / "containers").open("a") as rows:
+            rows.write(f"{name}    {image}    io.containerd.runc.v2\n")
+
+    @property
+    def target(self) -> Target:
+        node = replace(NODES[0], paths=Paths(manifests=str(self.root), workspace=str(self.root)))
+        return Target(PLAN, Binding(run="run", gathers_tools=True), node)
+
+    def ask(self, command: Command) -> Result:
+        env = {"PATH": str(self.root / "bin"), "HOME": str(self.root)}
+        done = subprocess.run(command.words(), env=env, capture_output=True, text=True, timeout=60, check=False)
+        return Result(done.returncode, done.stdout, done.stderr)
+
+    def found(self) -> dict[str, tuple[str, str]]:
+        before = sorted(self.root.rglob("*"))
+        found = tools.found(self.ask(tools.where(self.target)))
+        assert sorted(self.root.rglob("*")) == before, "a question changes nothing"
+        return {name: (it.origin, it.version) for name, it in found.items()}
+
+    def gather(self) -> Result:
+        Path(tools.directory(self.target)).mkdir(parents=True, exist_ok=True)
+        return self.ask(tools.gather(self.target)[0])
+
+    def staged(self, name: str) -> str:
+        return self.ask(Command((tools.staged(self.target, name), "version"))).out.strip()
+
+
+@pytest.fixture
+def host(tmp_path: Path) -> Host:
+    (tmp_path / "bin").mkdir()
+    for name in COMMON:
+        (tmp_path / "bin" / name).symlink_to(shutil.which(name) or name)
+    (tmp_path / "etcd.yaml").write_text(manifest(NODES[0], "etcd"))
+    return Host(tmp_path)
+
+
+def both(origin: str, version: str) -> dict[str, tuple[str, str]]:
+    return dict.fromkeys(tools.ETCD_TOOLS, (origin, version))
+
+
+@pytest.mark.parametrize(
+    ("own", "used"),
+    [
+        ("", ("image", "3.5.24")),
+        ("3.5.16", ("host", "3.5.16")),
+        ("3.5.9", ("image", "3.5.24")),
+        ("3.4.30", ("image", "3.5.24")),
+        ("3.6.5", ("image", "3.5.24")),
+        ("3.50.1", ("image", "3.5.24")),
+    ],
+)
+def test_the_image_provides_what_is_missing_or_does_not_fit(host: Host, own: str, used: tuple[str, str]) -> None:
+    host.container("dead", "3.5.24")
+    if own:
+        host.etcd_tools("bin", own)
+    assert host.found() == both(*used)
+    assert host.gather().ok
+    shutil.rmtree(host.root / "dead")
+    assert host.gather().ok, "the containers are gone when a rollback gathers again"
+    assert [host.staged(name) for name in tools.ETCD_TOOLS] == [f"{n} version: {used[1]}" for n in tools.ETCD_TOOLS]
+
+
+def test_a_tool_that_does_not_fit_is_reported_if_there_is_no_other(host: Host) -> None:
+    assert host.found() == {}
+    assert "spec.tools.upload" in host.gather().err
+    host.etcd_tools("bin", "3.4.30")
+    assert host.found() == both("host", "3.4.30")
+
+
+@pytest.mark.parametrize(("version", "names"), [("3.5.24", ["etcdctl", "etcdutl"]), ("3.6.4", ["etcdctl"])])
+def test_only_etcdctl_3_5_stands_in_for_etcdutl(host: Host, version: str, names: list[str]) -> None:
+    host.container("dead", version, ("etcdctl",))
+    assert list(host.found()) == names
+
+
+def test_the_manifests_image_comes_before_an_older_one_and_a_containers_own_writes(host: Host) -> None:
+    host.container("older", "3.4.13", image="registry.k8s.io/etcd:3.4.13-0")
+    host.container("dead", "3.5.24")
+    host.etcd_tools("upper/usr/local/bin", "3.5.99")
+    assert host.found() == both("image", "3.5.24")
+
+
+def test_an_image_that_is_named_by_its_digest_comes_before_the_hosts_tools(host: Host) -> None:
+    (host.root / "etcd.yaml").write_text(manifest(NODES[0], "etcd").replace(":3.5.24-0", "@sha256:" + "0" * 64))
+    host.etcd_tools("bin", "3.5.24")
+    assert host.found() == both("host", "3.5.24")
+    host.container("dead", "3.6.5")
+    assert host.found() == both("image", "3.6.5")
+
+
+def test_an_image_without_a_container_is_mounted_only_by_a_run(host: Host) -> None:
+    host.program("bin/ctr", CTR)
+    host.etcd_tools("packed/usr/local/bin", "3.5.24")
+    assert host.found() == both("unopened", "")
+    assert host.gather().ok
+    assert sorted(os.listdir(tools.directory(host.target))) == ["etcdctl", "etcdutl"]
+    assert host.staged("etcdutl") == "etcdutl version: 3.5.24"
+
+
+def test_the_layers_of_an_exited_container_of_crio(host: Host) -> None:
+    host.program("bin/crictl", 'case "$1 $2" in "ps -a") echo abc ;; inspect*) echo "$HOME/overlay/own/merged" ;; esac')
+    host.etcd_tools("overlay/l/LOW/usr/local/bin", "3.5.24")
+    (host.root / "overlay/own").mkdir()
+    (host.root / "overlay/own/lower").write_text("l/TOP:l/LOW")
+    assert host.found() == both("image", "3.5.24")
+
+
+def test_only_what_is_not_uploaded_is_gathered(host: Host) -> None:
+    n = host.target
+    n = replace(n, plan=replace(PLAN, tools=Tools(upload=host.root)), bound=replace(n.bound, crictl_sha256="ab"))
+    assert tools.of_hosts(n.plan, n.bound) == tools.ETCD_TOOLS
+    assert tools.of_hosts(n.plan, replace(n.bound, etcdutl_sha256="cd")) == ("etcdctl",)
+    host.program("run/tools/crictl", "echo uploaded")
+    assert host.ask(tools.with_crictl(n, Command(("crictl",)))).out == "uploaded\n"
+
+
+def test_a_run_of_the_last_release_keeps_using_the_hosts_tools(host: Host) -> None:
+    old = replace(host.target, bound=tools.as_journalled(Binding(run="run"), {"etcdctl_sha256": ""}))
+    assert (tools.staged(old, "etcdutl"), tools.gather(old)) == ("etcdutl", [])
+
+
+def test_nothing_waits_for_a_member_that_does_not_listen(host: Host) -> None:
+    host.program("bin/kubectl", 'echo "$*"')
+    late = 'echo "$*"; echo "context deadline exceeded" >&2; exit 1'
+    host.program("bin/etcdctl", f'[ "$1" != version ] || {{ echo "etcdctl version: 3.5.24"; exit; }}; {late}')
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        node = replace(host.target.node, client_urls=(f"https://127.0.0.1:{server.getsockname()[1]}",))
+        n = Target(replace(PLAN, nodes=(node,)), Binding(), node)
+        questions = (clients.etcdctl(n, "member", "list", early=True), clients.kubectl(n, "get", early=True))
+        etcd, api = map(host.ask, questions)
+        assert (etcd.out.split()[-1], timed_out(etcd), api.out.split()[-1]) == ("list", True, "get")
+    etcd, api = map(host.ask, questions)
+    assert (etcd.out.split()[-1], etcd.code, timed_out(etcd)) == ("--command-timeout=500ms", 1, False)
+    assert api.out.split()[-1] == "--request-timeout=1s"
