@@ -72,7 +72,12 @@ class Follower:
 
     def look(self) -> None:
         """Learn from the store where to continue. Raises StoreTrouble."""
-        found = chains.newest(self._backup, self._store, self._key)
+        try:
+            found = chains.newest(self._backup, self._store, self._key)
+        except StoreTrouble as error:
+            if error.reason != "archived":
+                raise
+            found = None  # an archived log cannot be continued, and must not prevent a new one
         if found:
             if not self.chain or found.head.last < self.chain.head.last:
                 self.tail, self.current = None, found.head.at

@@ -19,6 +19,8 @@ from runbook.cluster.identity import Identity
 from runbook.restore.recovered_snapshot import pinned
 from runbook.restore.snapshot_supply import at_hand, located
 from runbook.snapshots.followed import segment
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.files import Files
 from runbook.snapshots.upload import rfc3339
 from tests.support import wal
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID, namespace_json
@@ -83,6 +85,21 @@ def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: S
     assert site.build("until=before-delete:configmap/shop/a")["revision"] == deleted - 1
     assert failure(lambda: site.build("until=1")) == (3, "moment-outside-window")
     assert failure(lambda: site.build(f"until={last + 1}")) == (3, "moment-outside-window")
+
+
+def test_an_archived_log_is_replaced_by_a_new_one(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    site.follow()
+    archived, read = [file.name for file in site.files(".log")], Files.read
+
+    def refusing(store: Files, name: str) -> Iterator[bytes]:
+        if name in archived:
+            raise StoreTrouble("archived", "", "archived")
+        return read(store, name)
+
+    monkeypatch.setattr(Files, "read", refusing)
+    last = site.members[0].put("later")
+    site.follow()
+    assert (site.build()["revision"], len(site.files(".age"))) == (last, 2)
 
 
 def test_no_bad_segment_is_restored(site: Site) -> None:
