@@ -9,7 +9,7 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 # Without compiled files, each process that a test starts compiles the whole program.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test lint test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
+.PHONY: help demo test test-more test-long lint shellcheck test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
 	test-lab-3.7 etcd-3.7 kubernetes-types \
 	coverage mutation sweep damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
@@ -19,20 +19,33 @@ help: ## list the targets
 demo: setup ## an accident and its repair on a lab; without root, the commands that need no cluster
 	@$(BIN)/python -m tests.demo
 
-test: setup tools ## what CI runs: lint, and all tests but the longest
-	if command -v go > /dev/null; then $(BIN)/python -m runbook.lab.etcdbuild 3.6; fi & etcd=$$!; \
-	$(BIN)/python -m tests.stores.building s3 && \
-	wait $$etcd
-	sh tests/all.sh $(BIN)
+test: setup ## lint, types, the fast tests and the main stories on the lab (under 10 minutes)
+	@sh tests/packages.sh ssh:openssh-client
+	@if [ "$$(uname)" = Linux ] && command -v apt-get > /dev/null; then $(MAKE) --no-print-directory tools; fi
+	@sh tests/run.sh test
+
+test-more: setup tools ## the rest of CI: slow tests, S3, more labs, a real cluster (needs root and micromamba; 30 minutes)
+	@sh tests/packages.sh $(PACKAGES)
+	$(BIN)/python -m tests.stores.building s3
+	@$(MAKE) --no-print-directory etcd-3.7 kube-apiserver
+	@sh tests/run.sh test-more
+
+test-long: setup tools stores etcd-3.6 etcd-3.7 kube-apiserver ## every test that CI leaves out (hours)
+	@sh tests/packages.sh $(PACKAGES) chromium:chromium chromedriver:chromium-driver \
+		zsh:zsh fish:fish ksh:ksh tcsh:tcsh csh:csh
+	@sh tests/run.sh test-long
+
+PACKAGES = ssh:openssh-client busybox:busybox shellcheck:shellcheck systemd-analyze:systemd git:git
 
 lint: setup ## formatting, types, and the layers between packages
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
-	if command -v shellcheck > /dev/null; then shellcheck .ci/run $$(find runbook tests -name '*.sh'); \
-	else echo "shellcheck is missing: the shell scripts were not checked"; fi
 	$(BIN)/mypy
 	$(BIN)/pytest -q -m "" tests/unit/test_layout.py
 	$(BIN)/lint-imports --no-cache > $(VENV)/imports.txt || { cat $(VENV)/imports.txt; exit 1; }
+
+shellcheck: ## check the shell scripts
+	shellcheck .ci/run $$(find runbook tests -name '*.sh')
 
 test-unit: setup ## the fast unit tests (under a minute); the same as pytest -n auto
 	$(BIN)/pytest -q -n auto
@@ -47,7 +60,7 @@ test-scrambled: setup tools ## the tests of make test, with every message of the
 test-stores: setup stores ## tests on real object stores
 	$(BIN)/pytest -q -n 3 -m stores tests/stores
 
-test-lab: setup tools ## all tests on the lab, also the long ones that make test leaves out (40 minutes)
+test-lab: setup tools ## all tests of tests/lab (an hour)
 	$(BIN)/pytest -q -n 3 --dist loadfile -m "lab and not sweep" tests/lab
 
 test-lab-3.6: setup tools etcd-3.6 ## the same with etcd 3.6

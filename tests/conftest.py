@@ -13,6 +13,7 @@ from hypothesis import settings
 from tests.examples import PROFILE, examples
 from tests.scrambled import FLAG
 
+pytest_plugins = ["tests.targets"]
 pytest.register_assert_rewrite("tests.support.golden")
 from tests.support.golden import golden  # noqa: E402 - after the line above, so that differences are shown
 

@@ -157,7 +157,8 @@ def _copies(whole: Case, chance: random.Random) -> Iterator[Case]:
         log = chance.choice((moments[max(0, first - 1)], during[0], during[-1], during[-1]))
         detail = f"{during[0].path.name}, later from pages {borders}, log of {log.path.name}"
         files = partial(_copied, during, borders, log)
-        yield Case(whole.corpus, "copied while running", detail, during[0], files)
+        victim = replace(during[0], revision=max(during[0].revision, log.revision))
+        yield Case(whole.corpus, "copied while running", detail, victim, files)
 
 
 def _copied(moments: Sequence[Disk], borders: Sequence[int], log: Disk) -> Files:

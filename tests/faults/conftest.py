@@ -5,7 +5,6 @@ A row's docstring has two parts, ``what is broken | where``; its outcome is what
 
 from __future__ import annotations
 
-import hashlib
 import json
 import os
 import time
@@ -24,45 +23,18 @@ Fresh = Callable[..., Row]
 """Boots a lab of a row's own."""
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """All of them are rows on a lab; CI runs a sample."""
-    rows = [item for item in items if "tests/faults" in str(item.path)]
-    for item in rows:
-        item.add_marker(pytest.mark.lab)
-        if not item.get_closest_marker("sample"):
-            item.add_marker(pytest.mark.fault)
+    """All of them are rows on a lab."""
+    for item in items:
+        if item.path.is_relative_to(Path(__file__).parent):
+            item.add_marker(pytest.mark.lab)
+            item.add_marker(pytest.mark.timeout(600))
 
 
-def pytest_runtestloop(session: pytest.Session) -> bool | None:
-    """Of several sessions side by side (``table.py``), whoever is free takes the next row that nobody has taken.
-
-    One row is taken ahead, for pytest wants to know what follows: it takes down what that does not need.
-    """
-    claims = os.environ.get("RUNBOOK_FAULTS_CLAIMS")
-    if not claims or session.config.option.collectonly or session.testsfailed:
-        return None
-    mine = (item for item in session.items if _taken(Path(claims), item))
-    item = next(mine, None)
-    while item:
-        following = next(mine, None)
-        item.config.hook.pytest_runtest_protocol(item=item, nextitem=following)
-        if session.shouldstop:
-            raise session.Interrupted(session.shouldstop)
-        item = following
-    return True
-
-
-def _taken(claims: Path, item: pytest.Item) -> bool:
-    try:
-        (claims / hashlib.sha256(item.nodeid.encode()).hexdigest()).touch(exist_ok=False)
-    except FileExistsError:
-        return False
-    return True
-
-
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def faulty_lab() -> Iterator[Lab]:
-    """Three nodes for all rows of this session."""
+    """Three nodes for the rows of one file."""
     lab = Lab.up(NAME, nodes=3)
     try:
         yield lab

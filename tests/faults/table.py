@@ -1,8 +1,7 @@
 """Runs the rows of the faults, and prints them as a table: what was broken, where, how it ended, how long it took.
 
 ``python -m tests.faults.table`` runs all of them; ``--sample`` those that CI runs; ``--write`` puts the table into
-``docs/dev/testing.md``, between its two markers; ``--results DIRECTORY`` leaves pytest's result files there. More
-words are pytest's.
+``docs/dev/testing.md``, between its two markers. More words are pytest's.
 """
 
 from __future__ import annotations
@@ -10,7 +9,6 @@ from __future__ import annotations
 import argparse
 import json
 import os
-import signal
 import subprocess
 import sys
 import tempfile
@@ -28,33 +26,11 @@ beside; alone they carry one more."""
 COLUMNS = ("row", "where", "outcome", "seconds")
 
 
-def run(sample: bool, count: int, table: Path, results: Path, more: list[str]) -> int:
-    """Run them, in so many sessions side by side, each on a lab of its own; the worst exit code of pytest."""
-    chosen = ["-m", "sample" if sample else "lab"]
-    argv = [sys.executable, "-m", "pytest", "-q", "--timeout", "600", *chosen, *more, "tests/faults"]
-    sessions = []
-    claims = table.with_name("claims")
-    claims.mkdir()
-    for number in range(count):
-        env = {**os.environ, "RUNBOOK_FAULTS_TABLE": str(table), "RUNBOOK_FAULTS_CLAIMS": str(claims)}
-        output = table.with_name(f"session-{number}.txt").open("w+")
-        # in a directory of its own: pytest tidies up the usual one, and trips over another session that does so too
-        mine = ["--basetemp", str(table.with_name(f"tmp-{number}"))]
-        own = [*argv, *mine, "--junitxml", str(results / f"rows-{number}.xml")]
-        sessions.append((subprocess.Popen(own, cwd=ROOT, env=env, stdout=output, stderr=subprocess.STDOUT), output))
-    try:
-        codes = [process.wait() for process, _ in sessions]
-    except BaseException:
-        for process, _ in sessions:
-            process.send_signal(signal.SIGINT)  # so that each takes its lab away
-        for process, _ in sessions:
-            process.wait()
-        raise
-    for _, output in sessions:
-        output.seek(0)
-        print(output.read(), flush=True)
-        output.close()
-    return max(codes)
+def run(sample: bool, count: int, table: Path, more: list[str]) -> int:
+    """Run them on so many labs side by side. Return the exit code of pytest."""
+    argv = [sys.executable, "-m", "pytest", "-q", "-n", str(count), "-m", "sample" if sample else "lab", *more]
+    env = {**os.environ, "RUNBOOK_FAULTS_TABLE": str(table)}
+    return subprocess.run([*argv, "tests/faults"], cwd=ROOT, env=env, check=False).returncode
 
 
 def lines(table: Path) -> list[dict[str, str]]:
@@ -98,18 +74,16 @@ def into_page(rows: list[dict[str, str]]) -> None:
 
 def main() -> None:
     """Run, print; the exit code is pytest's."""
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     parser = argparse.ArgumentParser()
     parser.add_argument("--sample", action="store_true")
     parser.add_argument("--write", action="store_true")
     parser.add_argument("--sessions", type=int, default=SESSIONS)
-    parser.add_argument("--results", type=Path)
     asked, more = parser.parse_known_args()
     with tempfile.TemporaryDirectory() as scratch:
         table = Path(scratch) / "table.jsonl"
         table.touch()
         began = time.monotonic()
-        code = run(asked.sample, asked.sessions, table, asked.results or Path(scratch), more)
+        code = run(asked.sample, asked.sessions, table, more)
         rows = lines(table)
     shown = Table(*COLUMNS)
     for row in rows:

@@ -14,7 +14,6 @@ from runbook.lab import Lab
 from runbook.lab.guest import wire
 from runbook.lab.layout import Host
 from tests.lab.kit import Desk
-from tests.lab.sampled import FIRST, LONG
 from tests.patience import patient
 
 NAME = f"test-{os.getpid()}"
@@ -91,17 +90,3 @@ def fresh_lab() -> Iterator[Callable[..., Lab]]:
     yield up
     for index in range(len(made) + 1):
         Lab(f"{NAME}-{index + 1}").down()
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark the tests of ``sampled.LONG`` and lab tests of etcd 3.7; a name there that no test has is an error."""
-    items.sort(key=lambda item: not (item.path.stem in FIRST and item.path.parent.name == "lab"))
-    names: dict[str, set[str]] = {}
-    for item in items:
-        names.setdefault(item.path.stem, set()).add(item.name)
-        if item.name in LONG.get(item.path.stem, ()) or ("[3.7" in item.name and item.get_closest_marker("lab")):
-            item.add_marker(pytest.mark.long)
-    if len(names) > len(LONG):  # the whole suite was collected, and not a test or two by name
-        gone = [f"{file}: {name}" for file, long in LONG.items() for name in long if name not in names.get(file, ())]
-        if gone:
-            raise pytest.UsageError(f"tests/lab/sampled.py names tests that do not exist: {'; '.join(gone)}")

@@ -14,7 +14,6 @@ from tests.real.building import program
 from tests.real.releases import DEFAULT
 
 TABLE = yaml.safe_load(Path(__file__).with_name("clusters.yaml").read_text())
-SAMPLE = "manifest-moved-away"
 KUBEADM = program(DEFAULT, "kubeadm")
 
 
@@ -25,9 +24,7 @@ def install_kubeadm(desk: Responder) -> None:
         desk.lab.exec(node.name, ["install", "/dev/stdin", "/usr/local/bin/kubeadm"], KUBEADM.read_bytes(), check=True)
 
 
-@pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=[pytest.mark.sample] * (name == SAMPLE)) for name in TABLE["clusters"]]
-)
+@pytest.mark.parametrize("name", TABLE["clusters"])
 def test_the_answer_is_right_and_its_commands_work(name: str, up: Up) -> None:
     row = TABLE["clusters"][name]
     assert row["source"] in TABLE["sources"]

@@ -24,6 +24,7 @@ from tests.unit.view.test_report_page import SOME, told
 CHROMIUM, DRIVER = shutil.which("chromium") or "", shutil.which("chromedriver") or ""
 pytestmark = [
     pytest.mark.slow,
+    pytest.mark.long,
     pytest.mark.skipif(not (CHROMIUM and DRIVER), reason="needs Debian's packages chromium and chromium-driver"),
 ]
 STILL_DOWN = re.compile(r"\D+ 14:03[\d:.]* UTC")

@@ -20,6 +20,7 @@ from runbook.snapshots.recovery.disks import CopiedDisk
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.wal import records
 from tests.support.members import Member, cluster, disks_of, noted, recover
+from tests.support.series import EVERY
 from tests.support.wal import proto, put
 
 pytestmark = pytest.mark.slow
@@ -308,7 +309,7 @@ def test_a_member_that_goes_on_after_its_log_was_read_is_not_damaged(same_value:
             assert disk.verify().state == "verified"
 
 
-@pytest.mark.parametrize("series", ["3.5", "3.6", "3.7"])
+@pytest.mark.parametrize("series", EVERY)
 def test_a_restored_member_that_has_no_write_yet_is_not_refused(series: str) -> None:
     with cluster(1, series) as (member,):
         member.put("/early")

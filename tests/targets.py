@@ -1,0 +1,165 @@
+"""Which Make target runs a test. ``pytest --target NAME tests`` runs those of one target.
+
+Every test has exactly one. A fast test belongs to `make test`, a slow one to `make test-more`. A lab is expensive, so a
+test on a lab belongs to `make test-long` unless it is named here. So does a test with the marker ``long`` or ``sweep``.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Generator, Mapping
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+import pytest
+
+TEST, MORE, LONG, REAL = "test", "test-more", "test-long", "real"
+ALL = "*"
+Named = Mapping[str, tuple[str, ...]]
+"""By file, how the names of tests begin after ``test_``. A parameter in brackets is part of the name."""
+
+FIRST: Named = {
+    "unit/engine/test_sweep": (
+        "the_engine_may_be_killed_at_every_moment[one",
+        "hosts_may_lose_power_or_fall_silent[one",
+    ),
+    "lab/test_restore": ("a_whole_run_and_its_finish", "killed_while_rolling_back[SwapData"),
+    "lab/test_recovery": ("a_deleted_namespace_comes_back",),
+    "faults/triage/test_clusters": ("the_answer_is_right_and_its_commands_work[first-node-back-empty",),
+}
+"""`make test` also has a sample of the crash sweep, and the main stories on the lab."""
+
+SECOND: Named = {
+    "lab/test_every_command": (ALL,),
+    "lab/test_checks_lab": ("all_are_silent", "one_fault_a_host", "a_living_member", "what_would_be_lost", "encrypted"),
+    "lab/test_checks_lab_around": ("a_dead_cluster_refuses", "hosts_without_etcdctl", "objects_that_the_snapshot"),
+    "lab/test_diagnose": ("half_dead",),
+    "lab/test_drill": ("the_api_reads_all",),
+    "lab/test_drill_sockets": (ALL,),
+    "lab/test_hosts_act": ("a_lost_connection", "a_host_that_crashes", "a_new_engine", "secrets_reach", "actions_run"),
+    "lab/test_hosts_connect": ("an_unknown_host", "a_changed_key", "sudo_", "a_refused_login", "through_a_jump"),
+    "lab/test_hosts_upload": ("small_ones", "a_mismatch", "a_full_disk"),
+    "lab/test_init": ("what_it_writes", "a_dead_lab"),
+    "lab/test_loss": ("a_write_in_the_last_moment",),
+    "lab/test_new_directory": ("restore_and_finish",),
+    "lab/test_procedure": (ALL,),
+    "lab/test_procedure_hosts": ("data_never_moves", "a_wal_directory", "the_leader_stops_last"),
+    "lab/test_proof": (ALL,),
+    "lab/test_refusals": ("a_damaged_snapshot_on_a_host", "another_run_holds", "a_terminal_is_asked", "nobody_to"),
+    "lab/test_restore": ("as_a_user_with_sudo", "a_host_that_restarts"),
+    "lab/test_restore_from_store": ("the_latest_one",),
+    "lab/test_schedule_alerts": (ALL,),
+    "lab/test_snapshot_save": ("it_is_taken", "a_host_that_is_away", "without_a_quorum", "a_restore_that_is_under"),
+    "lab/test_snapshot_schedule": ("by_hand_from_etcd",),
+    "lab/test_snapshot_stores": ("saved_listed_and_restored[s3",),
+    "lab/test_source": (ALL,),
+    "lab/test_tutorial": (ALL,),
+    "lab/test_wal_etcd": ("every_acknowledged_write_is_in_the_snapshot_and_the_revision_is_exact[3.5",),
+    "unit/snapshots/test_etcd_files": (ALL,),
+}
+"""The lab tests of `make test-more`, beside the rows of the faults that have the marker ``sample``."""
+
+SKIPS = ("no file system can be mounted here", "no immutable files on this file system", "something traces already")
+"""As root on Linux, a target fails a test that is skipped for another reason: the target installs what it needs."""
+
+_HOME = Path(__file__).parent
+
+
+def can_boot_labs() -> bool:
+    return sys.platform == "linux" and os.geteuid() == 0
+
+
+def target_of(item: pytest.Item) -> str:
+    marks = {mark.name for mark in item.iter_markers()}
+    if "real" in marks:
+        return REAL
+    if _names(FIRST, item):
+        return TEST
+    if _names(SECOND, item) or "sample" in marks:
+        return MORE
+    parameters = getattr(getattr(item, "callspec", None), "params", {}).values()
+    # CI builds only the newest series of etcd, and has the oldest from Debian.
+    if marks & {"lab", "long", "sweep"} or any(isinstance(one, str) and one == "3.6" for one in parameters):
+        return LONG
+    return MORE if marks & {"slow", "stores"} else TEST
+
+
+def _file(item: pytest.Item) -> str:
+    return item.path.relative_to(_HOME).with_suffix("").as_posix() if item.path.is_relative_to(_HOME) else ""
+
+
+def _begins(item: pytest.Item, start: str) -> bool:
+    return fnmatchcase(item.name, "test_" + start.replace("[", "[[]") + "*")
+
+
+def _names(table: Named, item: pytest.Item) -> bool:
+    return any(_begins(item, start) for start in table.get(_file(item), ()))
+
+
+def _unknown_names(items: list[pytest.Item]) -> list[str]:
+    by_file: dict[str, list[pytest.Item]] = {}
+    for item in items:
+        by_file.setdefault(_file(item), []).append(item)
+    named = [(file, start) for table in (FIRST, SECOND) for file, starts in table.items() for start in starts]
+    return [f"{file}: {start}" for file, start in named if not any(_begins(i, start) for i in by_file.get(file, ()))]
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--target", choices=(TEST, MORE, LONG), help="only the tests of this Make target")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Generator[None, None, None]:
+    """Choose by target after the other plugins have added their markers."""
+    collected, target = list(items), config.getoption("target")
+    yield
+    if not target:
+        return
+    if [Path(arg).resolve() for arg in config.args] == [_HOME] and (gone := _unknown_names(collected)):
+        raise pytest.UsageError(f"tests/targets.py names tests that do not exist: {'; '.join(gone)}")
+    config.hook.pytest_deselected(items=[item for item in items if target_of(item) != target])
+    items[:] = [item for item in items if target_of(item) == target]
+    for item in items:
+        if item.get_closest_marker("lab") and not can_boot_labs():
+            item.add_marker(pytest.mark.skip(reason="the lab needs root on Linux"))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    return _without_skip((yield), item.config)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(
+    collector: pytest.Collector,
+) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
+    return _without_skip((yield), collector.config)
+
+
+def _without_skip(report, config: pytest.Config):
+    if report.skipped and config.getoption("target") and can_boot_labs():
+        reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
+        if not any(allowed in reason for allowed in SKIPS):
+            report.outcome, report.longrepr = "failed", f"{reason}, and tests/targets.py does not allow this skip"
+    return report
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("target") and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(_AtOnce(config))
+
+
+class _AtOnce:
+    """A target runs for many minutes, so a failure is named when it happens."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        self.config = config
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.failed and (terminal := self.config.pluginmanager.get_plugin("terminalreporter")):
+            causes = [line[:200] for line in report.longreprtext.splitlines() if line.startswith("E ")]
+            terminal.write_line(
+                "\n".join([f"\nFAILED {report.nodeid}", *(causes[:12] or [report.longreprtext[-300:]])])
+            )
+            terminal.flush()
