@@ -155,12 +155,13 @@ def _is_in_account(disk: Disk, account: Mapping[str, Any] | None) -> bool:
 
 def _is_unchanged(disk: Disk, account: Mapping[str, Any]) -> bool:
     """Return True if the snapshot has all of this log. Then nothing needs to be copied."""
-    return not _is_cut(account) and disk.entries.last == account.get("last_index")
+    cut = any(note["id"] in ("window", "uncertain") for note in account["notes"])
+    return not cut and disk.entries.last == account.get("last_index")
 
 
 def _is_cut(account: Mapping[str, Any]) -> bool:
     """Return True if the snapshot may end before its log does."""
-    return any(note["id"] in ("window", "uncertain") for note in account["notes"])
+    return any(note["id"] == "window" or note["data"].get("kept") is False for note in account["notes"])
 
 
 def _continues(own: _Keys, restored: _Keys) -> bool:

@@ -147,5 +147,8 @@ def test_the_writes_in_restored_data_that_was_set_aside_are_not_called_lost() ->
             shutil.move(member.data, f"{member.data}.bak")
         plain, aside = (count(members, built, account, set_aside=aside).why for aside in (False, True))
         assert ("m2, m3" in plain, "m2, m3" in aside) == (True, False)
+        for kept, why in ((True, aside), (False, plain)):
+            notes = [*account["notes"], {"id": "uncertain", "data": {"kept": kept}}]
+            assert count(members, built, account | {"notes": notes}, set_aside=True).why == why
         shutil.rmtree(members[0].data)
         golden(aside, count(members, built, account, set_aside=True).why)
