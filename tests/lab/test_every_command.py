@@ -78,7 +78,7 @@ def the_lab(desk):
 
 def the_backups(desk):
     desk.store.mkdir()
-    plan = desk.write_backup(encrypt={}, schedule={"image": "registry.example/runbook:1"})
+    plan = desk.write_backup(schedule={"image": "registry.example/runbook:1"})
     desk.runbook("snapshot", "verify", desk.snapshot)
     desk.runbook("snapshot", "push", desk.snapshot, plan)
     desk.runbook("snapshot", "save", plan)
@@ -149,8 +149,9 @@ def the_restore(desk):
     assert not any(run in line for line in desk.tree())
 
 
-def test_one_story_has_them_all(tmp_path):
+def test_one_story_has_them_all(tmp_path, monkeypatch):
     desk = Typist(Lab(f"{NAME}-all"), tmp_path)
+    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(desk.identity))
     try:
         the_lab(desk)
         the_backups(desk)
