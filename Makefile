@@ -21,7 +21,7 @@ demo: setup ## an accident and its repair on a lab; without root, the commands t
 
 test: setup ## lint, types, the fast tests and the main stories on the lab (under 10 minutes)
 	@sh tests/packages.sh ssh:openssh-client
-	@if [ "$$(uname)" = Linux ] && command -v apt-get > /dev/null; then $(MAKE) --no-print-directory tools; fi
+	@if [ "$$(uname) $$(id -u)" = "Linux 0" ]; then $(MAKE) --no-print-directory tools; fi
 	@sh tests/run.sh test
 
 test-more: setup tools ## the rest of CI: slow tests, S3, more labs, a real cluster (needs root and micromamba; 30 minutes)
@@ -33,6 +33,7 @@ test-more: setup tools ## the rest of CI: slow tests, S3, more labs, a real clus
 test-long: setup tools stores etcd-3.6 etcd-3.7 kube-apiserver ## every test that CI leaves out (hours)
 	@sh tests/packages.sh $(PACKAGES) chromium:chromium chromedriver:chromium-driver \
 		zsh:zsh fish:fish ksh:ksh tcsh:tcsh csh:csh
+	$(BIN)/python -m tests.real build
 	@sh tests/run.sh test-long
 
 PACKAGES = ssh:openssh-client busybox:busybox shellcheck:shellcheck systemd-analyze:systemd git:git

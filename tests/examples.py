@@ -1,6 +1,6 @@
 """How many examples the property tests try. ``RUNBOOK_EXAMPLES`` chooses the profile.
 
-``dev``, the default, tries a few, for quick answers. ``ci`` tries more, and always the same ones, so that ``make test``
+``dev``, the default, tries a few, for quick answers. ``ci`` tries more, and always the same ones, so that CI
 has the same result for the same commit. ``all`` tries all of them, drawn anew: ``make sweep`` looks for new cases.
 """
 

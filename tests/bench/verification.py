@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import argparse
 import os
 import statistics
 import subprocess
@@ -15,11 +16,11 @@ from tests.lab.kit import Desk
 
 RELEASED = "9968abf"
 ROOT = Path(__file__).parents[2]
-ROUNDS = 3
 MEASURE = """
 import resource, subprocess, sys, time
 began = time.monotonic()
-subprocess.run([sys.executable, "-m", "runbook", *sys.argv[1:]], stdout=subprocess.DEVNULL, check=True)
+done = subprocess.run([sys.executable, "-m", "runbook", *sys.argv[1:]], capture_output=True, text=True)
+assert "as found at member" in " ".join(done.stdout.split()), "no snapshot was built: " + done.stdout + done.stderr
 print(time.monotonic() - began, resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss * 1.024e-3)
 """
 """In a small process, because a child inherits its parent's peak memory. The working directory selects the program."""
@@ -34,29 +35,43 @@ def released(home):
     return home
 
 
-def compare(desk, programs):
-    desk.lab.in_operator(lambda: fill(desk.lab, 122_000, 100))
-    desk.lab.in_operator(lambda: fill(desk.lab, 5000, 1))
-    plan = desk.write_plan(snapshot={"from": "member://freshest?force=true"})
+def kill_etcd(lab):
+    for host in lab.nodes:
+        lab.exec(host.name, ["sh", "-c", "systemctl stop kubelet && kill -KILL $(pidof etcd)"], check=True)
+
+
+def compare(plan, programs, rounds):
     found = {name: [] for name in programs}
-    for _ in range(ROUNDS):
+    for _ in range(rounds):
         for name, directory in programs.items():
             argv = [sys.executable, "-c", MEASURE, "preview", "--check", plan]
             said = subprocess.check_output(argv, cwd=directory, text=True)
             found[name].append([float(word) for word in said.split()])
     medians = {name: [statistics.median(column) for column in zip(*rows, strict=True)] for name, rows in found.items()}
     for name, (seconds, megabytes) in medians.items():
-        print(f"{name}: {seconds:.1f} s, {megabytes:.0f} MB")
+        print(f"  {name}: {seconds:.1f} s, {megabytes:.0f} MB")
     (old_time, old_memory), (time, memory) = medians.values()
-    print(f"time {time / old_time:.2f}, memory {memory / old_memory:.2f}")
+    print(f"  time {time / old_time:.2f}, memory {memory / old_memory:.2f}", flush=True)
 
 
 def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--running", action="store_true", help="first measure with running members and force=true")
+    options = parser.parse_args()
     with tempfile.TemporaryDirectory() as home:
         programs = {RELEASED: released(Path(home, "released")), "this checkout": ROOT}
         lab = Lab.up(f"bench-{os.getpid()}", nodes=3)
         try:
-            compare(Desk(lab, Path(home)), programs)
+            desk = Desk(lab, Path(home))
+            lab.in_operator(lambda: fill(lab, 122_000, 100))
+            lab.in_operator(lambda: fill(lab, 5000, 1))
+            if options.running:
+                print("running members")
+                compare(desk.write_plan(snapshot={"from": "member://freshest?force=true"}), programs, options.rounds)
+            kill_etcd(lab)
+            print("dead members")
+            compare(desk.write_plan(snapshot={"from": "member://freshest"}), programs, options.rounds)
         finally:
             lab.down()
 

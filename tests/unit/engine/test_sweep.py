@@ -1,6 +1,6 @@
 """The crash sweep: something goes wrong at every moment, and one resume, or one rollback, must make it well again.
 
-``make test`` plays a sample: every eleventh moment at which the engine is killed, resumed and rolled back, on three
+CI plays a sample: every eleventh moment at which the engine is killed, resumed and rolled back, on three
 nodes, and a wider stride of the rest: a separate WAL directory, one node, power cuts in three kinds, a host that falls
 silent, two accidents in a row. ``make sweep`` (marker ``sweep``) plays every moment of every kind, also with
 hosts at uneven paces, and 4,000 pairs of accidents.

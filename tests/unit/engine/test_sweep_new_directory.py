@@ -1,4 +1,4 @@
-"""The crash sweep with ``strategy: new-directory``. ``make test`` plays a sample, ``make sweep`` every moment."""
+"""The crash sweep with ``strategy: new-directory``. CI plays a sample, ``make sweep`` every moment."""
 
 from __future__ import annotations
 
