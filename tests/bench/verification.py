@@ -13,6 +13,7 @@ from pathlib import Path
 from runbook.lab import Lab
 from tests.bench.recovery import fill
 from tests.lab.kit import Desk
+from tests.lab.test_recovery import kill_etcd
 
 RELEASED = "9968abf"
 ROOT = Path(__file__).parents[2]
@@ -33,11 +34,6 @@ def released(home):
     (home / "schemas").rename(home / "runbook/schemas")
     subprocess.run([sys.executable, "-m", "compileall", "-q", home], check=True)
     return home
-
-
-def kill_etcd(lab):
-    for host in lab.nodes:
-        lab.exec(host.name, ["sh", "-c", "systemctl stop kubelet && kill -KILL $(pidof etcd)"], check=True)
 
 
 def compare(plan, programs, rounds):
@@ -69,7 +65,8 @@ def main():
             if options.running:
                 print("running members")
                 compare(desk.write_plan(snapshot={"from": "member://freshest?force=true"}), programs, options.rounds)
-            kill_etcd(lab)
+            for host in lab.nodes:
+                kill_etcd(lab, host.name)
             print("dead members")
             compare(desk.write_plan(snapshot={"from": "member://freshest"}), programs, options.rounds)
         finally:
