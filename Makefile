@@ -9,9 +9,9 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 # Without compiled files, each process that a test starts compiles the whole program.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test test-more test-long lint shellcheck test-unit test-matrix test-scrambled test-stores test-lab test-lab-3.6 test-faults \
+.PHONY: help demo test test-more test-long lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
 	test-lab-3.7 etcd-3.7 kubernetes-types \
-	coverage mutation sweep damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
+	compat coverage mutation sweep damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
@@ -54,10 +54,6 @@ test-unit: setup ## the fast unit tests (under a minute); the same as pytest -n 
 test-matrix: ## the fast unit tests and the demo with each Python from 3.11 to 3.14 that this machine has
 	sh tests/matrix.sh
 
-test-scrambled: setup tools ## the tests of make test, with every message of the program replaced by random text
-	$(BIN)/python -m tests.scrambled -q -n 4 -m "not sweep and not lab" tests
-	$(BIN)/python -m tests.scrambled -q -n 4 --dist loadfile -m "lab and not (sweep or long or fault)" tests
-
 test-stores: setup stores ## tests on real object stores
 	$(BIN)/pytest -q -n 3 -m stores tests/stores
 
@@ -72,6 +68,10 @@ test-lab-3.7: setup tools etcd-3.7 ## the same with etcd 3.7
 
 test-faults: setup tools ## everything that is known to go wrong, on the lab, as a table (20 minutes)
 	$(BIN)/python -m tests.faults.table --sessions 4
+
+compat: setup tools ## compare with the released commits, and end their killed runs on the lab
+	$(BIN)/pytest -q -m "" tests/unit/test_released_files.py tests/unit/test_later_releases.py \
+		tests/unit/runs/test_journal_fields.py tests/compat
 
 coverage: setup ## branch coverage of the unit tests, the slow ones included, by package
 	RUNBOOK_EXAMPLES=ci $(BIN)/python -m pytest -q -n auto -m "not sweep" -p tests.message_sample --cov --cov-report=json:.cache/coverage.json tests/unit

@@ -11,7 +11,6 @@ import pytest
 from hypothesis import settings
 
 from tests.examples import PROFILE, examples
-from tests.scrambled import FLAG
 
 pytest_plugins = ["tests.targets"]
 pytest.register_assert_rewrite("tests.support.golden")
@@ -54,6 +53,4 @@ def _no_lines_about_waits(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture(autouse=True)
 def _golden_file(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> None:
-    if FLAG in os.environ and request.node.get_closest_marker("golden"):
-        pytest.skip("compares wording with a file")
     golden.begin(request.node, tmp_path_factory.getbasetemp())

@@ -55,9 +55,9 @@ def same_times(archive: Path, at: int) -> None:
     with tarfile.open(archive) as old, tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as new:
         for entry in sorted(old.getmembers(), key=lambda member: member.name):
             file = old.extractfile(entry) if entry.isfile() else None
-            mode = 0o755 if entry.isdir() or entry.mode & 0o100 else 0o644
-            plain = entry.replace(mtime=at, mode=mode, uid=0, gid=0, uname="", gname="", deep=False)
-            plain.pax_headers = {}
+            plain = tarfile.TarInfo(entry.name)  # of root; TarInfo.replace would need Python 3.11.4
+            plain.type, plain.size, plain.linkname, plain.mtime = entry.type, entry.size, entry.linkname, at
+            plain.mode = 0o755 if entry.isdir() or entry.mode & 0o100 else 0o644
             new.addfile(plain, file)
     archive.write_bytes(gzip.compress(packed.getvalue(), mtime=at))
 
@@ -130,7 +130,7 @@ def install(room: Path, locked: Path, wheel: Path) -> Path:
 
 def attempt(program: Path, room: Path, venv: Path) -> None:
     """Start the program as on a machine that has nothing else of ours. Prints how long the starts took."""
-    home = room / f"home of {program.name}"
+    home = room / f"home-of-{program.name}"  # pex cannot start again from a path with a space: docs/install.md
     home.mkdir()
     env = {"HOME": str(home), "PATH": f"{sys.base_prefix}/bin:{os.defpath}", "LC_ALL": "C.UTF-8"}
     took = []

@@ -19,11 +19,11 @@ Generated from [`schemas/events.schema.json`](../schemas/events.schema.json) by 
 With `--output json`, `run`, `resume`, `rollback`, `finish` and `drill` print one JSON object per line while they work:
 
 ```console
-$ runbook run plan.yaml --yes --output json | jq -r '.message // empty'
+$ runbook run plan.yaml --yes --output json | jq -r .message
 $ runbook schema events > events.schema.json
 ```
 
-**The first line** names the format: `{"format": "runbook/events/v1"}`. **The last line** is a
+**The first line** is a [`format`](#format), with `"format": "runbook/events/v1"`. **The last line** is a
 [`result`](#result) with the exit code. If it is missing, the program was killed: `runbook status` shows where the
 run stopped. A wrong option gives these two lines, too.
 
@@ -54,9 +54,8 @@ def part(name: str) -> Part:
 
 
 def kinds() -> list[str]:
-    """The names of all events, in the schema's order; without the first line of a stream."""
-    names = [_name(one) for one in schema()["oneOf"]]
-    return names[1:]
+    """The names of all events, in the schema's order."""
+    return [_name(one) for one in schema()["oneOf"]]
 
 
 def fields(name: str) -> Part:

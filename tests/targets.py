@@ -31,6 +31,7 @@ FIRST: Named = {
 """`make test` also has a sample of the crash sweep, and the main stories on the lab."""
 
 SECOND: Named = {
+    "compat/test_one_killed_run": ("a_killed_run_of_the_last_release",),
     "lab/test_every_command": (ALL,),
     "lab/test_checks_lab": ("all_are_silent", "one_fault_a_host", "a_living_member", "what_would_be_lost", "encrypted"),
     "lab/test_checks_lab_around": ("a_dead_cluster_refuses", "hosts_without_etcdctl", "objects_that_the_snapshot"),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
 from datetime import datetime
 from typing import Any
 
@@ -31,8 +30,9 @@ def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
 
 def _document(item: catalogue.Item, now: datetime) -> dict[str, Any]:
     known: dict[str, Any] = {"name": item.name, "good": item.good, "why": item.why, "stored_size": item.entry.size}
+    known["later_release"] = item.later
     if item.sidecar:
-        fields = asdict(item.sidecar)
+        fields = item.sidecar.document()
         stored = fields.pop("stored")
         known |= fields | {"age_seconds": round((now - item.sidecar.taken).total_seconds())}
         known |= {"compressed": stored["compressed"], "recipients": list(stored["recipients"])}

@@ -21,7 +21,10 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
     gone: list[str] = []
     locked: list[str] = []
     with told([at.typed("list")], "snapshots that were reported as removed are gone; all others are unchanged"):
-        judged = pruning.judge(catalogue.read(at.store, now), backup.name, backup.keep, now)
+        listed = catalogue.read(at.store, now)
+        for item in listed.unread(backup.name):
+            tell(f"warning: {item.name} is kept and not counted: it is {item.why}")
+        judged = pruning.judge(listed, backup.name, backup.keep, now)
         if not dry_run and (judged.goes or judged.orphans or judged.segments):
             names = [v.name for v in judged.goes] + [f"{name}.json (its snapshot is gone)" for name in judged.orphans]
             many = f"{len(judged.goes)} of {plural(len(judged.goes) + len(judged.kept), 'snapshot')} of {backup.name}"

@@ -15,6 +15,7 @@ from typing import Any
 from urllib.parse import quote
 
 from runbook.backup.arguments import Source, Tell, told
+from runbook.base import formats
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.redaction.typed import masked
 from runbook.base.text import plural, size
@@ -30,7 +31,7 @@ from runbook.snapshots.format.integrity import SnapshotDamaged, SnapshotFacts, i
 from runbook.snapshots.format.trailer import NotASnapshot
 from runbook.snapshots.scratch import held
 from runbook.snapshots.sealing import Locked, Unsealable
-from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, NoSidecar, Sidecar
+from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar
 from runbook.snapshots.stores.base import Store, StoreTrouble
 
 PIECE = 1 << 20
@@ -166,6 +167,8 @@ def _sidecar_of(path: Path) -> Sidecar | None:
             sidecar = Sidecar.from_json(stream.read(MAX_BYTES))
     except FileNotFoundError:
         return None
+    except LaterSidecar as error:
+        raise Refused(f"{file} is {error}", reference="later-release", next=(formats.UPGRADE,)) from error
     except NoSidecar as error:
         raise NotASnapshot(f"{file} is not a valid sidecar file: {error}") from error
     if sidecar.name != path.name:

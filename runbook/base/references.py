@@ -138,6 +138,10 @@ ERRORS: Mapping[str, tuple[str, str]] = {
         "The plan belongs to a lab that is not running.",
         "Start the lab: `runbook lab up`. Or use a plan for real hosts.",
     ),
+    "later-release": (
+        "A later release of runbook wrote this sidecar, log segment or evidence. The file is not damaged.",
+        "Upgrade runbook on this machine.",
+    ),
     "listen-address-unusable": (
         "The status page cannot be served at the address of `--listen`.",
         "Give an IP address of this machine and a free port, such as 0.0.0.0:8443.",
@@ -223,8 +227,8 @@ ERRORS: Mapping[str, tuple[str, str]] = {
         "Correct `--member`, `--etcd` or `--pki`.",
     ),
     "other-version": (
-        "Another version of runbook began this run.",
-        "Install that version. Only it runs the steps exactly as previewed.",
+        "The run is of a later release of runbook, or of 0.1.0, whose runs this version only reports and finishes.",
+        "Install that version next to this one, with the command that the message prints.",
     ),
     "outcome-not-shown": (
         "According to a copy of the journal the run has ended, but the hosts are in another state.",

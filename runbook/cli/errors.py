@@ -12,7 +12,7 @@ from typing import Any, NoReturn
 
 import click
 
-from runbook.base import process
+from runbook.base import formats, process
 from runbook.base.errors import Interrupted, NextStep, RunbookError, UsageError
 from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.redaction import redact
@@ -118,7 +118,7 @@ def _end(error: RunbookError, words: Sequence[str]) -> NoReturn:
     if wanted and not error.told:
         with contextlib.suppress(OSError):
             if _needs_format_line(words):
-                click.echo('{"format": "runbook/events/v1"}')
+                click.echo(as_json(formats.first_event()))
             click.echo(as_json({"event": "result", "message": error.message, **error.document()}))
     sys.exit(error.code)
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from runbook.base.errors import LABELS, closing, last_screen
+from runbook.base.formats import first_event
 from runbook.base.layout import Screen
 from runbook.base.text import as_json, visible
 from runbook.cli.colour import coloured
@@ -17,7 +18,6 @@ from runbook.guidance.approved_plan import known_plan
 from runbook.runs import crash_log
 from runbook.runs.directory import Run, state_dir
 from runbook.view.progress import factory
-from runbook.view.progress.json_lines import FORMAT
 from runbook.view.report import aftercare
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ def ended(past: Replay, word: str, output: str, said: str = "") -> None:
     if output == "json":
         if word:
             result = {"event": "result", "run": past.run, "state": past.state, "exit_code": 0, "note": word}
-            _result(f"{as_json(FORMAT)}\n{as_json({**result, 'message': word})}")
+            _result(f"{as_json(first_event())}\n{as_json({**result, 'message': word})}")
         return
     _result(coloured(visible(_outcome(past, word, said)), sys.stdout))
 

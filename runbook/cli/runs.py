@@ -23,7 +23,8 @@ def runs_(every: bool, output: str) -> None:
             past = replay_run(found)
             documents.append(status.document(past.lines, past, engine=found.engine()))
         except RunbookError as error:
-            documents.append({**status.document([], replay([])), "run": found.id, "why": error.message})
+            known = {"run": found.id, "why": error.message, "unreadable": error.reference}
+            documents.append(status.document([], replay([])) | known)
     if output == "json":  # with all runs: each says whether it was refused
         click.echo(as_json({"runs": documents}, 2))
         return

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from runbook.base import formats
 from runbook.base.clock import Clock
-from runbook.base.errors import Halted, HostLocked, NextStep
+from runbook.base.errors import Halted, HostLocked, NextStep, UsageError
 from runbook.checks.registry import all_checks
 from runbook.checks.runner import inspect
 from runbook.engine import newer_writes
@@ -25,7 +26,7 @@ from runbook.model.reason import CHECK, IRREVERSIBLE, Reason
 from runbook.model.recorded_words import words
 from runbook.model.states import READY, Verdict, View, Views, cause, failure, output
 from runbook.model.step import Action, Binding, Command, Irreversible, Phase, Probe, Result, Scope, Step, Target
-from runbook.model.transport import NO_DIRECTORY, SUPERSEDED
+from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED
 from runbook.runs import evidence
 from runbook.runs.journal import Journal
 
@@ -228,6 +229,7 @@ class Executor:
         steps are then in the journal, and the responder sees them before anything else happens.
         """
         results = self.hosts.settle(hosts, wait)
+        self._readable(results)
         self.bare = frozenset(host for host, result in results.items() if result.code == NO_DIRECTORY)
         results |= dict.fromkeys(self.bare, Result(0))  # without a directory, no command of the run can be running
         settled = {host for host, result in results.items() if result.ok}
@@ -239,6 +241,17 @@ class Executor:
         self._superseded(results)
         self._learn({host: results[host].out.split() for host in settled})
         return results
+
+    def _readable(self, results: Mapping[str, Result]) -> None:
+        """Raises UsageError if a later release has written the run's directory on a host."""
+        if later := {host: result.tail() for host, result in results.items() if result.code == LATER_FORMAT}:
+            raise UsageError(
+                "; ".join(together(later.items())),
+                reference="other-version",
+                true="this command has started nothing more on the hosts",
+                means="the run's files there are not damaged, but only that release or a later one can use them",
+                next=(formats.UPGRADE, *self._without(list(later))),
+            )
 
     def _learn(self, commands: Mapping[str, Sequence[str]]) -> None:
         """Journal steps that another engine has started, from each host's ``commands``. Raises Halted if there are any.

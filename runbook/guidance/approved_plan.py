@@ -70,7 +70,7 @@ def _as_journalled(run: runs.Run, past: Replay) -> None:
         found = hashlib.sha256(regular_files.contents(run.settings_path)).hexdigest()
     except OSError as error:
         found = error.strerror or str(error)
-    if found == past.settings_sha256:
+    if found == past.settings_sha256 or past.unsigned:  # 0.1.0 recorded none
         return
     raise UsageError(
         f"{run.settings_path} was changed after the run saved it: its SHA-256 was {past.settings_sha256}, now: {found}",

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from runbook.guidance.outage import last_seen, serving, stopped
 from runbook.guidance.run_commands import awaited, owing
 from runbook.model.states import FINISHED
+from runbook.runs import first_release, program_source
 from runbook.runs.run_state import Replay
 
 ELSEWHERE = (
@@ -71,6 +75,19 @@ def owed(past: Replay) -> list[str]:
     ]
 
 
+def other_steps(previewed: Mapping[str, Any], running: Mapping[str, Any]) -> str:
+    """Say that a run continues with other steps than the previewed ones."""
+    was, now = program_source.told(previewed), program_source.told(running)
+    now += ", another build" if now == was else ""
+    return f"the steps differ from the preview: runbook {was} started this run, and runbook {now} continues it"
+
+
+def about_builds(past: Replay) -> list[str]:
+    """Return what a reader must know about the programs that have worked on the run."""
+    changed = [other_steps(past.build, past.other_steps)] if past.other_steps else []
+    return [*([first_release.UNSIGNED] if past.unsigned else []), *changed]
+
+
 def meaning(past: Replay) -> str:
     """Describe what the run's state means for the cluster, in one line."""
     return "; ".join(statements(past))
@@ -90,6 +107,8 @@ def statements(past: Replay) -> list[str]:
         return [*ended, *left, *_pending(past)]
     if past.back.number and not past.begun(past.roles.stop_api):
         said = [*statements(past.before), "a rollback is being prepared, and has not stopped anything"]
+    elif not stopped(past, past.roles.stop_api) and stopped(past, first_release.STOP_CONTROLLERS):
+        said = ["the controllers may be stopped; the API servers, etcd and the old data are as before the run"]
     elif not stopped(past, past.roles.stop_api):
         said = [PUT_BACK if past.begun(past.roles.stop_api) else NOT_STOPPED]
     else:

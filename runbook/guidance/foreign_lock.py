@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
 from runbook.checks.preflight.host_locks import READ
 from runbook.checks.words import on, script
@@ -62,8 +63,10 @@ def by_another(
             messages.append(f"another run has locked {', '.join(names)}: {described(who)}")
             next_ += advice(who, [n for n in concerned if n.name in names])
         else:
-            messages += [f"{host} is locked: {saw[host].text}" for host in names]
-            next_ += [_removal(n) for n in concerned if n.name in names and n.name in found]
+            later = {h: f"its lock is {found[h].later}" for h in names if h in found and found[h].later}
+            messages += [f"{host} is locked: {later.get(host) or saw[host].text}" for host in names]
+            next_ += [formats.UPGRADE] * bool(later)
+            next_ += [_removal(n) for n in concerned if n.name in names and n.name in found.keys() - later.keys()]
     if again:
         noted = isinstance(again, NextStep) and again.note
         next_.append(again if noted else NextStep(again, "once the other run has ended"))

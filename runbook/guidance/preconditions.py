@@ -10,15 +10,19 @@ A rollback of a run that has only prepared also removes and closes it. If that i
 from __future__ import annotations
 
 from runbook import __version__
+from runbook.base import formats
 from runbook.base.errors import NextStep, UsageError
 from runbook.guidance import next_steps, run_commands
 from runbook.model.generation import OLD, RESTORED
-from runbook.runs import program_source
+from runbook.runs import first_release, program_source
 from runbook.runs.run_state import Replay
 
 ELSEWHERE = "this run was ended on another machine, and its files were removed from the hosts"
 
 COMPLETE = "this run is complete, with no pending steps"
+
+CONTINUED = (0, 2, 0)
+"""The oldest release whose runs this program continues."""
 
 _SHOWN = {"outage": "in the outage", "rolling-back": "rolling back", "rolled-back": "rolled back"}
 """States that need other words after "is"."""
@@ -31,7 +35,7 @@ def resume(past: Replay, run: str) -> str:
     if past.state == "complete" and not past.absent:
         return COMPLETE
     if past.state == "rolled-back" and past.back.number and past.absent and not past.closed:
-        same_version(past, run)
+        known_version(past, run, "resume")
         return ""
     if past.state == "rolled-back":
         was = "was refused" if past.refused else "was rolled back"
@@ -41,13 +45,13 @@ def resume(past: Replay, run: str) -> str:
             **next_steps.remembered(past, run),
         )
     if past.state == "rolling-back":
-        same_version(past, run)
+        known_version(past, run, "resume")
         return ""
     if past.closed:  # absent nodes may have joined the cluster anew: nothing there is this run's any more
         return "this run is closed: there is nothing to resume"
     if past.finishing:
         raise _finishing(past, run, "resumed")
-    same_version(past, run)
+    known_version(past, run, "resume")
     return ""
 
 
@@ -65,7 +69,7 @@ def rollback(past: Replay, run: str, *, discard: bool, to: str = OLD) -> str:
         return f"this run {was}"
     if past.finishing and past.state != "rolling-back":
         raise _finishing(past, run, "rolled back")
-    same_version(past, run)
+    known_version(past, run, "rollback")
     if not discard and needs_consent(past, to):
         raise _no_consent(past, run)
     return ""
@@ -108,7 +112,7 @@ def _to_restored(past: Replay, run: str, *, discard: bool) -> str:
         )
     if past.closed or past.finishing:
         raise _finishing(past, run, "rolled back")
-    same_version(past, run)
+    known_version(past, run, "rollback")
     if not discard and needs_consent(past, RESTORED):
         raise _no_consent(past, run)
     return ""
@@ -147,7 +151,8 @@ def finish(past: Replay, run: str, *, accept: bool) -> str:
             reference="absent-node-behind",
             **sentences,
         )
-    same_version(past, run)
+    if not past.unsigned:
+        known_version(past, run, "finish")
     return ""
 
 
@@ -171,8 +176,8 @@ def _finishing(past: Replay, run: str, what: str) -> UsageError:
     )
 
 
-def same_version(past: Replay, run: str) -> None:
-    """Only the version that began a run may finish it. Raises UsageError."""
+def known_version(past: Replay, run: str, verb: str) -> None:
+    """Raise UsageError unless only releases from 0.2.0 up to this one have worked on the run."""
     if not past.header:
         raise UsageError(
             f"the journal of {run} does not record a start, so the run never started",
@@ -181,18 +186,24 @@ def same_version(past: Replay, run: str) -> None:
             means="there is nothing to resume or roll back",
             next=("runbook runs",),
         )
-    begun = past.header.get("version")
-    if begun != __version__:
-        build = program_source.told(past.header.get("installed"))
-        typed, note = program_source.command(past.header.get("installed"))
-        who = past.header.get("holder") or "the machine that started the run"
-        raise UsageError(
-            f"this run was started by runbook {begun}{f' ({build})' if build else ''}; this is runbook {__version__}",
-            reference="other-version",
-            true="this command changed nothing",
-            means="another version may run other commands than previewed; install the version that started the run",
-            next=(
-                *((NextStep(typed, note),) if typed else ()),
-                NextStep(f"runbook report {run}", f"shows which version started the run; {who} has that version"),
-            ),
-        )
+    engines = [line for line in past.lines if line["event"] in ("engine", "adopted")]
+    later = next((line for line in (past.build, *engines) if formats.later_writer(line.get("version"))), None)
+    if not later and formats.release(past.build["version"]) >= CONTINUED:
+        return
+    build, who = later or past.build, (later or {}).get("holder") or past.header.get("holder")
+    if past.unsigned and not later:
+        means = "this version lists, reports and finishes such a run, but only that version can continue it"
+        typed = run_commands.back(past, run) if verb == "rollback" else NextStep(f"runbook {verb} {run}")
+        steps = first_release.with_it([typed])
+    else:
+        means = "this version may not know that version's steps; install that version"
+        has = f"shows who has worked on the run; {who or 'that machine'} has that version"
+        steps = (*program_source.to_install(build), NextStep(f"runbook report {run}", has))
+    did = "started" if build == past.build else "continued"
+    raise UsageError(
+        f"this run was {did} by runbook {program_source.told(build)}; this is runbook {__version__}",
+        reference="other-version",
+        true="this command changed nothing",
+        means=means,
+        next=steps,
+    )

@@ -9,6 +9,7 @@ from runbook.base.errors import NextStep
 from runbook.guidance import host_facts
 from runbook.model.generation import OLD, RESTORED
 from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
+from runbook.runs import first_release
 from runbook.runs.run_state import Replay
 
 
@@ -47,6 +48,11 @@ def commands(past: Replay, run: str) -> tuple[str, ...]:
 
 def advice(past: Replay, run: str) -> tuple[NextStep, ...]:
     """The commands that make sense now, likeliest first, with notes on what they do."""
+    steps = _advice(past, run)
+    return first_release.with_it(steps) if past.unsigned else steps
+
+
+def _advice(past: Replay, run: str) -> tuple[NextStep, ...]:
     if past.elsewhere:
         return (
             NextStep(f"ask who took {run} over; on that machine, type: runbook report {run}"),

@@ -26,10 +26,11 @@ SHOWN = 5
 
 
 class Known(NamedTuple):
-    """A run on this machine, and its replayed journal; None if the journal is damaged."""
+    """A run on this machine, and its replayed journal; None if it cannot be read, with the ``error``'s reference."""
 
     run: Run
     past: Replay | None
+    error: str = ""
 
     @property
     def closed(self) -> bool:
@@ -45,20 +46,25 @@ class Known(NamedTuple):
     def state(self) -> str:
         """The state as ``runbook runs`` shows it."""
         if self.past is None:
-            return "journal damaged"
+            return unreadable(self.error)
         return self.past.shown_state
 
 
 def known() -> list[Known]:
     """All runs on this machine, newest first."""
-    return [Known(run, _replayed(run)) for run in runs.all_runs()]
+    return [_known(run) for run in runs.all_runs()]
 
 
-def _replayed(run: Run) -> Replay | None:
+def _known(run: Run) -> Known:
     try:
-        return replay_run(run)
-    except RunbookError:
-        return None
+        return Known(run, replay_run(run))
+    except RunbookError as error:
+        return Known(run, None, error.reference)
+
+
+def unreadable(reference: str) -> str:
+    """Return what stands for the state of a run whose journal gives the error with this reference."""
+    return "of a later release" if reference == "other-version" else "journal damaged"
 
 
 def find(name: str | None, verb: str) -> Run:
@@ -129,7 +135,7 @@ def _named(name: str, verb: str) -> Run:
     if not every:
         raise _none(verb)
     if fits:
-        candidates = [Known(r, _replayed(r)) for r in fits]
+        candidates = [_known(r) for r in fits]
         able = _able(candidates, verb)
         if not able:
             raise _which(

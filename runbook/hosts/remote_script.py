@@ -13,6 +13,7 @@ import re
 import shlex
 from collections.abc import Sequence
 
+from runbook.base import formats
 from runbook.hosts.scripts import GUARD, KEEP, PARALLEL, PRELUDE, READ, RECEIVE, RUN, RUNNER, SETTLE
 from runbook.model.step import Command
 from runbook.model.transport import LOCK, Claim, Copy
@@ -139,7 +140,7 @@ def _guard(run_dir: str, run: str, claim: Claim, void: Sequence[str]) -> list[st
 
 
 def _numbers(wait: int) -> str:
-    return f"beat={BEAT} wait={wait} tail={TAIL}\n"
+    return f"beat={BEAT} wait={wait} tail={TAIL} format={formats.HOST_DIRECTORY}\n"
 
 
 class Guarded:

@@ -6,6 +6,7 @@ import re
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from runbook.base import formats
 from runbook.base.text import duration, stamp
 from runbook.base.untrusted import ParseError, Untrusted, cut, from_json
 from runbook.model.reason import HOST_LOCKED, Reason
@@ -20,7 +21,8 @@ PATH = re.compile(r"/[A-Za-z0-9/._+@:=,%-]*")
 class Holder:
     """The holder of a host's lock. ``run`` is "" if the lock is unreadable; times are RFC 3339, ``ago`` is in seconds.
 
-    ``workspace`` is the parent of the run's directory on that host, "" if the lock does not contain it.
+    ``workspace`` is the parent of the run's directory on that host, "" if the lock does not contain it. ``later``
+    says that a later release wrote the lock; that lock is valid even if this program finds no run in it.
     """
 
     run: str
@@ -29,6 +31,7 @@ class Holder:
     life: str
     ago: float | None
     workspace: str = ""
+    later: str = ""
 
 
 def holder(text: str) -> Holder | None:
@@ -49,15 +52,17 @@ def holder(text: str) -> Holder | None:
     except (ValueError, OverflowError, OSError):
         shown = ""
     ago = times["now"] - life if life is not None and "now" in times else None
+    later = ""
     try:
         fields = Untrusted(from_json(lock, "lock"), "lock")
+        later = formats.HOST_LOCK.later(fields.text(formats.KEY, ""))
         run, who, since, place = (fields.text(key, "") for key in ("run", "holder", "since", "dir"))
         if not run or not all(WORD.fullmatch(word) for word in (run, who, since) if word):
             raise ParseError("lock: runbook did not write it")
         workspace = place.removesuffix(f"/{run}") if place.endswith(f"/{run}") and PATH.fullmatch(place) else ""
-        return Holder(run, who, since, shown, ago, workspace)
+        return Holder(run, who, since, shown, ago, workspace, later)
     except ParseError:
-        return Holder("", " ".join(lock.split())[:200], "", shown, ago)
+        return Holder("", " ".join(lock.split())[:200], "", shown, ago, later=later)
 
 
 def foreign(line: str) -> Reason:
@@ -76,7 +81,8 @@ def holder_of(line: str) -> Holder | None:
 def described(found: Holder) -> str:
     """Describe the holder of a host's lock."""
     since = f", since {stamp(found.since)}" if found.since else ""
-    return f"{found.run}, by {found.holder or 'an unknown user'}{since}{_life(found)}"
+    later = f"; its lock is {found.later}" if found.later else ""
+    return f"{found.run}, by {found.holder or 'an unknown user'}{since}{_life(found)}{later}"
 
 
 def _life(found: Holder) -> str:

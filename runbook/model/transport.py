@@ -12,10 +12,10 @@ from typing import Protocol
 
 from runbook.model.step import Action, Command, Result
 
-REFUSALS = NO_DIRECTORY, STILL_RUNS, SUPERSEDED, LOCKED = 95, 96, 97, 98
+REFUSALS = LATER_FORMAT, NO_DIRECTORY, STILL_RUNS, SUPERSEDED, LOCKED = 93, 95, 96, 97, 98
 """Exit codes of the wrapper's refusals, see :meth:`Hosts.act`."""
 LOCK = "/var/lib/etcd-runbook.lock"
-"""The only lock on a host: one line of JSON with the run, its holder, and the start time."""
+"""The only lock on a host: one line of JSON with the run, its holder, the start time, and the format."""
 
 
 @dataclass(frozen=True)

@@ -1,10 +1,11 @@
-"""Find procedures by name. Each package in this folder is one; its ``procedure.py`` defines ``PROCEDURE``."""
+"""Find procedures by name. Each package in this folder with a ``procedure.py`` is one, and defines ``PROCEDURE``."""
 
 from __future__ import annotations
 
 import importlib
 import pkgutil
 from functools import cache
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from runbook import procedures
@@ -18,8 +19,14 @@ DEFAULT = "kubeadm"
 
 
 def names() -> list[str]:
-    """The names of all procedures, sorted."""
-    return sorted(found.name for found in pkgutil.iter_modules(procedures.__path__) if found.ispkg)
+    """The names of all procedures, sorted. An installation over 0.1.0 has another package here, which is none."""
+    packages = (found.name for found in pkgutil.iter_modules(procedures.__path__) if found.ispkg)
+    return sorted(name for name in packages if _has_procedure(name))
+
+
+def _has_procedure(package: str) -> bool:
+    """Look at the files only: importing a package of 0.1.0 may fail."""
+    return any(Path(folder, package, "procedure.py").is_file() for folder in procedures.__path__)
 
 
 def for_plan(plan: Plan) -> Procedure:

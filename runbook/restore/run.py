@@ -8,11 +8,11 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from runbook import __version__
 from runbook.base.errors import Refused
 from runbook.hosts.connecting import hosts_of
 from runbook.model.plan import Plan
 from runbook.model.transport import Claim
+from runbook.restore import builds
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.agreed_loss import AgreedLoss
 from runbook.restore.binding import full_binding
@@ -20,7 +20,6 @@ from runbook.restore.prefetch import is_late
 from runbook.restore.preflight import checked, require_files, way_out
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
-from runbook.runs import program_source
 from runbook.runs.run_state import FOUND, RECOVERED, Replay
 from runbook.view.preview import consent as consent_view
 
@@ -107,8 +106,7 @@ def _begin(restore: Restore, plan: Plan, progress: Progress, review: Review | No
         "crictl_sha256": bound.crictl_sha256,
         "gathers_tools": bound.gathers_tools,
         "preview_digest": "" if late else restore.digest,
-        "version": __version__,
-        "installed": program_source.origin(),
+        **builds.this_build(restore.plan, restore.procedure),
         "holder": bound.holder,
         "nodes": [n.name for n in plan.nodes],
         "workers": [w.name for w in plan.workers],

@@ -27,10 +27,11 @@ from runbook.model.step import Binding
 from runbook.model.transport import Claim
 from runbook.procedures.registry import by_name
 from runbook.procedures.replay import replay
+from runbook.restore import builds
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.final_count import final_count
 from runbook.restore.prefetch import learned
-from runbook.runs import crash_log, silent_hosts
+from runbook.runs import crash_log, program_source, silent_hosts
 from runbook.runs import directory as runs
 from runbook.runs.run_state import Replay
 from runbook.view.notify.notifier import Notifier
@@ -117,7 +118,10 @@ def _engine(on: EngineSession, procedure: Procedure, progress: Progress) -> Iter
     owner = secrets.token_hex(8)
     connect = hosts_of(plan, Claim(journal.epoch, owner, replay(journal.lines).owners, journal.public))
     _may_log_in(plan, run, journal)
-    journal.append("engine", {"command": on.command, "holder": runs.holder(), "version": __version__, "owner": owner})
+    said = {"command": on.command, "holder": runs.holder(), "version": __version__, "owner": owner}
+    journal.append("engine", {**said, "installed": program_source.origin()})
+    if on.command != "run":
+        builds.note_other_steps(run, journal, replay(journal.lines), procedure)
     declare(plan, journal, on.without)
     fleet = connect(on.bound)
     hosts = Watched(fleet, progress.answered)

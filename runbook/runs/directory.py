@@ -19,6 +19,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO, Any
 
+from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
 from runbook.base.text import stamp
 from runbook.runs import regular_files, silent_hosts
@@ -133,7 +134,7 @@ class Run:
         return ""
 
     def lines(self) -> list[Line]:
-        """Return the journal's valid lines. Raises JournalDamaged."""
+        """Return the journal's valid lines. Raises JournalDamaged and LaterJournal."""
         return read(self.journal_path)[0]
 
     def engine(self) -> AtWork | None:
@@ -244,7 +245,7 @@ def create(run_id: str, plan_text: bytes, header: Mapping[str, Any]) -> Run:
         raise _no_room(run.path, error.strerror) from error
     journal = Journal(run.journal_path)
     try:
-        journal.append("run", {"run": run_id, **header})
+        journal.append("run", {formats.KEY: str(formats.JOURNAL), "run": run_id, **header})
     finally:
         journal.close()
     return run

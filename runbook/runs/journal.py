@@ -3,7 +3,9 @@
 Every line has ``seq`` (from 1), ``at`` (RFC 3339, UTC), ``epoch``, ``event``, ``prev`` (SHA-256 of the previous line in
 hex; zeros for the first), ``sum`` and ``sig`` (``runbook.runs.signing``), and, if they apply, ``step`` and ``host``.
 The first line contains the public key for its own signature and those of the following lines; an ``adopted`` line
-contains a new key. A crash may leave a torn last line, which is dropped. Any other damage is reported as an error.
+contains a new key. The first line also names the journal's ``format``. A journal of 0.1.0 has no keys, ``sum`` or
+``sig`` (``runbook.runs.first_release``). A crash may leave a torn last line, which is dropped. Any other damage is
+reported as an error.
 """
 
 from __future__ import annotations
@@ -20,10 +22,11 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from runbook.base import formats
 from runbook.base.clock import SteadyTime
 from runbook.base.debug_log import redact
-from runbook.base.errors import Halted, NextStep
-from runbook.runs import journal_schema, regular_files, signing
+from runbook.base.errors import Halted, NextStep, UsageError
+from runbook.runs import first_release, journal_schema, program_source, regular_files, signing
 
 ZEROS = "0" * 64
 NAMES = ("run", "plan", "nodes", "workers", "hosts", "joining", "key", "check")
@@ -31,7 +34,10 @@ PLACES = ("plan_file", "plan_base", "file", "base", "holder", "owner", "version"
 TOOL_SUMS = ("etcdctl_sha256", "etcdutl_sha256", "crictl_sha256")
 SUMS = ("plan_digest", "plan_sha256", "sha256", "snapshot_sha256", *TOOL_SUMS, "preview_digest")
 BACK = ("back_to", "shared", "token", "source", "cut")
-EXACT = frozenset((*NAMES, *PLACES, *SUMS, *BACK, signing.PUBLIC, "lines", "from", "to", "trigger", "severity"))
+BUILDS = (formats.KEY, "installed", "steps_digest", "previewed", "running")
+EXACT = frozenset(
+    (*NAMES, *PLACES, *SUMS, *BACK, *BUILDS, signing.PUBLIC, "lines", "from", "to", "trigger", "severity")
+)
 """Fields that the program reads back: its own keywords, host names, paths and checksums. All other text may come from
 anywhere, so anything that looks like a secret is removed from it."""
 INTRODUCES = "adopted"
@@ -48,6 +54,10 @@ Line = dict[str, Any]
 
 class JournalDamaged(Halted):
     """The journal was changed, or lost more than its last line."""
+
+
+class LaterJournal(UsageError):
+    """A later release of runbook wrote the journal, in a format that this one cannot read."""
 
 
 def now() -> str:
@@ -92,16 +102,31 @@ def _redacted(value: object) -> object:
     return value
 
 
-def read(path: Path) -> tuple[list[Line], int]:
-    """Return all valid lines, and their size in bytes.
+def read(path: Path, *, signatures: bool = False) -> tuple[list[Line], int]:
+    """Return all valid lines of a journal on this machine, and their size in bytes. ``signatures``: see :func:`scan`.
 
-    Raises JournalDamaged for any damage except a torn last line.
+    Raises JournalDamaged for any damage except a torn last line, and LaterJournal.
     """
     raw = _contents(path)
-    lines, good, fault = scan(raw)
+    first = first_line(raw)
+    if later := formats.JOURNAL.later(first.get(formats.KEY)):
+        raise LaterJournal(
+            f"the journal of {path.parent.name} is {later}",
+            reference="other-version",
+            true="this command changed nothing",
+            means="the journal is not damaged, but only that release or a later one can read it",
+            next=program_source.to_install(first) or (formats.UPGRADE,),
+        )
+    unsigned = first_release.began(first)
+    lines, good, fault = scan(raw, signatures=signatures and not unsigned, unsigned=unsigned)
     if fault:
-        raise damaged(path, len(lines) + 1, fault)
+        raise damaged(path, len(lines) + 1, fault, unsigned=unsigned)
     return lines, good
+
+
+def first_line(raw: bytes) -> Line:
+    """Return the first line, unchecked, to learn which release wrote the journal; {} if it is not a JSON object."""
+    return _parse(raw[:MAX_VALUES].partition(b"\n")[0]) or {}
 
 
 def _contents(path: Path) -> bytes:
@@ -121,33 +146,35 @@ def _contents(path: Path) -> bytes:
         ) from error
 
 
-def scan(raw: bytes, *, signatures: bool = False) -> tuple[list[Line], int, str]:
+def scan(raw: bytes, *, signatures: bool = False, unsigned: bool = False) -> tuple[list[Line], int, str]:
     """Return the valid lines from the start, their size in bytes, and the fault of the next line ("" if none).
 
     A torn last line is not a fault: its action never started. ``signatures``: also check that each line is signed with
-    the key that the journal names for it.
+    the key that the journal names for it. ``unsigned``: the journal is of 0.1.0; never for a copy from a host.
     """
+    if later := formats.JOURNAL.later(first_line(raw).get(formats.KEY)):
+        return [], 0, f"the journal is {later}"
     if sum(map(raw.count, (b"\n", b",", b"{", b"["))) > MAX_VALUES:
         return [], 0, "the file is too large for a journal"
     pieces = raw.split(b"\n")
-    lines, fault = _chained(pieces)
+    lines, fault = _chained(pieces, unsigned=unsigned)
     if signatures and (keep := _signed(lines, pieces)) < len(lines):
         lines, fault = lines[:keep], "the entry is not signed with the right key"
     return lines, sum(len(piece) + 1 for piece in pieces[: len(lines)]), fault
 
 
-def _chained(pieces: Sequence[bytes]) -> tuple[list[Line], str]:
+def _chained(pieces: Sequence[bytes], *, unsigned: bool) -> tuple[list[Line], str]:
     """Return the lines that form an unbroken chain, and the fault of the next line."""
     lines: list[Line] = []
     prev, epoch = ZEROS, 0
     for number, piece in enumerate(pieces[:-1], start=1):
         last = number == len(pieces) - 1 and not pieces[-1]
         line = _parse(piece)
-        if line is None and last and b"\0" in piece:
+        if line is None and last and (unsigned or b"\0" in piece):
             break  # a crash before the last block was written: this line's action never started
         if line is None:
             return lines, "the entry is not a JSON object"
-        if fault := _fault(line, piece, prev, number, epoch):
+        if fault := ("" if unsigned else signing.fault(piece)) or _fault(line, prev, number, epoch, unsigned=unsigned):
             return lines, fault
         lines.append(line)
         prev, epoch = sha(piece), line["epoch"]
@@ -188,15 +215,13 @@ def _parse(piece: bytes) -> Line | None:
     return value if isinstance(value, dict) else None
 
 
-def _fault(line: Line, piece: bytes, prev: str, number: int, epoch: int) -> str:
+def _fault(line: Line, prev: str, number: int, epoch: int, *, unsigned: bool) -> str:
     """Return the fault of a line. ``epoch`` is the epoch of the previous line; epochs never decrease."""
-    if fault := signing.fault(piece):
-        return fault
     if line.get("prev") != prev:
         return BROKEN
     if line.get("seq") != number:
         return f"the entry has the number (seq) {line.get('seq')}, not {number}"
-    if fault := journal_schema.fault(line):
+    if fault := journal_schema.fault(line, unsigned=unsigned):
         return fault
     return (
         f"the entry's epoch is {line['epoch']}, lower than the previous entry's epoch, {epoch}"
@@ -205,19 +230,18 @@ def _fault(line: Line, piece: bytes, prev: str, number: int, epoch: int) -> str:
     )
 
 
-def damaged(path: Path, number: int, what: str) -> JournalDamaged:
-    """Return the error for a journal with damage in line ``number``."""
+def damaged(path: Path, number: int, what: str, *, unsigned: bool = False) -> JournalDamaged:
+    """Return the error for a journal with damage in line ``number``. Only 0.1.0 can adopt its ``unsigned`` ones."""
+    adopt = NextStep(
+        f"runbook adopt --host HOST --run {path.parent.name}",
+        "HOST: any host of the run; rebuilds the journal from the hosts' copies",
+    )
     return JournalDamaged(
         f"{path}:{number}: the journal is damaged: {what}; replace it from a backup of this machine",
         reference="journal-damaged",
         true="this command changed nothing; the hosts are as the previous runbook command left them",
         means="this file does not show which steps followed the last valid line",
-        next=(
-            NextStep(
-                f"runbook adopt --host HOST --run {path.parent.name}",
-                "HOST: any host of the run; rebuilds the journal from the hosts' copies",
-            ),
-        ),
+        next=first_release.with_it([adopt]) if unsigned else (adopt,),
     )
 
 
@@ -244,7 +268,8 @@ class Journal:
         self.lines: list[Line] = []
         size, prev, public = 0, ZEROS, ""
         if path.exists():
-            self.lines, size = self._verified()
+            self.lines, size = read(path, signatures=True)
+        self._unsigned = bool(self.lines) and first_release.began(self.lines[0])
         self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         os.ftruncate(self._fd, size)
         if self.lines:
@@ -258,13 +283,6 @@ class Journal:
             self.new_key()
         self.epoch = max((int(line["epoch"]) for line in self.lines), default=0)
         sync_directory(path.parent)
-
-    def _verified(self) -> tuple[list[Line], int]:
-        """Return the lines and their size in bytes after checking the signatures. Raises JournalDamaged."""
-        lines, size, fault = scan(_contents(self.path), signatures=True)
-        if fault:
-            raise damaged(self.path, len(lines) + 1, fault)
-        return lines, size
 
     def new_key(self) -> None:
         """Create a new key, for a new journal or a takeover. Raises Halted if the key cannot be saved."""
@@ -305,12 +323,15 @@ class Journal:
             line: Line = {"seq": end.lines + 1, "at": _written(self._clock.now()), "epoch": self.epoch, "event": event}
             line |= {key: value for key, value in (("step", step), ("host", host)) if value}
             line |= without_secrets(fields or {})
-            key = self._signing_key(end, event)
-            if event == INTRODUCES or not end.lines:
-                line[signing.PUBLIC] = key.public
-            raw = key.signed({**line, "prev": end.prev})
+            if self._unsigned:  # it stays what it is, so 0.1.0 can still read it
+                raw = signing.as_text({**line, "prev": end.prev}).encode()
+            else:
+                key = self._signing_key(end, event)
+                if event == INTRODUCES or not end.lines:
+                    line[signing.PUBLIC] = key.public
+                raw = key.signed({**line, "prev": end.prev})
             line = json.loads(raw)
-            after = _End(end.lines + 1, end.size + len(raw) + 1, sha(raw), key.public)
+            after = _End(end.lines + 1, end.size + len(raw) + 1, sha(raw), self.public)
             try:
                 self._put(line, raw, end, after)
             except Halted:

@@ -98,8 +98,11 @@ NEEDS: Mapping[str, Mapping[str, Kind]] = {
     "manifest": {"host": _text, "file": _text, "was": _text, "is": _text},
     "evidence": {"step": _text, "hosts": _names},
     "local": {"digest": _sum},
+    "build": {"previewed": _mapping, "running": _mapping},
 }
 """Fields that each event must have, because the replay reads them without a check."""
+UNSIGNED_NEEDS = {**NEEDS, "settings": {"base": _text}}
+"""The same for a journal of 0.1.0."""
 MAY: Mapping[str, Kind] = {
     "elsewhere": _names,
     "recovered": _mapping,
@@ -135,7 +138,7 @@ BACK = ("back_to", "generation", "base", "shared", "token")
 """Fields of a ``state`` line at the start of a rollback's generation: all are present, or none."""
 
 
-def fault(line: Mapping[str, Any]) -> str:
+def fault(line: Mapping[str, Any], *, unsigned: bool = False) -> str:
     """Return the fault in a line's fields, or "" for a good line."""
     missing = [key for key in COMMON if key not in line]
     if missing:
@@ -143,7 +146,7 @@ def fault(line: Mapping[str, Any]) -> str:
     event = line["event"]
     if not isinstance(event, str):
         return f"an entry has an invalid value in the field event: {shown(event)}"
-    needs = NEEDS.get(event, {})
+    needs = (UNSIGNED_NEEDS if unsigned else NEEDS).get(event, {})
     missing = [key for key in needs if key not in line]
     if event == "state" and "back_to" in line:
         missing += [key for key in BACK if key not in line]

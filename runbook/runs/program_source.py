@@ -1,6 +1,6 @@
 """Identify this program more exactly than by its version: by its commit, or by the installed file.
 
-Several builds may have the same version, and the program that started a run must finish it. Names on a package index
+Several builds may have the same version, and some runs need the program that started them. Names on a package index
 are not used: the package there may be somebody else's.
 """
 
@@ -9,13 +9,14 @@ from __future__ import annotations
 import hashlib
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Iterable, Mapping
 from importlib import metadata
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
-from runbook.base import one_file
+from runbook.base import formats, one_file
+from runbook.base.errors import NextStep
 
 DISTRIBUTION = "etcd-runbook"
 COMMIT = re.compile(r"[0-9a-f]{40}")
@@ -84,20 +85,46 @@ def _known(found: Mapping[str, Any]) -> dict[str, str]:
     return {k: v for k, v in found.items() if k in forms and isinstance(v, str) and forms[k].fullmatch(v)}
 
 
-def told(found: object) -> str:
-    """Describe the program that the journal names; "" if it names none."""
-    known = _known(found) if isinstance(found, Mapping) else {}
-    if "commit" in known:
-        return f"commit {known['commit'][:12]}"
-    return f"{known['file']}, sha256 {known['sha256'][:12]}…" if {"file", "sha256"} <= known.keys() else ""
+def _installed(build: Mapping[str, Any]) -> dict[str, str]:
+    found = build.get("installed")
+    return _known(found) if isinstance(found, Mapping) else {}
 
 
-def command(found: object) -> tuple[str, str]:
-    """Return the command to get that program, and a note; ("", "") if the journal does not name the program."""
-    known = _known(found) if isinstance(found, Mapping) else {}
+def told(build: Mapping[str, Any]) -> str:
+    """Describe the program that a journal names with the fields ``version`` and ``installed``."""
+    known, version = _installed(build), build.get("version")
+    said = str(version) if formats.release(version) else "of an unknown version"
     if "commit" in known:
-        return f"git checkout {known['commit']}", "in a clone of this project; then: pip install ."
+        return f"{said} (commit {known['commit'][:12]})"
+    return f"{said} ({known['file']}, sha256 {known['sha256'][:12]}…)" if {"file", "sha256"} <= known.keys() else said
+
+
+def _environment(commit: str) -> str:
+    return f"~/runbook-{commit[:7]}"
+
+
+def to_install(build: Mapping[str, Any]) -> tuple[NextStep, ...]:
+    """Return the command to get that program, next to this one; () if the journal does not name the program."""
+    known = _installed(build)
+    if commit := known.get("commit"):
+        place = _environment(commit)
+        # Not pip's git+file://: from a shallow clone, git would start fetches without end.
+        typed = f"git archive --prefix=runbook/ -o {place}.tar.gz {commit} && python3 -m venv {place}"
+        typed += f" && {place}/bin/pip install {place}.tar.gz"
+        return (NextStep(typed, f"in the top directory of a clone of this project: installs {place}/bin/runbook"),)
     if {"file", "sha256"} <= known.keys():
         use = f"{'python3' if known['file'].endswith('.pyz') else 'pip install'} ./{known['file']}"
-        return f"sha256sum {known['file']}", f"must print {known['sha256']}; then: {use}"
-    return "", ""
+        return (NextStep(f"sha256sum {known['file']}", f"must print {known['sha256']}; then: {use}"),)
+    return ()
+
+
+def with_build(build: Mapping[str, Any], steps: Iterable[NextStep], verbs: Collection[str]) -> tuple[NextStep, ...]:
+    """Return the steps, with the program of that commit for these verbs. The command that installs it precedes them."""
+    found: list[NextStep] = []
+    for step in steps:
+        if step.verb in verbs:
+            place = _environment(_installed(build)["commit"])
+            found += [*to_install(build), NextStep(f"{place}/bin/{step.command}", step.note)]
+        else:
+            found.append(step)
+    return tuple(dict.fromkeys(found))

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from runbook.model.generation import OLD, Generation
 from runbook.model.procedure import Roles
+from runbook.runs import first_release
 from runbook.runs.journal import Line
 from runbook.runs.run_state import ADOPTED, Earlier, Replay, at
 
@@ -41,7 +42,7 @@ def _step(past: Replay, line: Line) -> None:
     past.served |= line["step"] == past.roles.start_api and _may_serve(line)
     past.steps.pop(line["step"], None)
     past.steps[line["step"]] = line["to"]
-    if line["step"] == past.roles.stop_api and line["trigger"] == ADOPTED:
+    if line["step"] == _first_stop(past) and line["trigger"] == ADOPTED:
         _outage_begins(past, line)
     _outage(past, line)
 
@@ -96,7 +97,7 @@ def _finishing(past: Replay, _: Line) -> None:
 
 
 def _settings(past: Replay, line: Line) -> None:
-    past.settings_base, past.settings_sha256 = line["base"], line["sha256"]
+    past.settings_base, past.settings_sha256 = line["base"], line.get("sha256", "")
     past.withheld = str(line.get("withheld", ""))
 
 
@@ -138,6 +139,10 @@ def _manifest(past: Replay, line: Line) -> None:
 
 def _loss(past: Replay, line: Line) -> None:
     past.loss = dict(line)
+
+
+def _build(past: Replay, line: Line) -> None:
+    past.other_steps = dict(line["running"])
 
 
 def _consent(past: Replay, _: Line) -> None:
@@ -194,6 +199,8 @@ def _state(past: Replay, line: Line) -> None:
     if "back_to" in line:
         _generation_begins(past, line)
     past.state, past.why, past.reason, past.by_hand = line["to"], line.get("why", ""), line.get("reason", ""), ()
+    if past.unsigned:
+        past.reason = first_release.reason(past.why)
     if "abandoned" in line and past.earlier:
         _generation_undone(past, line)
         return
@@ -205,12 +212,16 @@ def _state(past: Replay, line: Line) -> None:
         past.halted_from = line["from"]
 
 
+def _first_stop(past: Replay) -> str:
+    return first_release.STOP_CONTROLLERS if past.unsigned else past.roles.stop_api
+
+
 def _outage_begins(past: Replay, line: Line) -> None:
     """Start an outage with the first parked manifest: of the old API servers or, in a rollback, the started ones.
 
     If only the hosts know of the outage, it starts at the last line written before their report.
     """
-    stops = past.roles.start_api if past.state == "rolling-back" else past.roles.stop_api
+    stops = past.roles.start_api if past.state == "rolling-back" else _first_stop(past)
     starts = False
     if past.back.number:
         stops = past.roles.stop_api
@@ -240,6 +251,7 @@ EVENTS: Mapping[str, Callable[[Replay, Line], None]] = {
     "begin": _begin,
     "begun": _begin,
     "engine": _engine,
+    "build": _build,
     "adopted": _adopted,
     "absent": _absent,
     "present": _present,

@@ -11,6 +11,7 @@ from runbook.base.clock import between
 from runbook.model.generation import FORWARD, OLD, Generation
 from runbook.model.procedure import Roles
 from runbook.model.reason import PREPARING_FAILED
+from runbook.runs import first_release
 from runbook.runs.journal import Line
 
 ADOPTED = "adopt"
@@ -102,6 +103,8 @@ class Replay:
     """The run's final state according to a copy of the journal; "" once the hosts have been asked again."""
     loss: dict[str, Any] = field(default_factory=dict)
     """The line that has counted the restore's loss in the old data; empty until then."""
+    other_steps: dict[str, Any] = field(default_factory=dict)
+    """The newest build that has continued the run with other steps than the previewed ones; empty if none has."""
     outages: list[tuple[datetime, datetime | None]] = field(default_factory=list)
     lines: Sequence[Line] = field(default=(), repr=False, compare=False)
     """The replayed lines."""
@@ -110,6 +113,18 @@ class Replay:
     def procedure(self) -> str:
         """The name of the procedure; ``kubeadm`` if the journal has none."""
         return str(self.header.get("procedure", "kubeadm"))
+
+    @property
+    def unsigned(self) -> bool:
+        """True for a run of 0.1.0."""
+        return first_release.began(self.header)
+
+    @property
+    def build(self) -> dict[str, Any]:
+        """The program that started the run: ``version``, ``installed``, and ``steps_digest`` ("" if not recorded)."""
+        installed = first_release.INSTALLED if self.unsigned else self.header.get("installed", {})
+        version, steps = self.header.get("version", ""), self.header.get("steps_digest", "")
+        return {"version": version, "installed": installed, "steps_digest": steps}
 
     @property
     def only_copy(self) -> tuple[str, ...]:

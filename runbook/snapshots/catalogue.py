@@ -8,7 +8,17 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 
 from runbook.cluster.identity import described
-from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, NoSidecar, Sidecar, base_of, cluster_of, is_name, named_time
+from runbook.snapshots.sidecar import (
+    MAX_BYTES,
+    SUFFIX,
+    LaterSidecar,
+    NoSidecar,
+    Sidecar,
+    base_of,
+    cluster_of,
+    is_name,
+    named_time,
+)
 from runbook.snapshots.stores.base import Entry, NotThere, Store, StoreTrouble
 
 EVIDENCE = ".drill."
@@ -26,7 +36,8 @@ class Item:
     """A file in a store that is, or may be, a snapshot.
 
     ``why`` describes the problem with it, "" if there is no problem. ``ahead``: the problem is a date in the future.
-    ``suspect``: the only problem is that the snapshot is of an empty or foreign cluster.
+    ``suspect``: the only problem is that the snapshot is of an empty or foreign cluster. ``later``: this program cannot
+    read the sidecar, because a later release wrote it.
     """
 
     entry: Entry
@@ -36,6 +47,7 @@ class Item:
     """Why the store did not deliver the sidecar."""
     ahead: bool = False
     suspect: bool = False
+    later: bool = False
 
     @property
     def name(self) -> str:
@@ -81,6 +93,11 @@ class Catalogue:
         """Return the suspect snapshots of ``cluster`` ("": of any) that were taken since a time, newest first."""
         own = (i.sidecar for i in self.items if i.suspect and i.sidecar and cluster in ("", i.sidecar.cluster))
         return [sidecar for sidecar in own if since is None or sidecar.taken >= since]
+
+    def unread(self, cluster: str, since: datetime | None = None, until: datetime | None = None) -> list[Item]:
+        """Return a later release's snapshots of ``cluster`` ("": of any) in a period, newest first, by their names."""
+        own = [(named_time(i.name), i) for i in self.items if i.later and cluster in ("", cluster_of(i.name))]
+        return [item for at, item in own if at is None or (since or at) <= at <= (until or at)]
 
     def newest(self, cluster: str = "") -> Item | None:
         """Return the newest good snapshot of ``cluster`` ("": of any cluster), or None."""
@@ -152,6 +169,8 @@ def _item(store: Store, entry: Entry, octets: int | None, now: datetime) -> Item
         sidecar = Sidecar.from_json(store.read_small(entry.name + SUFFIX, MAX_BYTES))
     except NotThere:
         return bare  # removed in the meantime
+    except LaterSidecar as error:
+        return Item(entry, None, str(error), later=True)
     except NoSidecar as error:
         return Item(entry, None, f"invalid sidecar file: {error}")
     if wrong := _wrong(entry, sidecar):

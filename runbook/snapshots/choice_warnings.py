@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
+from runbook.base import formats
 from runbook.base.text import plural
 from runbook.cluster.identity import described
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import Reference
 from runbook.snapshots.catalogue import Catalogue
 from runbook.snapshots.followed import segment
-from runbook.snapshots.followed.restoring import Base
+from runbook.snapshots.followed.restoring import LATER, Base, not_read
 from runbook.snapshots.recovery.moment import rfc3339
 from runbook.snapshots.selection import Found
 from runbook.snapshots.sidecar import Sidecar
@@ -31,10 +32,18 @@ def about(store: Store, reference: Reference, found: Found) -> Iterator[ChoiceWa
     moment = reference.moment
     if later := [one for one in listed.suspects(chosen.cluster, chosen.taken) if not moment or one.taken <= moment]:
         yield passed_over(later)
-    if moment:
-        return
+    if unread := listed.unread(chosen.cluster, chosen.taken, moment):
+        yield ChoiceWarning(LATER, not_read(unread), formats.UPGRADE)
+    if not moment:
+        yield from _about_log(store, listed, chosen)
+
+
+def _about_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iterator[ChoiceWarning]:
     try:
         end = _newer_log(store, listed, chosen)
+    except segment.LaterSegment as error:
+        yield ChoiceWarning(LATER, f"the store's followed log may have newer writes, but it {error}", formats.UPGRADE)
+        return
     except StoreTrouble as error:
         yield ChoiceWarning("newer-log", f"the store's followed log may have newer writes: {error.what}", error.do)
         return

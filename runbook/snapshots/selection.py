@@ -10,10 +10,11 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 
+from runbook.base import formats
 from runbook.base.text import duration, utc
 from runbook.model.snapshot_url import SEALED, Reference
 from runbook.snapshots import catalogue
-from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, NoSidecar, Sidecar, cluster_of
+from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, cluster_of
 from runbook.snapshots.stores.base import NotThere, Store, StoreTrouble
 
 _TOLD = 3
@@ -53,6 +54,8 @@ def sidecar_of(store: Store, name: str) -> Sidecar:
     """Return a snapshot's sidecar. Raises NotThere, or NoneFits if it is invalid or another snapshot's."""
     try:
         sidecar = Sidecar.from_json(store.read_small(name + SUFFIX, MAX_BYTES))
+    except LaterSidecar as error:
+        raise NoneFits(f"{store.url}/{name} is {error}", formats.UPGRADE) from None
     except NoSidecar as error:
         do = "use another snapshot, or unpack this one by hand (age, zstd) and store it with `runbook snapshot push`"
         raise NoneFits(f"{store.url}/{name}{SUFFIX} cannot be read: {error}", do) from None
@@ -90,7 +93,8 @@ def usable(
     if not good:
         before = f" taken up to {utc(until)}" if until else ""
         what = f"{store.url} has no verified snapshot{before}; {_there(seen, now)}"
-        raise NoneFits(what, f"choose a snapshot by name, or verify one: {store.typed('verify', 'NAME')}")
+        do = f"choose a snapshot by name, or verify one: {store.typed('verify', 'NAME')}"
+        raise NoneFits(what, formats.UPGRADE if listed.unread(cluster, None, until) else do)
     ahead = [i.name for i in seen if i.ahead]
     if ahead and until is None:  # if the clock here is behind, an old snapshot would look like the newest
         what = f"{store.url} has {ahead[0]}, which is from the future according to this machine's clock ({utc(now)})"
@@ -118,7 +122,7 @@ def _of_cluster(store: Store, seen: Sequence[catalogue.Item], cluster: str) -> S
 
     Faulty snapshots count too: if the cluster has only faulty ones, another cluster's must not be used instead.
     """
-    owners = [i.sidecar.cluster if i.sidecar else cluster_of(i.name) if i.trouble else "" for i in seen]
+    owners = [i.sidecar.cluster if i.sidecar else cluster_of(i.name) if i.trouble or i.later else "" for i in seen]
     clusters = sorted(set(owners) - {""})
     if cluster in clusters:
         return [item for item, owner in zip(seen, owners, strict=True) if owner in ("", cluster)]

@@ -11,14 +11,15 @@ import json
 import re
 import secrets
 from collections.abc import Callable, Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
+from runbook.base import formats
 from runbook.base.untrusted import load
 from runbook.cluster.identity import Identity
 
-VERSION = "runbook/v1"
+VERSION = str(formats.SIDECAR)
 KIND = "EtcdSnapshot"
 MAX_BYTES = 1 << 20
 """More than any sidecar has: 2,000 kinds of objects take 100 KiB."""
@@ -30,6 +31,10 @@ _NAME = re.compile(rf"(?P<cluster>{CLUSTER})-(?P<at>\d{{8}}t\d{{6}}z)-[0-9a-f]{{
 
 class NoSidecar(ValueError):
     """The text is not a valid sidecar; the message says why."""
+
+
+class LaterSidecar(NoSidecar):
+    """A later release of runbook wrote the sidecar. The message continues "NAME is …"."""
 
 
 def new_name(cluster: str, at: datetime, *, compressed: bool, encrypted: bool) -> str:
@@ -119,11 +124,20 @@ class Sidecar:
     """Which Kubernetes cluster the snapshot is of; None if that was not recorded."""
     suspect: str = ""
     """Why it is not of the cluster of the store's good snapshots: see :func:`runbook.cluster.identity.mismatch`."""
+    read: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
+    """The document that this was read from, which may have keys of a later release."""
+
+    def document(self) -> dict[str, Any]:
+        """Return the keys that this program knows."""
+        return {key: value for key, value in asdict(replace(self, read={})).items() if key != "read"}
 
     def json(self) -> str:
-        """Return the text of the sidecar."""
-        whole = {"apiVersion": VERSION, "kind": KIND, **asdict(self)}
-        return json.dumps(whole, indent=2, ensure_ascii=False, sort_keys=False) + "\n"
+        """Return the text of the sidecar, with the unknown keys that it was read with."""
+        whole = {**self.read, "apiVersion": VERSION, "kind": KIND, **self.document()}
+        for key in ("stored", "identity"):
+            if whole[key] and self.read.get(key):
+                whole[key] = self.read[key] | whole[key]
+        return json.dumps(whole, indent=2, sort_keys=False) + "\n"
 
     @property
     def taken(self) -> datetime:
@@ -132,12 +146,22 @@ class Sidecar:
 
     @staticmethod
     def from_json(text: str | bytes) -> Sidecar:
-        """Parse the output of :meth:`json`. Unknown keys of a newer version are ignored. Raises NoSidecar."""
+        """Parse the output of :meth:`json`. Raises NoSidecar, which may be a LaterSidecar."""
         try:
             value = load(text)
         except ValueError as error:
             raise NoSidecar(f"it is not JSON: {error}"[:200]) from None
-        if not isinstance(value, dict) or value.get("kind") != KIND or value.get("apiVersion") != VERSION:
+        named = value if isinstance(value, dict) else {}
+        try:
+            return Sidecar._of(named)
+        except NoSidecar:
+            if later := formats.SIDECAR.later(named.get("apiVersion")) or formats.later_writer(named.get("runbook")):
+                raise LaterSidecar(later) from None
+            raise
+
+    @staticmethod
+    def _of(value: Mapping[str, Any]) -> Sidecar:
+        if value.get("kind") != KIND or value.get("apiVersion") != VERSION:
             raise NoSidecar(f"it does not have kind: {KIND} and apiVersion: {VERSION}")
         stored = value.get("stored")
         if not isinstance(stored, dict):
@@ -145,7 +169,7 @@ class Sidecar:
         own = _known(value, _FIELDS) | {"stored": Stored(**_known(stored, _STORED, "stored."))}
         if isinstance(own.get("identity"), dict):
             own["identity"] = Identity(**_known(own["identity"], _IDENTITY, "identity."))
-        return Sidecar(**own)
+        return Sidecar(**own, read=value)
 
 
 def _text(value: object) -> bool:

@@ -12,6 +12,7 @@ from runbook.base.layout import LABEL, Screen
 from runbook.base.text import columns, duration, printable, stamp, visible
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.outage import so_far, total
+from runbook.guidance.run_selection import unreadable
 from runbook.procedures.registry import by_name
 from runbook.runs.run_state import FOUND, shown_state
 from runbook.view.preview.follow_up import sentence
@@ -85,6 +86,9 @@ def document(
         "by_hand": list(past.by_hand),
         **aftercare.document(past, plan),
         "closed": past.closed,
+        "unreadable": "",
+        "unsigned": past.unsigned,
+        "other_steps": bool(past.other_steps),
         "updated": lines[-1]["at"] if lines else "",
         "others": [dict(other) for other in others],
         "all_closed": all_closed,
@@ -124,7 +128,7 @@ def text(document: Mapping[str, Any], past: Replay) -> str:
         *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),
         *_labelled("means", explanation.statements(past)),
         *_labelled("other runs", [f"{o['run']} ({o['state']}): runbook status {o['run']}" for o in document["others"]]),
-        *_labelled("note", _none_open(document["all_closed"])),
+        *_labelled("note", [*explanation.about_builds(past), *_none_open(document["all_closed"])]),
     ]
     shown = [(label, printable(said)) for label, said in rows]
     lost = _labelled("lost", [printable(aftercare.loss(document["lost"]))] if aftercare.restored(past) else [])
@@ -233,6 +237,8 @@ def runs_table(documents: Sequence[Mapping[str, Any]]) -> str:
     for d in documents:
         outage = duration(d["outage_seconds"]) if d["outage_seconds"] else "-"
         state = shown_state(d["state"], d["refused"], d["never_began"], d["superseded"], d["closed"])
+        state = unreadable(d["unreadable"]) if d["unreadable"] else state
+        state += ", unsigned (0.1.0)" if d["unsigned"] else ""
         state += ", running now" if d["engine"] else ""
         rows.append((d["run"], state, d["step"] or "-", outage, stamp(d["updated"]) or d["why"] or "-"))
     return "\n".join(columns([tuple(printable(cell) for cell in row) for row in rows]))

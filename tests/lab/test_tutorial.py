@@ -11,15 +11,10 @@ import pytest
 
 from runbook.lab import Lab
 from tests.docs import FOLDER
-from tests.scrambled import FLAG
 from tests.tutorial import page, picture, wording
 from tests.tutorial.shell import Shell
 
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.long,
-    pytest.mark.skipif(FLAG in os.environ, reason="compares wording with a page"),
-]
+pytestmark = [pytest.mark.lab, pytest.mark.long]
 PAGE, PICTURE = FOLDER / "tutorial.md", FOLDER / "live-view.svg"
 HOME = "/tmp/tutorial"
 

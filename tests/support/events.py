@@ -21,8 +21,8 @@ def _validator(name: str) -> Draft202012Validator:
 
 def faults(line: dict[str, Any]) -> list[str]:
     """What the schema does not allow in a line, and the fields that it does not describe."""
-    name = "format" if "format" in line else str(line.get("event"))
-    if name not in ("format", *kinds()):
+    name = str(line.get("event"))
+    if name not in kinds():
         return [f"the schema has no event {name}"]
     found = [f"{error.json_path}: {error.message}" for error in _validator(name).iter_errors(line)]
     return found + [f"the schema does not describe {key}" for key in line if key not in fields(name)]

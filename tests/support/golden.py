@@ -13,8 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.scrambled import FLAG, ROOT
-
+ROOT = Path(__file__).parents[2]
 HEADING = re.compile(r"^=== (.*)\n", re.MULTILINE)
 VOLATILE = (
     (re.compile(r"\d{8}t\d{6}z-[0-9a-f]{4}"), "<RUN>"),
@@ -35,8 +34,6 @@ class Golden:
         """Fail unless the texts, one on each line, equal their record. Run ids, times, digests and paths are masked."""
         __tracebackhide__ = True
         self._count += 1
-        if FLAG in os.environ:
-            return
         name = self._test if self._count == 1 else f"{self._test} ({self._count})"
         text = self._masked("\n".join(map(str, texts))).rstrip("\n") + "\n\n"
         if os.environ.get("RUNBOOK_RECORD"):

@@ -73,7 +73,6 @@ def parse(arguments: list[str], *, whole: bool = True) -> None:
         raise click.UsageError(f"no option {unknown}")
 
 
-@pytest.mark.golden
 @pytest.mark.parametrize("name", [*docs.PAGES, *docs.PARTS])
 def test_generated_pages_match_the_program(name: str) -> None:
     assert (docs.FOLDER / name).read_text(encoding="utf-8") == docs.written(name), "run: make docs"

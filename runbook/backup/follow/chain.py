@@ -5,9 +5,10 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 from runbook.backup.follow.member import Member, Status
+from runbook.base import formats
 from runbook.base.errors import Refused
 from runbook.base.sshsig import Key
 from runbook.model.backup_plan import Backup
@@ -45,15 +46,29 @@ class Chain:
 
 
 def newest(backup: Backup, store: Store, key: Key | None) -> Chain | None:
-    """Return the cluster's newest chain, if there is one. Raises StoreTrouble."""
+    """Return the cluster's newest chain, if there is one.
+
+    Raises StoreTrouble, and Refused if a later release has written it: this program cannot compare it with the cluster.
+    """
     listed = catalogue.read(store, datetime.now(UTC))
     item = listed.followed(backup.name)
+    since = item.sidecar.taken + timedelta(seconds=1) if item and item.sidecar else None
+    if unread := [one for one in listed.unread(backup.name, since) if listed.segments(one.name)]:
+        raise _later(f"the base of the store's newest log, {unread[0].name}, is {unread[0].why}")
     names = listed.segments(item.name) if item else []
-    if not (item and item.sidecar and (head := segment.newest_header(store, names))):
+    try:
+        head = segment.newest_header(store, names)
+    except segment.LaterSegment as error:
+        raise _later(f"the newest log in {store.url} {error}") from None
+    if not (item and item.sidecar and head):
         return None
     chain = Chain(store, key, item.sidecar, head, len(names))
     chain.fault = item.why or _fault(backup, chain, names[-1])
     return chain
+
+
+def _later(message: str) -> Refused:
+    return Refused(message, reference="later-release", next=(formats.UPGRADE, "or add --new-base, to start a new log"))
 
 
 def _fault(backup: Backup, chain: Chain, last: str) -> str:

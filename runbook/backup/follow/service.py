@@ -16,7 +16,7 @@ from runbook.backup.follow.follower import Follower, unavailable
 from runbook.backup.follow.member import Member
 from runbook.backup.member_choice import targets
 from runbook.backup.save import clock
-from runbook.base.errors import HostLocked, RunbookError, UsageError
+from runbook.base.errors import HostLocked, Refused, RunbookError, UsageError
 from runbook.hosts.connecting import enter_lab
 from runbook.model.backup_plan import Backup
 from runbook.snapshots import catalogue
@@ -60,7 +60,8 @@ def follow(backup: Backup, tell: Tell, *, once: bool, new_base: bool) -> Chain:
         store = open_store(backup.store, None, tell)
         follower = Follower(backup, store, members, tell)
         try:
-            follower.look()
+            with contextlib.suppress(Refused) if new_base else contextlib.nullcontext():  # a later release's log
+                follower.look()
             if new_base:
                 follower.start_anew()
             enter_lab(backup.hosts)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from runbook.base import formats
 from runbook.checks.base import Answers, Check, heard
 from runbook.checks.scripts import shell
 from runbook.checks.words import is_node, on, script
@@ -46,6 +47,9 @@ class Locks(Check):
                 yield self._held(node, found, adopt)
 
     def _held(self, node: Node, found: Holder, adopt: str) -> Finding:
+        if found.later:
+            saw = f"locked{f' by run {found.run}' if found.run else ''}: the lock file {LOCK} is {found.later}"
+            return self.held(node.name, saw, f"leave the lock there, and {formats.UPGRADE} to see whose run it is")
         if not found.run:
             saw = f"the lock file {LOCK} exists, but names no run: {found.holder or 'the file is empty'}"
             do = f"find out who created the lock file, then remove it: {on(node, 'rm', LOCK)}"

@@ -11,6 +11,7 @@ from typing import Any
 import click
 
 from runbook.base.errors import Unverified
+from runbook.base.formats import first_event
 from runbook.base.text import as_json, printable, visible
 from runbook.cli.explained import explain
 from runbook.cli.snapshot.options import ENDPOINT, IDENTITY, OUTPUT, REGION
@@ -21,7 +22,6 @@ from runbook.drill.game_day import game, score
 from runbook.drill.plan import drill_of, store_of
 from runbook.drill.record import Json
 from runbook.model.drill_plan import LEVELS
-from runbook.view.progress.json_lines import FORMAT
 
 PATH = click.Path(path_type=Path)
 
@@ -66,7 +66,7 @@ def run(ctx: click.Context, /, what: str, endpoint: str, region: str, output: st
             return
         if not ctx.meta.get("streaming"):
             ctx.meta["streaming"] = True
-            click.echo(as_json(FORMAT))
+            click.echo(as_json(first_event()))
         click.echo(as_json(event))
 
     if game_day:

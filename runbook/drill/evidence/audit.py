@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
+from runbook.base import formats
 from runbook.base.errors import Refused, Unavailable
 from runbook.base.text import columns, duration, printable
 from runbook.base.untrusted import load
@@ -81,9 +83,20 @@ def _facts(name: str, data: bytes) -> Json:
         )
     except (ValueError, KeyError, TypeError):
         valid = False
+    if later := _later(data, valid=valid):
+        raise Refused(f"{name} is {later}", reference="later-release", next=(formats.UPGRADE,))
     if not valid:
         raise Refused(f"{name} is not the statement of a drill", reference="evidence-invalid")
     return facts
+
+
+def _later(data: bytes, *, valid: bool) -> str:
+    """Say if the statement has a later format, or is not ``valid`` here because a later release wrote it."""
+    with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError):
+        predicate = load(data)["predicate"]
+        later = formats.EVIDENCE.later(predicate.get(formats.KEY))
+        return later or ("" if valid else formats.later_writer(predicate["versions"]["runbook"]))
+    return ""
 
 
 def _accept(name: str, facts: Json, policy: Policy) -> None:

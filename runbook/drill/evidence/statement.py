@@ -8,6 +8,7 @@ import secrets
 from datetime import UTC, datetime
 
 from runbook import __version__
+from runbook.base import formats
 from runbook.base.errors import RunbookError, Unverified
 from runbook.drill.record import Json, Record
 from runbook.model.drill_plan import Drill
@@ -26,6 +27,7 @@ def statement(drill: Drill, record: Record, error: RunbookError | None) -> Json:
     warned = record.named("warned")
     operator, _, host = holder().rpartition("@")
     predicate = {
+        formats.KEY: str(formats.EVIDENCE),
         "result": "FAILED" if failure else "WARNED" if warned else "PASSED",
         "configuration": [_resource(drill.file.name, drill.text)] if drill.file else [],
         "passedTests": record.named("passed"),

@@ -1,5 +1,5 @@
 # Functions that guard a run: its flock, its epoch, the host's lock, and the files of each command.
-# shellcheck disable=SC2154 # remote_script sets `beat` and `tail`, the script after this one sets `f`
+# shellcheck disable=SC2154 # remote_script sets `beat`, `tail` and `format`, the script after this one sets `f`
 
 dir=$1 run=$2 epoch=$3 owner=$4 known=$5 public=$6 lock=$7 void=$8
 shift 8
@@ -17,8 +17,18 @@ for tool in flock timeout setsid; do
 done
 enter() {
   cd "$dir" 2>/dev/null || refuse "$1" "the run's directory $dir does not exist on this host"
+  same_format
   [ -d commands ] || mkdir commands 2>/dev/null || [ -d commands ] ||
     refuse 1 "cannot write to $dir on this host; nothing was started"
+}
+# A directory that names no format is from 0.1.0 or 0.2.0, or new. Those have the layout of the first format.
+same_format() {
+  named=
+  [ ! -f format ] || IFS= read -r named <format
+  case $named in
+    "$format") ;;
+    "${format%/*}"/v[1-9]*) refuse 93 "$dir is from a later release of runbook (format $named)" ;;
+  esac
 }
 writable=
 # The flock alone shows whether a command of this run is running: the detached process holds it until it ends.
@@ -83,8 +93,10 @@ raise_epoch() {
     esac
   fi
   endorse
+  # Made durable with the epoch. A crash may leave the file empty, which means the same as none.
+  [ -s format ] || printf '%s\n' "$format" >format
   if [ "$held" -lt "$epoch" ]; then
-    { printf '%s\n' "$epoch${owner:+ $owner}" >epoch.new && fsync epoch.new && mv -f epoch.new epoch && fsync .; } ||
+    { printf '%s\n' "$epoch${owner:+ $owner}" >epoch.new && fsync epoch.new format && mv -f epoch.new epoch && fsync .; } ||
       refuse 1 "cannot write to $dir on this host; nothing was started"
   fi
   exec 8>&-

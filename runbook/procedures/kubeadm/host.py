@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from runbook.base import formats
 from runbook.cluster import tools
 from runbook.model.host_lock import foreign
 from runbook.model.reason import Reason
@@ -38,7 +39,8 @@ def make_dir(n: Target, name: str) -> Command:
 
 def lock(n: Target) -> Command:
     """Lock the host for this run; fail if another run has locked it."""
-    return script(scripts.LOCK, LOCK, n.bound.run, n.bound.holder, n.run_dir, timeout=n.plan.timeouts.command)
+    words = (LOCK, n.bound.run, n.bound.holder, n.run_dir, str(formats.HOST_LOCK))
+    return script(scripts.LOCK, *words, timeout=n.plan.timeouts.command)
 
 
 def unlock(n: Target) -> Command:

@@ -10,6 +10,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from runbook.base import formats
 from runbook.base.errors import Halted, NextStep, UsageError, command
 from runbook.base.shell import load
 from runbook.hosts.small_files import TIME, Wanted, bad, decoded, files, number
@@ -18,7 +19,7 @@ from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK, Hosts
 from runbook.model.trouble import Cause, Trouble
-from runbook.runs.journal import Line, scan, signer
+from runbook.runs.journal import Line, first_line, scan, signer
 from runbook.runs.replicas import JOURNAL
 
 PLAN, SETTINGS = "plan.yaml", "plan.resumed.yaml"
@@ -78,7 +79,8 @@ class HostCopy:
     """A host's copies of a run, the engines that claimed the host, and the correctly signed part of the journal.
 
     ``fault`` describes the first line after that part. ``commands`` are the keys of the changing commands that were
-    started on the host. ``here`` marks this machine's own copy.
+    started on the host. ``here`` marks this machine's own copy. ``later`` says that a later release has written the
+    copy; then it has no lines.
     """
 
     files: Mapping[str, bytes] = field(default_factory=dict)
@@ -90,6 +92,7 @@ class HostCopy:
     commands: tuple[str, ...] = ()
     here: bool = False
     claims: tuple[Claimed, ...] = ()
+    later: str = ""
 
     @property
     def signers(self) -> list[str]:
@@ -161,7 +164,9 @@ def _held(found: Mapping[str, bytes], words: Sequence[Sequence[str]]) -> HostCop
     keys = dict.fromkeys(w[1].removesuffix(".intent") for w in words if w[0] == "command" and len(w) == 2)
     claimed = [" ".join(w[1:]) for w in words if w[0] == "claim"][:MOST_CLAIMS]
     claims = [Claimed(int(c[1]), c[2], c[3]) for c in map(CLAIM.fullmatch, claimed) if c]
-    return held(found, number(epoch) or 0, owner, tuple(keys), claims=claims)
+    copy = held(found, number(epoch) or 0, owner, tuple(keys), claims=claims)
+    later = formats.HOST_DIRECTORY.later(next((w[1] for w in words if w[0] == "format" and len(w) == 2), ""))
+    return replace(copy, lines=(), good=0, fault=f"the directory is {later}", later=later) if later else copy
 
 
 def held(
@@ -175,7 +180,8 @@ def held(
 ) -> HostCopy:
     """Evaluate these files. The journal counts up to the first line that its engine did not sign."""
     lines, good, fault = scan(found.get(JOURNAL, b""), signatures=True)
-    return HostCopy(found, epoch, owner, tuple(lines), good, fault, tuple(commands), here, tuple(claims))
+    later = formats.JOURNAL.later(first_line(found.get(JOURNAL, b"")).get(formats.KEY))
+    return HostCopy(found, epoch, owner, tuple(lines), good, fault, tuple(commands), here, tuple(claims), later)
 
 
 def run_of(seen: Mapping[str, Seen | Trouble], typed: AdoptRequest) -> str:

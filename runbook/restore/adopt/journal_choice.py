@@ -16,14 +16,16 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from runbook.base.errors import Halted, NextStep
+from runbook.base import formats
+from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.base.text import plural
 from runbook.guidance.host_facts import together
 from runbook.model.transport import LOCK
 from runbook.procedures import registry
 from runbook.procedures.replay import replay
 from runbook.restore.adopt.host_copies import GONE, MOST, PLAN, SETTINGS, AdoptRequest, HostCopy
-from runbook.runs.journal import Line
+from runbook.runs import first_release, program_source
+from runbook.runs.journal import Line, first_line
 from runbook.runs.replicas import JOURNAL
 from runbook.runs.run_state import Replay
 
@@ -60,8 +62,12 @@ class Choice:
 
 
 def choose(copies: Mapping[str, HostCopy | str], run: str, typed: AdoptRequest) -> Choice:
-    """Return the best copy. Raises Halted, with commands based on ``typed``, if no copy is usable."""
+    """Return the best copy. Raises Halted, with commands based on ``typed``, if no copy is usable.
+
+    Raises UsageError if the run is of a release that this one cannot take over.
+    """
     known = {name: h for name, h in copies.items() if isinstance(h, HostCopy)}
+    _require_known_release(known, run, typed)
     found = {name: _unrefused(h) for name, h in known.items() if h.lines and h.lines[0].get("run") == run}
     if not found:
         raise _no_journal(copies, run, typed)
@@ -94,6 +100,30 @@ def choose(copies: Mapping[str, HostCopy | str], run: str, typed: AdoptRequest) 
         tuple(_alone(nodes, voters)),
         len(voters) + list(copies.values()).count(GONE) > len(nodes) / 2,
     )
+
+
+def _require_known_release(known: Mapping[str, HostCopy], run: str, typed: AdoptRequest) -> None:
+    """Raise UsageError for a run of 0.1.0 or of a later release. One host cannot outvote the others' copies."""
+    first = {name: first_line(h.files.get(JOURNAL, b"")) for name, h in known.items()}
+    later = [name for name, h in known.items() if h.later]
+    unsigned = [name for name in known if first_release.began(first[name])]
+    readable = sum(bool(h.lines) for h in known.values())
+    if len(later) > readable:
+        raise UsageError(
+            f"the files of {run} on {', '.join(later)} are {known[later[0]].later}",
+            reference="other-version",
+            true="nothing was changed",
+            means="the files are not damaged, but only that release or a later one can take the run over",
+            next=program_source.to_install(first[later[0]]) or (formats.UPGRADE,),
+        )
+    if unsigned and not readable:
+        raise UsageError(
+            f"{run} was started by runbook {first_release.VERSION}: its journal on {', '.join(unsigned)} is not signed",
+            reference="other-version",
+            true="nothing was changed",
+            means="any host could have written that journal, so this version does not take it over",
+            next=first_release.with_it([NextStep(typed.again(run), "only if you trust these hosts")]),
+        )
 
 
 def true_keys(voters: Mapping[str, HostCopy]) -> frozenset[str]:

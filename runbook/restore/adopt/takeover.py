@@ -28,7 +28,7 @@ from runbook.restore.adopt import host_copies, journal_choice
 from runbook.restore.adopt.host_copies import PLAN, SETTINGS, AdoptRequest, HostCopy, Seen
 from runbook.restore.adopt.journal_choice import Choice
 from runbook.runs import directory as runs
-from runbook.runs import evidence, local_checks, regular_files
+from runbook.runs import evidence, local_checks, program_source, regular_files
 from runbook.runs.journal import Journal, now
 from runbook.runs.replicas import JOURNAL, Copies
 from runbook.runs.run_state import ADOPTED, Replay
@@ -242,8 +242,10 @@ def _write(
     withheld = local_checks.digest(over.plan)
     with _journal(run, choice) as journal:
         journal.epoch = choice.epoch + 1
-        said = {"holder": runs.holder(), "version": __version__, "from": choice.source, "differs": list(choice.differs)}
+        said: dict[str, object] = {"holder": runs.holder(), "version": __version__, "from": choice.source}
+        said |= {"differs": list(choice.differs)}
         said |= {"alone": list(choice.alone), "withheld": withheld, "unproven": _ended(choice)}
+        said["installed"] = program_source.origin()
         said["owner"] = owner = secrets.token_hex(8)
         journal.append("adopted", said)
         for line in lines:

@@ -9,8 +9,9 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import IO, Any
 
-from runbook.base import sshsig
+from runbook.base import formats, sshsig
 from runbook.base.errors import Refused
+from runbook.base.text import plural
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.times import parse_time
@@ -32,18 +33,27 @@ AT_ONCE = 8
 """Segments that are read in parallel. A log of six hours has 4,320."""
 TOO_NEW = ("deletion-not-found", "moment-outside-window")
 """After these errors, an older base may have the moment."""
+LATER = "later-release"
+"""The ID of warnings and notes about a file that this program is too old for."""
 
 
 @dataclass(frozen=True)
 class Base:
-    """A snapshot, and the names of its log's segments in the store; none if it was not followed."""
+    """A snapshot, and the names of its log's segments in the store; none if it was not followed.
+
+    ``unread``: the cluster's newer snapshots that a later release has written.
+    """
 
     store: Store
     sidecar: Sidecar
     segments: Sequence[str]
+    unread: Sequence[catalogue.Item] = ()
 
     def end_after(self, later: Sidecar) -> segment.Header | None:
-        """Return the end of the log if it reaches a later snapshot, and no restore is between. Raises StoreTrouble."""
+        """Return the end of the log if it reaches a later snapshot, and no restore is between.
+
+        Raises StoreTrouble and LaterSegment.
+        """
         if later.cluster_id not in ("", self.sidecar.cluster_id):
             return None
         try:
@@ -67,7 +77,8 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
     """
     now = datetime.now(UTC)
     listed = catalogue.read(store, now)
-    every = [Base(store, one, listed.segments(one.name)) for one in usable(store, listed, None, now, cluster)]
+    good = usable(store, listed, None, now, cluster)
+    every = [Base(store, one, listed.segments(one.name), listed.unread(one.cluster, one.taken)) for one in good]
     if followed and not (every := [base for base in every if base.segments]):
         raise Refused(f"no snapshot in {store.url} has a followed log", reference="followed-log-missing")
     early = [base for base in every if (base.sidecar.name == name if name else _is_before(base.sidecar, until))]
@@ -106,8 +117,14 @@ def _not_covered(newest_first: Sequence[Base]) -> Iterator[Base]:
     """A scheduled `snapshot save` must not hide the log of an older base that goes further."""
     for number, base in enumerate(newest_first):
         followed = next((older for older in newest_first[number:] if older.segments), base)
-        if followed is base or not followed.end_after(base.sidecar):
-            yield base
+        with contextlib.suppress(segment.LaterSegment):  # that log may go further: the restore from it names the format
+            if followed is base or not followed.end_after(base.sidecar):
+                yield base
+
+
+def not_read(unread: Sequence[catalogue.Item]) -> str:
+    """Describe the snapshots of a later release, newest first, that are newer than the selected one."""
+    return f"{plural(len(unread), 'newer snapshot')} cannot be used: {unread[0].name} is {unread[0].why}"
 
 
 @dataclass
@@ -118,6 +135,8 @@ class StoredLog:
     identities: Sequence[Any]
     signed_by: Sequence[str]
     end: int = 0
+    later: bool = False
+    """The log continues with a segment of a later release."""
 
     def build(self, snapshot: IO[bytes], until: str, out: IO[bytes]) -> Account:
         """Apply the log to the verified ``snapshot`` of the base. Raises Refused, StoreTrouble and OSError.
@@ -134,12 +153,17 @@ class StoredLog:
                 raise Refused(f"{name} {error}", reference="snapshot-invalid") from error
             except Refused as error:
                 if fault and error.reference in TOO_NEW:
-                    raise Refused(f"{fault}; {error.message}", reference="followed-log-broken") from error
+                    raise self._unusable(f"{fault}; {error.message}") from error
                 raise
         if fault and not until:
             said = f"{fault}; the intact part ends at until={account.revision} ({rfc3339(self.end)})"
-            raise Refused(said, reference="followed-log-broken")
+            raise self._unusable(said)
         return account
+
+    def _unusable(self, said: str) -> Refused:
+        if self.later:
+            return Refused(said, reference="later-release")
+        return Refused(said, reference="followed-log-broken")
 
     def _load(self, index: int, entries: Entries) -> str:
         """Add the entries after ``index``. Return what is wrong with the first bad segment, or ""."""
@@ -156,6 +180,7 @@ class StoredLog:
                     entries.add(records.Entry(number, 0, records.NORMAL, one))
                 previous, index, self.end, good = found.header.sha256, found.header.last, found.header.at, good + 1
         except Unsealable as error:
+            self.later = isinstance(error, segment.LaterSegment)
             return f"{self.base.store.url}/{segment_name(sidecar.name, good)} {error}"
         return ""
 
@@ -175,5 +200,8 @@ class StoredLog:
         else:
             saw = f"{name} has no followed log, so the data ends at {end}"
             account.note("not-followed", saw, "if a member's disk is left, member://freshest has newer data", end=end)
+        if self.base.unread:
+            account.note(LATER, not_read(self.base.unread), formats.UPGRADE)
         if fault:
-            account.note("broken", f"{fault}; later changes are unknown", "find out who changed the store")
+            do = formats.UPGRADE if self.later else "find out who changed the store"
+            account.note("broken", f"{fault}; later changes are unknown", do)

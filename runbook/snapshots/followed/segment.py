@@ -7,17 +7,16 @@ header, so a segment is valid at only one place of one log.
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import json
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import pyrage
 import zstandard
 
-from runbook.base import sshsig, untrusted
+from runbook.base import formats, sshsig, untrusted
 from runbook.snapshots.sealing import Sealed, Unsealable
 from runbook.snapshots.stores.base import NotThere, Store
 
@@ -25,6 +24,12 @@ NAMESPACE = "runbook-log"
 MOST = 64 << 20
 """Bytes of a segment, packed or unpacked."""
 _YEAR_3000 = 32_503_680_000
+_KEYS = {"last": int, "mark": str, "at": int, "revision": int, "previous": str, "body": str}
+"""The keys that every header has, with their types."""
+
+
+class LaterSegment(Unsealable):
+    """A later release of runbook wrote the segment."""
 
 
 @dataclass(frozen=True)
@@ -41,11 +46,29 @@ class Header:
     revision: int = 0
     previous: str = ""
     body: str = ""
+    stored: bytes = field(default=b"", init=False, compare=False, repr=False)
+    """The line that this was read from. It may have unknown keys, or no format. A changed copy does not inherit it."""
+
+    @classmethod
+    def of(cls, line: bytes) -> Header:
+        """Parse a segment's first line. Raises ValueError, and Unsealable."""
+        values = untrusted.load(line)
+        if not isinstance(values, dict):
+            raise Unsealable("has no valid header")
+        named = values.get(formats.KEY, str(formats.SEGMENT))
+        if later := formats.SEGMENT.later(named):
+            raise LaterSegment(f"is {later}")
+        if named != str(formats.SEGMENT) or any(type(values.get(key)) is not kind for key, kind in _KEYS.items()):
+            raise Unsealable("is damaged")
+        header = cls(**{key: values[key] for key in _KEYS})
+        object.__setattr__(header, "stored", line)
+        return header
 
     @property
     def line(self) -> bytes:
         """The bytes that are stored, hashed and signed."""
-        return json.dumps(asdict(self), sort_keys=True).encode()
+        values = {formats.KEY: str(formats.SEGMENT), **{key: getattr(self, key) for key in _KEYS}}
+        return self.stored or json.dumps(values, sort_keys=True).encode()
 
     @property
     def sha256(self) -> str:
@@ -100,22 +123,31 @@ def read(store: Store, name: str) -> Segment:
             data += piece
             if len(data) > MOST:
                 break
-        line, signature, body = bytes(data).split(b"\n", 2)
-        values: Any = untrusted.load(line)
-        found = Segment(Header(**values), bytes.fromhex(signature.decode()), body)
+        line, _, rest = bytes(data).partition(b"\n")
+        header = Header.of(line)  # first: a later format may continue in another way
+        signature, body = rest.split(b"\n", 1)
+        found = Segment(header, bytes.fromhex(signature.decode()), body)
     except NotThere:
         raise Unsealable("is missing") from None
-    except (ValueError, TypeError):
+    except Unsealable:
+        raise
+    except ValueError:
         raise Unsealable("has no valid header") from None
-    typed = all(type(values.get(key)) is type(value) for key, value in asdict(Header()).items())
-    if not typed or not 0 <= found.header.at < _YEAR_3000 or found.header.body != hashlib.sha256(body).hexdigest():
+    if not 0 <= found.header.at < _YEAR_3000 or found.header.body != hashlib.sha256(body).hexdigest():
         raise Unsealable("is damaged")
     return found
 
 
 def newest_header(store: Store, names: Sequence[str]) -> Header | None:
-    """Return the header of the last readable segment. No signature is checked. Raises StoreTrouble."""
+    """Return the header of the last readable segment. No signature is checked.
+
+    Raises StoreTrouble, and LaterSegment: the log then goes further than any header that this program can read.
+    """
     for name in reversed(names):
-        with contextlib.suppress(Unsealable):
+        try:
             return read(store, name).header
+        except LaterSegment:
+            raise
+        except Unsealable:
+            continue
     return None

@@ -143,11 +143,35 @@ def digest(outlook: RunOutline) -> str:
         "version": __version__,
         "plan": outlook.plan.digest(),
         "snapshot": outlook.bound.sha256,
+    }
+    return _sha256(plain | _steps(outlook))
+
+
+def steps_digest(plan: Plan, procedure: Procedure) -> str:
+    """Return the SHA-256, in hex, of what this program would do on the plan's hosts, to compare two builds.
+
+    It is the same on every responder's machine, so it leaves out the paths of files there.
+    """
+    whole = gather(plan, Binding(), procedure)
+    plain = _steps(whole)
+    for step in plain["steps"]:
+        for check in step["checks"]:
+            check["asks"].pop("", None)
+        for action in (action for part in step["hosts"].values() for action in part["do"]):
+            action.pop("source", None)
+    return _sha256(plain)
+
+
+def _steps(outlook: RunOutline) -> dict[str, Any]:
+    return {
         "steps": [_step(s, outlook.plan) for s in outlook.steps],
         "unlock": _by_host(outlook.unlock, lambda actions: [_action(a, outlook.plan) for a in actions]),
         "may_roll_back": _by_host(outlook.may_roll_back, _probe),
         "sweep": _by_host(outlook.sweep, lambda commands: [_command(c) for c in commands]),
     }
+
+
+def _sha256(plain: dict[str, Any]) -> str:
     raw = json.dumps(plain, sort_keys=True, ensure_ascii=True, separators=(",", ":"), allow_nan=False)
     return hashlib.sha256(raw.encode()).hexdigest()
 

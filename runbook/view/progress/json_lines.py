@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TextIO
 
+from runbook.base import formats
 from runbook.runs.run_state import Replay
 from runbook.runs.signing import MECHANICS
 from runbook.view.progress.listener import dropped, utc_now
@@ -22,8 +23,6 @@ if TYPE_CHECKING:
     from runbook.runs.journal import Line
 
 
-FORMAT = {"format": "runbook/events/v1"}
-"""The first line of every stream of events. Existing keys of an event never change their type."""
 Summary = Callable[[Replay, "Plan | None"], dict[str, Any]]
 """Returns further fields of the ``result``."""
 
@@ -48,7 +47,7 @@ class Json:
         """Print the plan, the hosts and the steps."""
         self.run = run
         self._tracker = Tracker(plan, procedure, past, bound)
-        self._print(FORMAT)
+        self._write(formats.first_event())
         listed = [{"id": s.id(), "title": s.title(), "phase": str(s.phase)} for s in procedure.steps]
         hosts = [n.name for n in plan.nodes] + [w.name for w in plan.workers]
         message = f"{run}: {len(listed)} steps on {', '.join(hosts)}"

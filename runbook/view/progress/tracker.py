@@ -174,6 +174,9 @@ class Tracker:
         who = f", started by {line['holder']}" if line.get("holder") else ""
         return [f"`runbook {line['command']}`{who}" if line.get("command") else f"a runbook process{who}"]
 
+    def _build(self, line: Line) -> list[str]:
+        return [f"  ! {explanation.other_steps(line['previewed'], line['running'])}"]
+
     def _adopted(self, line: Line) -> list[str]:
         source = f", with the journal from {line['from']}" if line.get("from") else ""
         differs = line.get("differs")

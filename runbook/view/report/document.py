@@ -12,6 +12,7 @@ from runbook.model.generation import tag
 from runbook.model.states import FINISHED
 from runbook.model.step import Binding, Target
 from runbook.procedures.registry import by_name
+from runbook.runs import program_source
 from runbook.runs.journal import head
 from runbook.runs.signing import MECHANICS, PUBLIC
 from runbook.view.preview.document import NEVER_RESTORED
@@ -53,6 +54,7 @@ def document(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> d
             "superseded": past.outdated,
             "means": explanation.meaning(past),
             "statements": explanation.statements(past),
+            "notes": explanation.about_builds(past),
         },
         "began": lines[0]["at"] if lines else "",
         "ended": lines[-1]["at"] if lines else "",
@@ -65,7 +67,8 @@ def document(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> d
             }
             for start, end in past.outages
         ],
-        "engines": engines(lines),
+        "engines": engines(lines, past),
+        "other_steps": bool(past.other_steps),
         "states": [_pick(line, "at", "epoch", "from", "to", "why") for line in _all(lines, "state")],
         "steps": [_plain(a, by_name(past.procedure)) for a in work.attempts],
         "commands": [_command(c) for c in work.commands],
@@ -81,7 +84,7 @@ def document(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> d
         "open_warnings": warnings(past),
         "never_restored": list(NEVER_RESTORED),
         "next": [step.command for step in run_commands.advice(past, past.run) if step.verb != "report"],
-        "journal": {"lines": len(lines), "head": head(lines)},
+        "journal": {"lines": len(lines), "head": head(lines), "unsigned": past.unsigned},
     }
 
 
@@ -90,14 +93,16 @@ def markdown(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> s
     return text(document(lines, past, plan))
 
 
-def engines(lines: Sequence[Line]) -> list[dict[str, Any]]:
-    """Return every process that worked on the run: command, holder, version, first and last line."""
+def engines(lines: Sequence[Line], past: Replay) -> list[dict[str, Any]]:
+    """Return every process that worked on the run: command, holder, version and build, first and last line."""
     found: list[dict[str, Any]] = []
     for line in lines:
         if line["event"] == "engine":
             found.append(_pick(line, "epoch", "at", "command", "holder", "version"))
         elif line["event"] == "adopted":
             found.append({**_pick(line, "epoch", "at", "holder", "version"), "command": "adopt"})
+        if line["event"] in ("engine", "adopted"):
+            found[-1]["build"] = program_source.told(past.build if line.get("command") == "run" else line)
         if found:
             found[-1]["last"] = line["at"]
     return found

@@ -73,7 +73,8 @@ def _outcome(report: Mapping[str, Any]) -> list[str]:
     state = f"**{escaped(called)}**{halted}{''.join(f', {m}' for m in marks)}{why}"
     down = [] if report["outages"] else ["This run never stopped the Kubernetes API."]
     down += [_down(outage, superseded=outcome["superseded"]) for outage in report["outages"]]
-    return [state, "", f"{escaped(outcome['means'])}.", "", *down, ""]
+    notes = [line for note in outcome["notes"] for line in (f"Note: {escaped(note)}.", "")]
+    return [state, "", f"{escaped(outcome['means'])}.", "", *down, "", *notes]
 
 
 def _down(outage: Mapping[str, Any], *, superseded: bool) -> str:
@@ -106,7 +107,7 @@ def facts(report: Mapping[str, Any]) -> list[tuple[str, str]]:
 
 
 def _engines(report: Mapping[str, Any]) -> list[Sequence[object]]:
-    keys = ("epoch", "command", "holder", "version")
+    keys = ("epoch", "command", "holder", "build")
     return [(*(e[key] for key in keys), _time(e["at"]), _time(e["last"])) for e in report["engines"]]
 
 

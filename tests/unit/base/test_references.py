@@ -5,8 +5,6 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-import pytest
-
 from runbook.base.references import ERRORS
 from runbook.checks.base import Check
 from runbook.checks.registry import all_checks
@@ -51,7 +49,6 @@ def test_the_table_of_checks_fits_into_100_columns() -> None:
     assert max(map(len, findings.table(found, ("cp1", "cp2", "cp3")))) <= 100
 
 
-@pytest.mark.golden
 def test_the_page_is_in_step() -> None:
     page = Path(__file__).parents[3] / "docs" / "errors.md"
     assert page.read_text() == docs.errors_page(), "run: make docs"

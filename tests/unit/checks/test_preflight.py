@@ -126,7 +126,6 @@ def test_a_port_that_is_refused_though_an_etcd_lives_behind_it(changes: list[Cha
     assert all(f"m3 at 10.0.1.12:2380 ({peer_network.REFUSED})" in f.saw for f in told)
 
 
-@pytest.mark.golden
 def test_the_page_about_the_checks_is_in_step() -> None:
     page = (Path(__file__).parents[3] / "docs" / "checks.md").read_text()
     assert page == docs.page(), "run: make docs"

@@ -19,7 +19,7 @@ from tests.fake.desk import Desk
 
 pytestmark = pytest.mark.slow
 
-FORMAT = {"format": "runbook/events/v1"}
+FORMAT = {"format": "runbook/events/v1", "event": "format"}
 
 ROOT = Path(__file__).parents[3]
 
@@ -31,7 +31,7 @@ def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
 
 def events(text: str) -> list[dict[str, Any]]:
     first, *rest = [json.loads(line) for line in text.splitlines()]
-    assert first == FORMAT
+    assert first.items() >= FORMAT.items()
     assert all(event["message"] for event in rest)
     return rest
 

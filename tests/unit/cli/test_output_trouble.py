@@ -42,7 +42,7 @@ WRONG = {
 def test_a_wrong_command_line_is_an_error_like_any_other(desk: Desk, case: str, option: tuple[str, ...]) -> None:
     words = WRONG[case]
     *before, found = [json.loads(line) for line in desk.type(*words, *option, code=2).out.splitlines()]
-    assert before == ([{"format": "runbook/events/v1"}] if words[0] in ("run", "resume", "rollback") else [])
+    assert [line["event"] for line in before] == (["format"] if words[0] in ("run", "resume", "rollback") else [])
     assert (found["event"], found["reference"], found["exit_code"]) == ("result", "wrong-usage", 2)
     assert found["next"][0].endswith(" --help")
     other = json.loads(desk.type("status", "none", "--output", "json", code=2).out)

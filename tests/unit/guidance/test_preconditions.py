@@ -89,7 +89,11 @@ ONE_FILE = {"file": "runbook.pyz", "sha256": SUM}
 @pytest.mark.parametrize(
     ("origin", "shown", "typed"),
     [
-        ({"commit": COMMIT}, COMMIT[:12], f"git checkout {COMMIT}"),
+        (
+            {"commit": COMMIT},
+            COMMIT[:12],
+            f"git archive --prefix=runbook/ -o ~/runbook-0123456.tar.gz {COMMIT} && ",
+        ),
         (WHEEL, WHEEL["file"], f"sha256sum {WHEEL['file']}"),
         (ONE_FILE, "runbook.pyz", "sha256sum runbook.pyz"),
         ({}, "0.0", "runbook report"),
@@ -175,7 +179,9 @@ def test_the_distribution_is_not_called_as_a_strangers() -> None:
     assert project["name"] == program_source.DISTRIBUTION == "etcd-runbook"
     assert list(project["scripts"]) == ["runbook"]
     for file in Path(program_source.__file__).parents[1].rglob("*.py"):
-        assert not re.search(r"pip3? install (?!\.)", file.read_text().replace("pip install .", "")), file
+        assert not re.search(r'pip3? install (?!"?\.|\{place\}\.tar)', file.read_text().replace("pip install .", "")), (
+            file
+        )
 
 
 @pytest.mark.parametrize("state", ["outage", "rolling-back"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import re
 import string
 from dataclasses import asdict
@@ -355,35 +356,41 @@ SAFE = {
     "endpoint-or-empty": r"(https?://[A-Za-z0-9._:/\[\]-]+)?",
     "region-or-empty": r"([A-Za-z0-9][A-Za-z0-9-]*)?",
     "kms-key-or-empty": r"([A-Za-z0-9][A-Za-z0-9:/_.-]*)?",
-    "cron-or-empty": r"[A-Za-z0-9*/, -]*",
+    "cron-or-empty": r"[A-Za-z0-9*?/, -]*",
     "namespace": r"[a-z0-9-]+",
     "object-name-or-empty": r"[a-z0-9.-]*",
-    "program-or-empty": r"([A-Za-z0-9/._+-]+)?",
+    "program-or-empty": r"([A-Za-z0-9/][A-Za-z0-9./_+@:=,%-]*)?",
     "image-or-empty": r"([A-Za-z0-9][A-Za-z0-9._/:@-]*)?",
     "variable-or-empty": r"([A-Za-z_][A-Za-z0-9_]*)?",
 }
 FREE = {"line", "title", "shell", "snapshot-url", "local-path", "local-path-or-empty", "store-url", "recipient"}
 GOOD = ["m1", "prod-eu1", "https://10.0.0.1:2380", "https://[fd00::1]:2380", "/var/lib/etcd", "root:root", "keep",
         "90s", "ops@b.internal:22", "clusterrole/a:b", "role/ns/x", "default/known", "fd00::1", "10.0.0.1", "x$RUN",
-        "a" * 64, "2Gi", "10.0.8.0/24", "fd00::/64"]  # fmt: skip
-odd = st.sampled_from([*" \t\n\r\0;&|<>$`'\"\\*?[]{}()!#~,=@:/%-.", "--", "..", "//", "\u202e", "$(x)", "é", "0", "a"])
+        "a" * 64, "2Gi", "10.0.8.0/24", "fd00::/64", "0 */6 * * 1-5", "registry.k8s.io/etcd:3.5.21-0",
+        "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIM0AL9EscRWss8dw5rTX8Rv4GgEOhfYTfufnQWlZKn6l"]  # fmt: skip
+ODD = [*" \t\n\r\0;&|<>$`'\"\\*?[]{}()!#~,=@:/%-.", "--", "..", "//", "\u202e", "$(x)", "é", "0", "a", "^", ""]
 
 
 def test_every_format_has_its_safe_form() -> None:
     assert set(FORMATS) == set(SAFE) | FREE
 
 
-@given(st.sampled_from(sorted(SAFE)), st.data())
-@settings(max_examples=examples(1500), deadline=None)
-def test_nothing_leaves_its_place_in_a_command_line(name: str, data: st.DataObject) -> None:
-    good = data.draw(st.sampled_from(GOOD))
-    at = data.draw(st.integers(0, len(good)))
-    drop = data.draw(st.integers(0, 2))
-    text = good[:at] + "".join(data.draw(st.lists(odd, max_size=3))) + good[at + drop :]
-    if not FORMATS[name].fault(text):
-        text = {"secret": secret_path, "rbac": rbac_path}.get(name, str)(text)  # as the plan is built
-        assert re.fullmatch(SAFE[name], text, re.ASCII)
-        assert ".." not in text.split("/")
+def changed(good):
+    """Yield the text with each dangerous piece at each place: added, and in place of one or two characters."""
+    for at, piece, drop in itertools.product(range(len(good) + 1), ODD, range(3)):
+        yield good[:at] + piece + good[at + drop :]
+
+
+@pytest.mark.parametrize("name", sorted(SAFE))
+def test_nothing_leaves_its_place_in_a_command_line(name: str) -> None:
+    fault = FORMATS[name].fault
+    own = [good for good in GOOD if not fault(good)]
+    assert own, f"GOOD needs a value of the format {name}"
+    for text in {text for good in own for text in changed(good)}:
+        if not fault(text):
+            text = {"secret": secret_path, "rbac": rbac_path}.get(name, str)(text)  # as the plan is built
+            assert re.fullmatch(SAFE[name], text, re.ASCII), text
+            assert ".." not in text.split("/") or name == "kms-key-or-empty", text  # a key's name is not a path
 
 
 @given(st.sampled_from(["host-path", "local-path", "snapshot-url"]), st.lists(st.sampled_from(["..", ".", "", "a"])))

@@ -36,7 +36,6 @@ DESCRIBED = {"spec.nodes[].clientURLs": ["https://10.0.1.10:2379"], "spec.follow
 """Defaults that follow from other keys, for the node above."""
 
 
-@pytest.mark.golden
 def test_the_page_is_in_step() -> None:
     assert (ROOT / "docs" / "plan-reference.md").read_text() == page(), "run `make docs`"
 

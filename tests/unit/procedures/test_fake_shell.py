@@ -307,8 +307,10 @@ def test_every_script_is_valid(name: str, shell: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["LOCK", "SWAP", "SWAP_BACK", "SAVE", "STOP", "START", "RESTORE", "SWEEP"])
-def test_a_script_that_changes_files_parses_here(name: str) -> None:
-    assert parse(TEXTS[name]) is parse(TEXTS[name])
+def test_a_script_that_changes_files_is_parsed_to_its_end(name: str) -> None:
+    assert parse(TEXTS[name])
+    with pytest.raises(Unsupported):
+        parse(f"{TEXTS[name]}\nif true; then\n")
 
 
 # The language, in small.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from pathlib import Path
 
@@ -40,7 +41,14 @@ def test_a_damaged_file_says_nothing(tmp_path: Path, text: str) -> None:
 
 
 def test_a_directory_that_is_gone_stops_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.hosts.traffic.silence", lambda: {"m3": 22.0})
+    looks, silence = threading.Semaphore(0), {"m3": 22.0}
+    everywhere(monkeypatch, "runbook.hosts.traffic.silence", lambda: looks.release() or dict(silence))
     monkeypatch.setattr(silent_hosts, "LOOK", 0.01)
-    with silent_hosts.noted(tmp_path / "gone"):
-        time.sleep(0.1)
+    directory = tmp_path / "gone"
+    with silent_hosts.noted(directory):
+        for _ in range(2):  # the second look comes after the write that failed
+            assert looks.acquire(timeout=patient(30))
+        assert not directory.exists()
+        directory.mkdir()
+        silence["m1"] = 22.0
+        until(directory, {"m1", "m3"})

@@ -11,9 +11,9 @@ import pytest
 from jsonschema import Draft202012Validator
 
 import runbook
+from runbook.base.formats import EVENTS
 from runbook.model.states import RUN_STATES, STEP_STATES
 from runbook.runs import journal_schema
-from runbook.view.progress.json_lines import FORMAT
 from tests.event_reference import fields, kinds, part, schema, signatures
 from tests.fake.desk import Desk
 from tests.support.events import faults
@@ -57,7 +57,7 @@ def test_the_schema_is_valid_and_has_the_programs_words() -> None:
     Draft202012Validator.check_schema(schema())
     assert part("run-state")["enum"] == list(RUN_STATES)
     assert part("step-state")["enum"] == list(STEP_STATES)
-    assert part("format")["properties"]["format"]["const"] == FORMAT["format"]
+    assert part("format")["properties"]["format"]["const"] == str(EVENTS)
     for name in kinds():
         assert part(name)["properties"]["event"] == {"const": name}
         assert set(part(name).get("required", ())) <= set(fields(name))

@@ -502,7 +502,7 @@ def test_json_is_one_line_an_event_and_a_result() -> None:
         view(one)
     view.stop(Halted("it halted", reference="internal-error", true="a", means="b", next=("c", "d")), replay(life.lines))
     heading, *events = [json.loads(entry) for entry in out.getvalue().splitlines()]
-    assert heading == {"format": "runbook/events/v1"}
+    assert (heading["event"], heading["format"]) == ("format", "runbook/events/v1")
     assert all(e["message"] for e in events)
     assert [e["event"] for e in events] == ["start", *(one["event"] for one in life.lines), "result"]
     assert all({"at", "event", "run"} <= set(e) and "prev" not in e for e in events)

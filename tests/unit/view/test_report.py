@@ -33,7 +33,7 @@ HEADER: dict[str, Any] = {
     "plan_file": "plans/fake.yaml",
     "ticket": "INC-4711 | x",
     "holder": "ops@laptop",
-    "version": "0.1.0",
+    "version": "0.2.0",
     "snapshot": "file:///s.db",
     "snapshot_sha256": "ab" * 32,
     "plan_digest": "cd" * 32,
@@ -92,7 +92,7 @@ def test_an_undisturbed_run() -> None:
     past = replay(life.lines)
     text = report.markdown(life.lines, past, life.plan)
     assert text.startswith(f"# Restore {RUN}\n\n**complete**")
-    for told in ("ops@laptop", "0.1.0", "ab" * 32, "cd" * 32, "ef" * 32, r"INC-4711 \| x", "plans/fake.yaml"):
+    for told in ("ops@laptop", "0.2.0", "ab" * 32, "cd" * 32, "ef" * 32, r"INC-4711 \| x", "plans/fake.yaml"):
         assert told in text
     steps = rows_of(text, "Steps")
     assert [row[0] for row in steps] == list(past.steps)
@@ -206,13 +206,13 @@ def test_a_take_over_is_told_in_words_and_is_an_engines_row() -> None:
     said = {"holder": "eve@desk", "version": "0.2.0", "from": "m1", "owner": "0123456789abcdef"}
     lines = [
         line("run", 0, epoch=0, **HEADER),
-        line("engine", 1, command="run", holder="ops@laptop", version="0.1.0"),
+        line("engine", 1, command="run", holder="ops@laptop", version="0.2.0"),
         line("adopted", 9, differs=differs, **said) | {"epoch": 2},
         line("engine", 12, command="resume", holder="eve@desk", version="0.2.0") | {"epoch": 3},
     ]
     text = report.markdown(lines, replay(lines))
     assert [row[:4] for row in rows_of(text, "Runbook processes")] == [
-        ["1", "run", "ops@laptop", "0.1.0"],
+        ["1", "run", "ops@laptop", "0.2.0"],
         ["2", "adopt", "eve@desk", "0.2.0"],
         ["3", "resume", "eve@desk", "0.2.0"],
     ]

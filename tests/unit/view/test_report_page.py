@@ -107,8 +107,12 @@ def test_the_head_of_the_chain_is_what_the_next_line_would_name(monkeypatch: pyt
     whole = lifelike.told(lifelike.halted()).lines
     for number in (1, 2, len(whole) - 1):
         past = whole[:number]
-        assert document.document(past, replay(past))["journal"] == {"lines": number, "head": whole[number]["prev"]}
-    assert document.document([], replay([]))["journal"] == {"lines": 0, "head": ""}
+        assert document.document(past, replay(past))["journal"] == {
+            "lines": number,
+            "head": whole[number]["prev"],
+            "unsigned": False,
+        }
+    assert document.document([], replay([]))["journal"] == {"lines": 0, "head": "", "unsigned": False}
 
 
 # The drawing.

@@ -26,7 +26,6 @@ EVERY = [(name, size) for name in screens.SCENES for size in screens.SIZES]
 IDS = [f"{name}-{width}x{height}" for name, (width, height) in EVERY]
 
 
-@pytest.mark.golden
 @pytest.mark.parametrize("name", screens.SCENES)
 def test_the_screens_are_as_recorded(name: str) -> None:
     file = screens.SCREENS / f"{name}.txt"

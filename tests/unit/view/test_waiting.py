@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import os
 import re
+import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -14,6 +15,7 @@ import pytest
 from runbook.model.finding import Finding
 from runbook.view.progress import waiting
 from tests.fake.desk import Desk
+from tests.patience import patient
 from tests.support.patching import everywhere
 
 
@@ -66,10 +68,21 @@ def test_nothing_where_it_is_quick_or_nothing_comes(quick: pytest.MonkeyPatch) -
 
 
 def test_a_stream_that_is_gone_stops_nothing(quick: pytest.MonkeyPatch) -> None:
-    stream = io.StringIO()
-    stream.close()
-    with waiting.told(stream):
-        time.sleep(0.2)
+    tried, failures = threading.Event(), []
+
+    class Gone(io.StringIO):
+        def write(self, text):
+            tried.set()
+            raise BrokenPipeError
+
+    quick.setattr(threading, "excepthook", failures.append)
+    others = set(threading.enumerate())
+    with waiting.told(Gone()):
+        started = set(threading.enumerate()) - others
+        assert tried.wait(patient(30))
+    for thread in started:
+        thread.join()
+    assert failures == []
 
 
 @pytest.mark.parametrize("output", ["text", "json"])

@@ -1,10 +1,11 @@
-# Arguments: lock, run, holder, run directory. ``ln`` decides between two runs that come at the same time. The lock is
-# synced: if a power failure removed it, another run could start. It names the run's directory, which otherwise only the
-# plan knows.
+# Arguments: lock, run, holder, run directory, format. ``ln`` decides between two runs that come at the same time. The
+# lock is synced: if a power failure removed it, another run could start. It names the run's directory, which otherwise
+# only the plan knows.
 
 set -eu
 if [ ! -e "$1" ]; then
-  printf '{"run": "%s", "holder": "%s", "since": "%s", "dir": "%s"}\n' "$2" "$3" "$(date -u +%FT%TZ)" "$4" > "$1.$2"
+  since=$(date -u +%FT%TZ)
+  printf '{"run": "%s", "holder": "%s", "since": "%s", "dir": "%s", "format": "%s"}\n' "$2" "$3" "$since" "$4" "$5" > "$1.$2"
   sync -d -- "$1.$2"
   ln -T -- "$1.$2" "$1" || :
 fi

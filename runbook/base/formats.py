@@ -1,0 +1,64 @@
+"""The versions of the formats that runbook stores, and how to recognise what a later release has written.
+
+A format gets the next number only if this program would misread it. A new key needs none, because readers keep the keys
+that they do not know. A file that names no format is from 0.1.0 or 0.2.0.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from runbook import __version__
+
+KEY = "format"
+"""The key that names the format in a JSON object."""
+UPGRADE = "upgrade runbook on this machine"
+_VERSION = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9}){1,3})[-+.a-z0-9]{0,40}")
+
+
+@dataclass(frozen=True)
+class Format:
+    """A stored format, in the newest version that this program reads, which is also the one that it writes."""
+
+    family: str
+    number: int = 1
+
+    def __str__(self) -> str:
+        return f"{self.family}/v{self.number}"
+
+    def later(self, named: object) -> str:
+        """If ``named`` is a later version of this format, return words that continue "NAME is …"; else ""."""
+        pattern = rf"{self.family}/v([0-9]{{1,9}})(?:(?:alpha|beta)[0-9]{{1,9}})?"
+        found = re.fullmatch(pattern, named) if isinstance(named, str) else None
+        if not found or int(found[1]) <= self.number:
+            return ""
+        return f"from a later release of runbook (format {named}; runbook {__version__} reads {self})"
+
+
+JOURNAL = Format("runbook/journal")
+HOST_DIRECTORY = Format("runbook/host-directory")
+HOST_LOCK = Format("runbook/lock")
+SIDECAR = Format("runbook")
+SEGMENT = Format("runbook/segment")
+EVIDENCE = Format("runbook/evidence")
+EVENTS = Format("runbook/events")
+
+
+def first_event() -> dict[str, str]:
+    """Return the line that begins every stream of events. It has the keys of every event, which readers expect."""
+    at = datetime.now(UTC).isoformat(timespec="microseconds").replace("+00:00", "Z")
+    return {KEY: str(EVENTS), "at": at, "event": "format", "message": f"events in the format {EVENTS}"}
+
+
+def release(version: object) -> tuple[int, ...]:
+    """Return the numbers of a version of runbook, for comparisons; () if it is not a version."""
+    found = _VERSION.fullmatch(version) if isinstance(version, str) else None
+    return tuple(map(int, found[1].split("."))) if found else ()
+
+
+def later_writer(version: object) -> str:
+    """Like :meth:`Format.later`, for a file that has a known format but values that this program does not know."""
+    newer = release(version) > release(__version__)
+    return f"from a later release of runbook ({version}; this is {__version__})" if newer else ""

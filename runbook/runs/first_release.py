@@ -1,0 +1,39 @@
+"""What is different about a run of 0.1.0.
+
+Its journal is chained like today's, but has no checksums and no signatures. So it is read only from this machine, never
+from a host. Its steps differ too much to continue it; `finish` closes it, with further unsigned lines.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from runbook.base import formats
+from runbook.base.errors import NextStep
+from runbook.model.reason import PREPARING_FAILED
+from runbook.runs import program_source, signing
+
+VERSION = "0.1.0"
+INSTALLED = {"commit": "465b10bfe23566ecef45bf18696d26b4e07de2fc"}
+"""Its journals do not name their build."""
+STOP_CONTROLLERS = "StopControllers"
+"""The step that began its outage. Today it is a part of stopping the API servers."""
+UNSIGNED = f"runbook {VERSION} did not sign its journals, so nothing proves that this one is unchanged"
+
+
+def began(first: Mapping[str, Any]) -> bool:
+    """Return True if 0.1.0 wrote this first line of a journal."""
+    later = {formats.KEY, signing.PUBLIC, "sum", "sig"}
+    return first.get("event") == "run" and first.get("version") == VERSION and not later & first.keys()
+
+
+def with_it(steps: Iterable[NextStep]) -> tuple[NextStep, ...]:
+    """Return the steps, with 0.1.0 in those that only it can do, after the command that installs it."""
+    build = {"version": VERSION, "installed": INSTALLED}
+    return program_source.with_build(build, steps, ("resume", "rollback", "adopt"))
+
+
+def reason(why: str) -> str:
+    """Return the code for a change of state. 0.1.0 stored none, and read these words back instead."""
+    return PREPARING_FAILED if why.startswith("preparing failed") else ""

@@ -1,0 +1,91 @@
+"""The released programs, each installed from git into an environment of its own, with the dependencies that it locked.
+
+The environments are kept in the lab's cache. Your clone is only read.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import shutil
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+from runbook.lab.toolchain import cache_dir
+
+ROOT = Path(__file__).resolve().parents[2]
+STORED = Path(__file__).with_name("stored")
+
+
+class NoHistory(Exception):
+    """Neither this checkout nor its origin has the commit."""
+
+
+def run(*argv, cwd=None):
+    done = subprocess.run(list(map(str, argv)), cwd=cwd, capture_output=True, text=True, check=False, timeout=600)
+    assert done.returncode == 0, f"{argv}: exit {done.returncode}\n{done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def uv(*words):
+    return run(Path(sys.executable).with_name("uv"), *words)
+
+
+def _git(*words):
+    """Return what git prints; "" if it fails, or is missing."""
+    try:
+        done = subprocess.run(["git", *map(str, words)], capture_output=True, text=True, check=False, timeout=120)
+    except (FileNotFoundError, subprocess.TimeoutExpired):
+        return ""
+    return done.stdout.strip() if done.returncode == 0 else ""
+
+
+@dataclass(frozen=True)
+class Release:
+    version: str
+    commit: str
+    locked: str
+    """The file that pins its dependencies."""
+    journal_module: str
+
+    def __str__(self):
+        return self.version
+
+    @property
+    def stored(self):
+        """The directory with the files that this release wrote."""
+        return STORED / self.version
+
+    def check_out(self, to):
+        """Put the commit into a new directory. A shallow clone's origin is asked for it. Raises NoHistory."""
+        origin = _git("-C", ROOT, "remote", "get-url", "origin") if (ROOT / ".git").exists() else ""
+        _git("init", "--quiet", to)
+        for source in filter(None, (ROOT, origin)):
+            _git("-C", to, "-c", "credential.interactive=false", "fetch", "--quiet", "--depth=1", source, self.commit)
+            if _git("-C", to, "rev-parse", "--verify", "--quiet", f"{self.commit}^{{commit}}"):
+                run("git", "-C", to, "checkout", "--quiet", "-b", "released", self.commit)
+                return to
+        raise NoHistory(f"neither {ROOT} nor its origin has the commit {self.commit}: use a full clone")
+
+    def python(self):
+        """Return the Python of the release's environment, which is made on first use. Raises NoHistory."""
+        home = cache_dir() / "releases" / f"{self.commit[:12]}-{sys.implementation.cache_tag}"
+        home.parent.mkdir(parents=True, exist_ok=True)
+        python = home / "venv/bin/python"
+        with open(f"{home}.lock", "w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            if not ((home / "ready").exists() and python.exists()):
+                shutil.rmtree(home, ignore_errors=True)
+                source = self.check_out(home / "source")
+                uv("venv", "--quiet", "--python", sys.executable, home / "venv")
+                pinned = ("--constraint", source / self.locked)
+                uv("pip", "install", "--quiet", "--python", python, *pinned, f"git+{source.as_uri()}@{self.commit}")
+                shutil.rmtree(source)
+                (home / "ready").touch()
+        return python
+
+
+FIRST = Release("0.1.0", "465b10bfe23566ecef45bf18696d26b4e07de2fc", "constraints.txt", "runbook.journal")
+SECOND = Release("0.2.0", "9968abf940e90ed816ab6470ac91c3e483aa7fd6", "requirements.txt", "runbook.runs.journal")
+RELEASES = (FIRST, SECOND)

@@ -1,0 +1,48 @@
+"""A responder at a lab who has today's program and the released ones."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import subprocess
+
+from tests.faults.kit import Row
+
+KILLED = """
+import importlib, json, os, signal, sys
+journal, wanted = importlib.import_module(sys.argv.pop(1)).Journal, json.loads(sys.argv.pop(1))
+append = journal.append
+def append_and_die(*args, **options):
+    line = append(*args, **options)
+    if wanted.items() <= line.items():
+        os.kill(os.getpid(), signal.SIGKILL)
+    return line
+journal.append = append_and_die
+from importlib.metadata import entry_points
+entry_points(group="console_scripts")["runbook"].load()()
+"""
+"""Starts a released program, and kills it as soon as a line is in its journal: a watcher would be late under load."""
+
+
+class Responder(Row):
+    def typed(self, argv, code):
+        """Start any program with this state directory; fails if its exit code is another one."""
+        env = {**os.environ, "RUNBOOK_STATE_DIR": str(self.home / "state"), "NO_COLOR": "1"}
+        options = {"env": env, "cwd": self.home, "stdin": subprocess.DEVNULL, "timeout": 600}
+        done = subprocess.run(list(map(str, argv)), capture_output=True, text=True, check=False, **options)
+        assert code in (None, done.returncode), f"{argv[-4:]}: exit {done.returncode}\n{done.stdout}\n{done.stderr}"
+        return done
+
+    def released(self, release, *words, code=0):
+        """Type a command of a released program; fails if its exit code is another one."""
+        return self.typed([release.python().with_name("runbook"), *words], code)
+
+    def killed(self, release, words, line):
+        """Type a command of a released program, which is killed at the first journal line with these fields."""
+        launcher = [release.python(), "-I", "-c", KILLED, release.journal_module, json.dumps(line)]
+        self.typed([*launcher, *words], -signal.SIGKILL)
+
+    def document(self, *words, code=0):
+        """Return what a command of today's program prints for programs."""
+        return json.loads(self.runbook(*words, "--output", "json", code=code).stdout)

@@ -1,0 +1,79 @@
+"""0.2.0 is killed in each phase, and today's program ends its run. etcd and the hosts' disks say how it ended."""
+
+import pytest
+
+from tests.compat.releases import SECOND
+
+pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
+
+PHASES = {
+    "checking": {"event": "finding"},
+    "preparing": {"event": "end", "step": "StageSnapshot"},
+    "stopping": {"event": "end", "step": "StopApiServers"},
+    "swapping": {"event": "end", "step": "SwapData"},
+    "starting": {"event": "end", "step": "StartApiServers"},
+    "verifying": {"event": "end", "step": "RestartKubelets"},
+}
+"""The first host has ended a command of the step; on the others it may still run."""
+ROLLBACKS = {
+    "swapping-back": ("swapping", {"event": "end", "step": "SwapData"}),
+    "copying-the-old-data": ("verifying", {"event": "source"}),
+    "swapping-the-old-data-in": ("verifying", {"event": "end", "step": "SwapData"}),
+}
+"""Where the run was killed, and then its rollback."""
+
+
+@pytest.fixture(autouse=True)
+def _nothing_is_left(responder):
+    before = responder.tree()
+    yield
+    assert responder.tree() == before
+
+
+def killed_run(responder, phase):
+    responder.killed(SECOND, ("run", responder.plan, "--yes"), PHASES[phase])
+
+
+def adopted(responder):
+    second = responder.lose_laptop()
+    second.adopt()
+    return second
+
+
+@pytest.mark.parametrize("phase", PHASES)
+def test_a_killed_run_is_resumed(responder, phase):
+    killed_run(responder, phase)
+    responder.runbook("resume", "--output", "json")
+    responder.restored()
+
+
+@pytest.mark.parametrize("phase", PHASES)
+def test_a_killed_run_is_rolled_back(responder, phase):
+    killed_run(responder, phase)
+    responder.runbook("rollback", "--discard-writes", "--output", "json")
+    responder.rolled_back()
+
+
+@pytest.mark.parametrize("phase", [phase for phase in PHASES if phase != "checking"])  # no host knows of it by then
+def test_a_killed_run_is_adopted_and_resumed(responder, phase):
+    killed_run(responder, phase)
+    second = adopted(responder)
+    second.runbook("resume")
+    second.restored()
+
+
+@pytest.mark.parametrize("laptop", ["kept", "lost"])
+@pytest.mark.parametrize("phase", ROLLBACKS)
+def test_a_killed_rollback_is_completed(responder, phase, laptop):
+    forward, back = ROLLBACKS[phase]
+    killed_run(responder, forward)
+    responder.killed(SECOND, ("rollback", "--discard-writes"), back)
+    responder = responder if laptop == "kept" else adopted(responder)
+    responder.runbook("rollback", "--discard-writes")
+    responder.rolled_back()
+
+
+def test_a_killed_finish_is_completed(responder):
+    responder.released(SECOND, "run", responder.plan, "--yes")
+    responder.killed(SECOND, ("finish", "--yes"), {"event": "finishing"})
+    responder.restored()

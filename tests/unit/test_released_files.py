@@ -1,0 +1,214 @@
+"""What 0.1.0 and 0.2.0 really wrote (tests/compat/stored) opens, whole, in today's program."""
+
+import contextlib
+import io
+import json
+import re
+
+import pytest
+
+from runbook.base.errors import UsageError
+from runbook.cli.main import cli
+from runbook.drill.evidence import audit
+from runbook.model.host_lock import holder_of
+from runbook.planfile import load as planfile
+from runbook.procedures.replay import replay, replay_run
+from runbook.restore import snapshot_supply as supply
+from runbook.restore.adopt import host_copies, journal_choice
+from runbook.runs import journal
+from runbook.snapshots.stores.files import Files
+from runbook.view import status
+from runbook.view.report import document as report
+from tests.compat import options, shapes
+from tests.compat.files import Laptop, cut, host_copy
+from tests.compat.releases import FIRST, RELEASES, SECOND, STORED
+
+each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
+SAME = ("run", "state", "refused", "closed", "step", "step_state", "steps", "outage_seconds", "absent", "updated")
+
+
+@pytest.fixture
+def laptop(tmp_path, monkeypatch):
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "state"))
+    return Laptop(tmp_path)
+
+
+def until(run, **fields):
+    """Cut the journal after the first line with these fields."""
+    cut(run, next(line["seq"] for line in run.lines() if fields.items() <= line.items()))
+
+
+@each_release
+def test_no_command_option_or_default_is_gone(release):
+    released = (release.stored / "options.txt").read_text().splitlines()
+    assert options.broken(released, options.lines(cli)) == []
+
+
+def test_the_comparisons_notice_a_break():
+    released = ["runbook run", "runbook run --yes: is a flag", "runbook run <argument 1>: is required"]
+    today = ["runbook run", "runbook run --why: is required", "runbook new", "runbook new --x: is required"]
+    assert options.broken(released, today) == ["runbook run --why: is required", "runbook run --yes: is a flag"]
+    was = shapes.of_output('{"a": 1, "b": [{"c": ""}], "d": [1], "e": null, "f": 1}')
+    now = shapes.of_output('{"a": "1", "b": [{}], "d": [], "e": 1, "g": 1}')
+    assert [found.split()[0] for found in shapes.broken(was, now)] == [".a", ".b[].c", ".f"]
+
+
+@each_release
+def test_plans_are_valid_and_can_be_previewed(release, laptop):
+    plans = sorted((release.stored / "plans").iterdir())
+    assert plans
+    laptop.type("validate", *plans)
+    assert laptop.document("preview", release.stored / "plans/restore.yaml")["steps"]
+
+
+@each_release
+@pytest.mark.parametrize("name", ["refused", "killed", "closed"])
+def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name, laptop):
+    run, said = laptop.run(release, name), (release.stored / name / "status.json").read_text()
+    shown = laptop.type("status", run.id, "--output", "json").stdout
+    (listed,) = laptop.document("runs")["runs"]
+    for document in (json.loads(shown), listed):
+        assert {key: document[key] for key in SAME} == {key: json.loads(said)[key] for key in SAME}
+        assert document["unsigned"] is (release is FIRST)
+    assert shapes.broken(shapes.of_output(said), shapes.of_output(shown)) == []
+    reported = laptop.document("report", run.id)
+    assert reported["journal"]["lines"] == run.journal_path.read_bytes().count(b"\n")
+    assert reported["journal"]["head"] == journal.sha(run.journal_path.read_bytes().splitlines()[-1])
+    assert reported["journal"]["unsigned"] is (release is FIRST)
+    assert release.commit[:12] in reported["engines"][0]["build"]
+    for words in (("status", run.id), ("report", run.id), ("report", run.id, "--output", "html")):
+        text = laptop.type(*words).stdout
+        assert run.id in text
+        assert all(note in text for note in reported["outcome"]["notes"])
+    assert bool(reported["outcome"]["notes"]) is (release is FIRST)
+
+
+@each_release
+def test_a_run_can_be_shown_wherever_it_stopped(release, laptop):
+    lines = laptop.run(release, "closed").lines()
+    for end in (line["seq"] for line in lines if line["event"] in ("state", "step")):
+        past = replay(lines[:end])
+        shown = status.document(lines[:end], past)
+        assert shown["next"]
+        assert past.run in status.text(shown, past)
+    assert report.markdown(lines, replay(lines))
+
+
+def test_the_outage_of_the_first_release_begins_with_its_controllers(laptop):
+    run = laptop.run(FIRST, "closed")
+    untouched = replay(run.lines()[:5])
+    until(run, event="step", step="StopControllers", to="DONE")
+    shown = laptop.document("status")
+    assert shown["outage_running"]
+    assert shown["means"] != status.document([], untouched)["means"]
+
+
+@pytest.mark.parametrize("words", [("resume",), ("rollback", "--discard-writes")])
+def test_only_the_first_release_continues_its_run(words, laptop):
+    run = laptop.run(FIRST, "closed")
+    until(run, event="end", step="SwapData")
+    before = run.journal_path.read_bytes()
+    refusal = laptop.document(*words, code=2)
+    install, again = refusal["next"]
+    assert refusal["reference"] == "other-version"
+    assert FIRST.commit in install
+    assert again.split()[1:3] == [words[0], run.id]
+    assert again.removesuffix(f"runbook {words[0]} {run.id}") in install
+    assert laptop.document("status")["next"][0] == install
+    assert run.journal_path.read_bytes() == before
+
+
+def test_a_closed_run_of_the_first_release_is_not_open_again(laptop):
+    laptop.run(FIRST, "closed")
+    killed = laptop.run(SECOND, "killed")
+    shown = laptop.document("status")
+    assert (shown["run"], shown["others"]) == (killed.id, [])
+
+
+def test_a_journal_of_the_first_release_grows_unsigned_and_its_chain_is_still_checked(laptop):
+    run = laptop.run(FIRST, "killed")
+    with run.locked() as opened:
+        assert "sig" not in opened.append("closed")
+    assert replay_run(run).closed
+    run.journal_path.write_bytes(run.journal_path.read_bytes().replace(b'"to":"preparing"', b'"to":"outage"'))
+    refusal = laptop.document("status", code=4)
+    assert refusal["reference"] == "journal-damaged"
+    assert FIRST.commit in refusal["next"][0]
+
+
+def test_a_signed_journal_cannot_continue_without_signatures(laptop):
+    run = laptop.run(SECOND, "killed")
+    last = run.journal_path.read_bytes().splitlines()[-1]
+    line = {**{key: json.loads(last)[key] for key in ("at", "epoch")}, "event": "closed", "prev": journal.sha(last)}
+    with run.journal_path.open("a") as file:
+        print(json.dumps({"seq": json.loads(last)["seq"] + 1, **line}), file=file)
+    assert laptop.document("status", code=4)["reference"] == "journal-damaged"
+
+
+def on_the_host(release):
+    return host_copies.held({path.name: path.read_bytes() for path in host_copy(release).iterdir() if path.is_file()})
+
+
+def test_a_run_of_the_second_release_is_taken_from_its_host():
+    chosen = journal_choice.choose({"m1": on_the_host(SECOND)}, host_copy(SECOND).name, host_copies.AdoptRequest())
+    assert chosen.journal == (host_copy(SECOND) / "journal.jsonl").read_bytes()
+    assert chosen.past.state == "preparing"
+
+
+def test_an_unsigned_journal_is_never_taken_from_a_host():
+    copies = dict.fromkeys(("m1", "m2", "m3"), on_the_host(FIRST))
+    with pytest.raises(UsageError) as refused:
+        journal_choice.choose(copies, host_copy(FIRST).name, host_copies.AdoptRequest(("m1",)))
+    assert refused.value.reference == "other-version"
+    assert FIRST.commit in refused.value.next[0]
+
+
+def test_one_unsigned_copy_does_not_block_a_signed_run():
+    copies = {"m1": on_the_host(FIRST), "m2": on_the_host(SECOND)}
+    assert journal_choice.choose(copies, host_copy(SECOND).name, host_copies.AdoptRequest()).source == "m2"
+
+
+@each_release
+def test_a_lock_names_its_run(release):
+    found = holder_of((release.stored / "killed/host/etcd-runbook.lock").read_text())
+    assert (found.run, found.workspace, found.later) == (host_copy(release).name, "/var/lib/etcd-runbook", "")
+
+
+@each_release
+def test_a_stored_snapshot_is_listed_decrypted_and_verified(release, laptop):
+    store, key = laptop.store(release)
+    written = json.loads(next(store.glob("*.age.json")).read_text())
+    listed = laptop.document("snapshot", "list", f"file://{store}")
+    assert (listed["newest"], listed["foreign"]) == (written["name"], [])
+    proof = laptop.document("snapshot", "verify", f"file://{store}?latest=verified", *key)
+    assert (proof["sha256"], proof["revision"]) == (written["sha256"], written["revision"])
+    again = json.loads(next(store.glob("*.age.json")).read_text())
+    assert {key: again[key] for key in written} == written | {"verified": again["verified"]}
+
+
+def test_a_signed_and_followed_log_gives_the_writes_after_its_snapshot(laptop):
+    store, (_, key) = laptop.store(SECOND)
+    plan = (SECOND.stored / "plans/restore.yaml").read_text()
+    snapshot = {"from": f"file://{store}?latest", "identityFile": str(key), "require": "signed"}
+    snapshot["signedBy"] = [(SECOND.stored / "signer.pub").read_text().strip()]
+    plan = re.sub(r"(?m)^  snapshot:.*\n(    .*\n)+", f"  snapshot: {json.dumps(snapshot)}\n", plan)
+    (laptop.home / "plan.yaml").write_text(plan)
+    with contextlib.ExitStack() as held:
+        built = supply.recovered(planfile.load(laptop.home / "plan.yaml"), held, io.StringIO())
+        assert b"the snapshot" in built.path.read_bytes()
+    assert json.loads(built.account)["revision"] > json.loads(next(store.glob("*.age.json")).read_text())["revision"]
+
+
+def test_evidence_is_proven(laptop):
+    store, _ = laptop.store(SECOND)
+    (statement,) = store.glob("*.drill.json")
+    policy = audit.Policy(b"drill " + (SECOND.stored / "signer.pub").read_bytes())
+    assert audit.stored(Files(store), statement.name, policy).document()["proven"]
+
+
+def test_the_files_are_small_and_name_no_machine():
+    files = [path for path in STORED.rglob("*") if path.is_file()]
+    assert sum(path.stat().st_size for path in files) < 400_000
+    assert [
+        path for path in files if re.search(rb"/root/|/home/|/tmp/(?<!/var/tmp/)|PRIVATE KEY", path.read_bytes())
+    ] == []
