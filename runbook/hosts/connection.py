@@ -63,6 +63,7 @@ class Link:
         self.uses_ssh = address.transport == "openssh"
         """True once the system's ``ssh`` is known to be this host's transport."""
         self._master: Master | None = None
+        self._last_master: Master | None = None
         self._ssh: list[str] = []
         """The words before a command for the master."""
         self._refusal: _Refusal | None = None
@@ -199,7 +200,7 @@ class Link:
         pulse, self._pulse = self._pulse, None
         if pulse:
             pulse.stop()
-        self._master = None  # other links may share it; it notices a dead connection itself
+        self._master = None  # other links may share it, so it is ended only if it turns out to be stuck
         sockets, self._sockets, self._connections = self._sockets, [], []
         if isinstance(left := self._take_shell()[1], SshChannel):
             left.close()
@@ -265,12 +266,15 @@ class Link:
 
     def _with_ssh(self, hops: Sequence[Hop]) -> None:
         *jumps, target = hops
+        if self._last_master:
+            self.prolong()
+            ssh_master.end_if_stuck(target, self._last_master)
         before, name = None, ""
         for hop in jumps:
             before, name = self._master_of(hop, before, name), hop.settings.host
         master = self._master_of(target, before, name)
         self._ssh = ssh_command.session(target, before.socket if before else None, master.socket)
-        self._master = master
+        self._master = self._last_master = master
 
     def _master_of(self, hop: Hop, before: Master | None, jump_host: str) -> Master:
         self.prolong()

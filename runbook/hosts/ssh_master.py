@@ -92,6 +92,12 @@ def reach(hop: Hop, before: Master | None, jump_host: str, waiting: Callable[[],
     return login.result()
 
 
+def end_if_stuck(hop: Hop, master: Master) -> None:
+    """Close a connection on which a session was given up, unless the host answers on it. ``ssh`` would take longer."""
+    if master.process and master.alive and not _answers(hop, master.socket):
+        master.end()
+
+
 def environment() -> dict[str, str]:
     """Return the environment for a child process of runbook: it shares our masters, and its questions come here."""
     with contextlib.suppress(OSError):
@@ -139,7 +145,7 @@ def _listens(path: Path) -> bool:
 
 
 def _answers(hop: Hop, path: Path) -> bool:
-    """Return False if the user's master has lost its connection without noticing, as after a reboot of the host.
+    """Return False if a master has lost its connection without noticing, as after a reboot of the host.
 
     A jump host may refuse the session; that is an answer too.
     """

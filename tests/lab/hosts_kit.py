@@ -83,6 +83,10 @@ class Bench:
         """The host's sshd processes that serve a connection; those of a second sshd are not among them."""
         return [int(p) for p in self.sh("pgrep -P $(cat /run/sshd.pid)", host, check=False).split()]
 
+    def await_file(self, path: str = "/root/t/ran", host: str = "m1") -> None:
+        """Wait until a command has shown that it runs. A login takes any time on a busy machine."""
+        self.sh(f"for i in $(seq 1200); do [ -e {path} ] && exit; sleep 0.05; done; exit 1", host)
+
     def cut(self, host: str = "m1") -> None:
         """End all SSH connections of the host from its side."""
         for pid in self.sessions(host):

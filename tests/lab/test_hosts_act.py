@@ -49,7 +49,7 @@ def test_what_a_witness_forbids_does_not_start(bench: Bench) -> None:
 
 def test_a_lost_connection_loses_nothing(bench: Bench) -> None:
     fleet, key = bench.connect(user="ops"), bench.key()
-    with meanwhile(1.0, bench.cut):
+    with meanwhile(0, bench.await_file, bench.cut):
         result = fleet.act({"m1": [do("echo x >>/root/t/ran; sleep 3; echo done; exit 5")]}, key, Witness())["m1"]
     assert (result.code, result.out) == (5, "done\n")
     assert result.seconds > 2.5
@@ -60,7 +60,7 @@ def test_a_lost_connection_loses_nothing(bench: Bench) -> None:
 def test_a_pulled_cable_loses_nothing(bench: Bench) -> None:
     fleet, key = bench.connect(connect_timeout=2.0), bench.key()
     cable = (lambda: bench.lab.unplug("m1"), lambda: time.sleep(10), lambda: bench.lab.plug("m1"))
-    with meanwhile(1.0, *cable):
+    with meanwhile(0, bench.await_file, *cable):
         result = fleet.act({"m1": [do("echo x >>/root/t/ran; sleep 4; echo done; exit 5", 30)]}, key, Witness())["m1"]
     assert (result.code, result.out) == (5, "done\n")
     assert bench.sh("cat /root/t/ran") == "x\n"
@@ -74,7 +74,7 @@ def test_a_cable_that_stays_out_makes_the_result_unknown_and_bars_the_late_start
     fleet, key, witness = bench.connect(connect_timeout=2.0), bench.key(), Witness()
     actions = [do("echo x >>/root/t/ran; sleep 3; exit 5", 4), do("touch /root/t/never")]
     begun = time.monotonic()
-    with meanwhile(0.8, lambda: bench.lab.unplug("m1")):
+    with meanwhile(0, bench.await_file, lambda: bench.lab.unplug("m1")):
         result = fleet.act({"m1": actions}, key, witness)["m1"]
     assert result.unknown
     assert time.monotonic() - begun < patient(25)
@@ -93,8 +93,8 @@ def test_a_host_that_stays_away_is_not_waited_for_until_a_long_deadline(
     monkeypatch.setattr(remote_command, "AWAY", 5.0)
     fleet, key = bench.connect(connect_timeout=2.0), bench.key()
     begun = time.monotonic()
-    with meanwhile(0.8, lambda: bench.lab.unplug("m1")):
-        result = fleet.act({"m1": [do("sleep 12; exit 5", 1800)]}, key, Witness())["m1"]
+    with meanwhile(0, bench.await_file, lambda: bench.lab.unplug("m1")):
+        result = fleet.act({"m1": [do("touch /root/t/ran; sleep 12; exit 5", 1800)]}, key, Witness())["m1"]
     assert result.unknown
     assert 5 < time.monotonic() - begun < patient(40)
     assert remote_command.Errand.doubt in result.err
@@ -121,7 +121,7 @@ def test_a_host_that_crashes_loses_the_command_and_says_so(bench: Bench) -> None
         bench.lab.crash("m3")
         bench.lab.boot("m3")
 
-    with meanwhile(1.0, power):
+    with meanwhile(0, lambda: bench.await_file(host="m3"), power):
         result = fleet.act({"m3": [do("echo x >>/root/t/ran; sleep 20", 30)]}, key, Witness())["m3"]
     bench.sh("systemctl stop kubelet", "m3")
     assert result.unknown
@@ -198,7 +198,7 @@ def test_bare_commands_need_no_directory(bench: Bench) -> None:
     make = Command(("mkdir", "-m", "700", RUN_DIR), bare=True)
     assert fleet.act({"m1": [make]}, bench.key(), Witness())["m1"].ok
     assert bench.sh(f"stat -c '%a %U' {RUN_DIR}; ls -A {RUN_DIR}") == "700 root\n"
-    with meanwhile(1.0, bench.cut):
+    with meanwhile(0, bench.await_file, bench.cut):
         result = fleet.act({"m1": [do("echo x >>/root/t/ran; sleep 3", bare=True)]}, bench.key(), Witness())["m1"]
     assert result.unknown
     assert bench.sh("cat /root/t/ran") == "x\n", "never a second time"
@@ -215,7 +215,7 @@ def test_secrets_reach_the_program_and_nothing_else(bench: Bench) -> None:
 
 def test_a_restart_of_sshd_does_not_end_what_runs(bench: Bench) -> None:
     fleet, key = bench.connect(), bench.key()
-    with meanwhile(1.0, lambda: bench.sh("systemctl restart ssh"), bench.cut):
+    with meanwhile(0, bench.await_file, lambda: bench.sh("systemctl restart ssh"), bench.cut):
         result = fleet.act({"m1": [do("echo x >>/root/t/ran; sleep 3; exit 5")]}, key, Witness())["m1"]
     assert result.code == 5
     assert bench.sh("cat /root/t/ran") == "x\n"

@@ -517,6 +517,7 @@ def test_fifty_megabytes_are_cut_and_cost_little(bench: Bench) -> None:
 
 def test_ctrl_c_is_heard_at_once_and_leaves_the_command_running(bench: Bench) -> None:
     fleet, key, witness = bench.connect("m1", "m2"), bench.key(), Witness()
+    assert len(fleet.ask({"m1": [ID], "m2": [ID]})) == 2  # the logins take any time on a busy machine
     timer = threading.Timer(1.0, os.kill, (os.getpid(), signal.SIGINT))
     timer.start()
     begun = time.monotonic()

@@ -17,7 +17,7 @@ from tests.lab.conftest import eventually
 from tests.lab.kit import BUMP, Desk
 from tests.lab.test_ssh_configurations import POLICY, RED_HAT
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
 LAPTOP = 'mount --bind "$HOME/passwd" /etc/passwd && mount --bind "$HOME/etc-ssh" /etc/ssh && exec "$@"'
 """In a mount namespace, the account's home and the system's configuration are the test's."""
 
@@ -92,9 +92,19 @@ def test_aliases_a_user_a_bastion_a_host_authority_and_red_hat(fresh_lab: Callab
     (tmp_path / "backup.yaml").write_text(yaml.safe_dump(backup))
     lab.exec("m2", ["mkdir", "-p", "-m", "700", "/var/backups"], check=True)
     runbook("snapshot", "save", "backup.yaml")
-    runbook("snapshot", "follow", "backup.yaml", "--once")
     runbook(
-        "snapshot", "verify", "host://m2/var/backups?latest", "--plan", "backup.yaml", "--identity-file", lab.identity
+        "snapshot",
+        "verify",
+        "host://m2/var/backups?latest=verified",
+        "--plan",
+        "backup.yaml",
+        "--identity-file",
+        lab.identity,
     )
+    (tmp_path / "store").mkdir(mode=0o700)
+    backup["spec"]["store"] = {"url": f"file://{tmp_path}/store"}
+    (tmp_path / "backup.yaml").write_text(yaml.safe_dump(backup))
+    runbook("snapshot", "follow", "backup.yaml", "--once")
+    assert list((tmp_path / "store").iterdir())
     runbook("adopt", "--host", "cp2")
     runbook("finish", "--yes")
