@@ -18,6 +18,7 @@ from runbook.discovery.observations import Seen, host_of
 from runbook.model.network_address import is_loopback, url_address
 from runbook.model.plan import ApiServer, Node, Paths, Ssh, Worker, default_client_urls
 from runbook.planfile.locations import etcd_url
+from runbook.planfile.locations import host as host_fault
 from runbook.view.preview.quoting import grouped
 
 UNLISTED = "the running members do not list this member: it was removed, or they started a new cluster"
@@ -293,7 +294,7 @@ def add_workers(
     for node, by in nodes.values():
         if not node.control_plane and not {node.name, *node.addresses} & mine:
             mine |= {node.internal} - {""}  # a machine may have had another name in older data
-            places = [*([node.internal] if node.internal else []), node.name]
+            places = [*([] if host_fault(node.internal) else [node.internal]), node.name]
             host = next((p for p in places if known.get(p)), places[0])
             strange = "" if known.get(host) else "; add its SSH host key to known_hosts"
             draft.workers.append(Worker(host, draft.ssh))

@@ -24,6 +24,8 @@ Values = Mapping[str, Sequence[str]]
 
 _NAME = re.compile(r"[A-Za-z0-9:_][A-Za-z0-9._:%+-]*")
 """A host name that is safe in ``Match exec`` and ``ProxyCommand``, where ``ssh`` puts it into a shell's text."""
+_ALIAS = re.compile(r"(?!-)[\w.:%+/=,@-]+")
+"""A name that is safe in the same places if our own parser reads them. A worker's name comes from the cluster."""
 _TOKEN = re.compile(r"%(.?)|\$\{(\w+)\}")
 PATIENCE = 30.0
 """Seconds for ``ssh -G``. ``Match exec`` and ``CanonicalizeHostname`` can take any time."""
@@ -105,6 +107,9 @@ def look_up(address: Address, proxy: str = "") -> Settings:
 
     ``proxy`` is a ``ProxyCommand`` that replaces the configured way to the host.
     """
+    if not _ALIAS.fullmatch(address.host):
+        trouble = Trouble(f"{address.host!r} is not a host name", Cause.NAME_UNKNOWN, address.named_by)
+        raise Unreachable(address, trouble, Again.NEVER)
     given = {"User": address.user, "Port": address.port, "ProxyCommand": proxy}
     first = {keyword: str(value) for keyword, value in given.items() if value}
     try:

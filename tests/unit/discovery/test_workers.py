@@ -110,3 +110,11 @@ def test_a_slow_copy_does_not_hold_up_the_plan(desk, monkeypatch):
     finally:
         over.set()
     assert "spec.workers" in desk.said
+
+
+def test_a_worker_that_reports_no_valid_address_goes_by_its_name(desk):
+    odd = node("w1") | {"status": {"addresses": [{"type": "InternalIP", "address": "10.0.2.1; true"}]}}
+    desk.machines[0].api = True
+    desk.machines[0].nodes = json.dumps({"kind": "NodeList", "items": [*(node(name, ROLE) for name in IPS), odd]})
+    keeps(desk, 0, data(), 10)
+    assert workers(desk, "member://freshest") == ["w1"]

@@ -150,3 +150,21 @@ def test_the_default_known_hosts_file_may_be_missing_if_another_one_counts(home:
     assert missing(Ssh()) == 1
     (home / "site").touch()
     assert (missing(Ssh()), missing(Ssh(known_hosts_file=home / "own"))) == (0, 1)
+
+
+@pytest.mark.parametrize("name", ["10.0.0.9;echo>{}", "$(echo>{})", "a\necho>{}"])
+@pytest.mark.parametrize("with_ssh", [True, False])
+def test_an_address_that_a_node_reports_never_becomes_shell_text(
+    home: Path, monkeypatch: pytest.MonkeyPatch, name: str, *, with_ssh: bool
+) -> None:
+    write(home, {MAIN: 'Match exec "true %h"\n User ops\n'})
+    if not with_ssh:
+        monkeypatch.setenv("PATH", str(home))
+    with pytest.raises(Unreachable):
+        settings.look_up(Address("w1", name.format(home / "ran")))
+    assert not (home / "ran").exists()
+
+
+def test_an_alias_may_have_other_harmless_characters(home: Path) -> None:
+    write(home, {MAIN: "Host zürich/cp1\n HostName 10.0.1.10\n"})
+    assert settings.look_up(Address("m1", "zürich/cp1")).host == "10.0.1.10"
