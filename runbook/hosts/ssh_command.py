@@ -87,6 +87,8 @@ def _host_keys(hop: Hop) -> Iterator[tuple[str, str]]:
         yield "VerifyHostKeyDNS", "no"
         if "knownhostscommand" in hop.settings.changed:
             yield "KnownHostsCommand", "none"
+        if "gssapikeyexchange" in hop.settings.changed:  # with it, ssh looks at no host key
+            yield "GSSAPIKeyExchange", "no"
 
 
 def _identities(hop: Hop) -> Iterator[tuple[str, str]]:

@@ -129,9 +129,15 @@ def _users_socket(hop: Hop) -> Path | None:
     The same address may mean another machine behind another jump host, or in a lab.
     """
     path, address = hop.settings.get("controlpath"), hop.address
-    if not path or (address.jump != "" and (address.jump or hop.pins_host_keys)):
+    if not path or _accepts_any_key(hop) or (address.jump != "" and (address.jump or hop.pins_host_keys)):
         return None
     return Path(path)
+
+
+def _accepts_any_key(hop: Hop) -> bool:
+    """Return True if the user's own ``ssh`` logs in although the host's key has changed, or remembers no key."""
+    strict, files = hop.settings.get("stricthostkeychecking"), hop.settings.get("userknownhostsfile")
+    return strict in ("false", "no", "off") or (strict == "accept-new" and files in ("", "/dev/null"))
 
 
 def _listens(path: Path) -> bool:

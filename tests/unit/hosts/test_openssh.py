@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 import subprocess
 from dataclasses import replace
 from pathlib import Path
@@ -9,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base import terminal
-from runbook.hosts import ssh_config, ssh_errors
+from runbook.hosts import ssh_command, ssh_config, ssh_errors, ssh_master
 from runbook.hosts.address import Address
 from runbook.hosts.login import Again
 from runbook.hosts.openssh import command_line
@@ -59,6 +60,35 @@ def test_the_plan_and_strict_host_keys_win_over_the_configuration(there: Address
     } <= set(seen)
     assert [line.split()[1] for line in seen if line.startswith("identityfile")] == [there.identity_file, "/other"]
     assert not [line for line in seen if line.startswith(("localforward", "remotecommand"))]
+
+
+def test_kerberos_does_not_replace_the_plans_host_keys(there: Address) -> None:
+    (hop,) = route(there)
+    assert "GSSAPIKeyExchange=no" not in ssh_command.options(hop), "an ssh without the keyword refuses it"
+    hop = replace(hop, settings=replace(hop.settings, changed=frozenset({"gssapikeyexchange"})))
+    assert "GSSAPIKeyExchange=no" in ssh_command.options(hop)
+
+
+@pytest.mark.parametrize(
+    ("lines", "used"),
+    [
+        ("", True),
+        ("StrictHostKeyChecking accept-new", True),
+        ("StrictHostKeyChecking no", False),
+        ("StrictHostKeyChecking off", False),
+        ("StrictHostKeyChecking accept-new\nUserKnownHostsFile /dev/null", False),
+        ("StrictHostKeyChecking accept-new\nUserKnownHostsFile none", False),
+    ],
+)
+def test_a_master_that_would_have_accepted_any_host_key_is_not_used(
+    there: Address, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, lines: str, *, used: bool
+) -> None:
+    monkeypatch.chdir(tmp_path)  # the path of a socket must be short
+    configure(f"ControlPath master\n{lines}\n")
+    with socket.socket(socket.AF_UNIX) as master:
+        master.bind("master")
+        master.listen()
+        assert ssh_master.exists(route(Address("m1", there.host))[0]) is used
 
 
 @pytest.mark.parametrize("way", ["ProxyJump m2", "ProxyCommand nc %h %p"])
