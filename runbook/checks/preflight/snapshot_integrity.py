@@ -56,9 +56,9 @@ OR_CONTAINERS = (
 
 def save_there(n: Target) -> list[str]:
     """Return the commands to type that save a snapshot of this host's member, which needs no quorum."""
-    etcdctl, *words = clients.etcdctl(n, "snapshot", "save", NEWEST, timeout=600).words()
+    _, *words = clients.etcdctl(n, "snapshot", "save", NEWEST, timeout=600).words()
     if not (n.plan.tools.upload and "etcdctl" in tools.in_directory(n.plan.tools.upload)):
-        return [on(n.node, "sh", "-c", OR_CONTAINERS, etcdctl, *words)]
+        return [on(n.node, "sh", "-c", OR_CONTAINERS, n.plan.tools.etcdctl, *words)]
     copy = f"{on(n.node, 'dd', f'of={BROUGHT}', 'status=none')} < {shlex.quote(str(n.plan.tools.upload / 'etcdctl'))}"
     return [
         f"{copy} && {on(n.node, 'chmod', '700', BROUGHT)}",

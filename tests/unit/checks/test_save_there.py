@@ -1,0 +1,23 @@
+"""The pasted command that saves a member's snapshot. It runs before any run has staged a tool."""
+
+from __future__ import annotations
+
+import shlex
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.checks.preflight.snapshot_integrity import save_there
+from runbook.model.plan import Tools
+from runbook.model.step import Binding, Target
+from tests.support.healthy_cluster import NODES, PLAN
+
+
+@pytest.mark.parametrize("uploads_crictl", [False, True])
+@pytest.mark.parametrize("bound", [Binding(), Binding(gathers_tools=True)])
+def test_it_uses_the_etcdctl_of_the_host(tmp_path: Path, bound: Binding, *, uploads_crictl: bool) -> None:
+    (tmp_path / "crictl").touch()
+    plan = replace(PLAN, tools=Tools(upload=tmp_path)) if uploads_crictl else PLAN
+    (line,) = save_there(Target(plan, bound, NODES[0]))
+    assert shlex.split(shlex.split(line)[-1])[3] == "etcdctl"
