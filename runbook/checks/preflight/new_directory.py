@@ -40,6 +40,9 @@ class HostPath(OnManifests):
         if around := [path for _, path in file.pod.mounted() if data.startswith(f"{path.rstrip('/')}/")]:
             saw = f"etcd's container mounts {listed(around)}, and would see the file that blocks {data}"
             yield self.blocks(node.name, saw, USE_SWAP)
+        elif (config := file.pod.config_file) and config.startswith(f"{data}/"):
+            saw = f"etcd's configuration file {config} is in the data directory, so the new directory would lack it"
+            yield self.blocks(node.name, saw, USE_SWAP)
         elif count == 1 and static_pods.manifest(edited, file.pod.main.elsewhere).data_dir == f"{data}-new":
             yield self.ok(node.name, f"one line of etcd.yaml has the hostPath {data}")
         else:

@@ -14,9 +14,11 @@ import pytest
 import yaml
 
 from runbook.checks.preflight import manifests
+from runbook.checks.preflight.new_directory import HostPath
 from runbook.cluster import etcd_pod
 from runbook.cluster.container_flags import Word, etcd_settings
-from runbook.cluster.static_pods import StaticPod, manifest
+from runbook.cluster.static_pods import Elsewhere, StaticPod, manifest
+from runbook.model.finding import Severity
 from runbook.model.plan import ApiServer, Paths
 from runbook.model.sequels import ask_whole
 from runbook.model.step import Binding, Command, Result, Target
@@ -58,6 +60,17 @@ def test_a_configuration_file_overrides_flags_and_variables(tmp_path: Path) -> N
     assert same_as_kubeadms(read(tmp_path, pod))
     (tmp_path / "etcd.conf.yml").write_text(f"{text}force-new-cluster: yes\n")
     assert list(etcd_pod.destroys(read(tmp_path, pod)))
+
+
+def test_a_new_directory_would_lack_a_configuration_file_that_is_in_the_old_one() -> None:
+    pod = yaml.safe_load(KUBEADMS)
+    config = into_config_file(pod)
+    pod["spec"]["containers"][0]["command"] = ["etcd", "--config-file=/var/lib/etcd/etcd.yml"]
+    text = yaml.safe_dump(pod)
+    file = manifests.File("etcd.yaml", "file", text, manifest(text, Elsewhere(config)))
+    (finding,) = HostPath().host(PLAN, NODES[0], {"etcd.yaml": file})
+    assert finding.severity is Severity.BLOCKS
+    assert "/var/lib/etcd/etcd.yml" in finding.saw
 
 
 def test_variables_with_references(tmp_path: Path) -> None:
