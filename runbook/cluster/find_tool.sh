@@ -3,7 +3,7 @@
 # kubeadm installs neither etcdctl nor etcdutl, but etcd's image has them, and they are linked statically. A container's
 # layers stay unpacked on the disk after it has exited, and the kubelet keeps the last exited container. So the programs
 # are started where they lie, and nothing is mounted or copied. They run as root: only the kubelet's labels select the
-# container, never a process name, and containerd is asked only for static pods, whose UID has no dashes.
+# container, never a process name, and only of a static pod, whose UID has no dashes.
 #
 # The script that follows sets ``manifests``, the kubelet's directory, and calls ``read_image`` first.
 # shellcheck disable=SC2154,SC2086,SC2034 # it also reads `tool`, `origin` and `version`; $labels has several words
@@ -26,8 +26,10 @@ of_containerd() {
     [ -z "$lower" ] || { printf '%s\n' "$lower" | tr : '\n' | in_layers; return; }
   done
 }
+is_static() { ! crictl inspect -o json "$1" 2> /dev/null | grep -Eq '^ *"io.kubernetes.pod.uid": *"[0-9a-f]+-'; }
 of_running() {
   for id in $(crictl ps -q --state Running $labels 2> /dev/null); do
+    is_static "$id" || continue
     pid=$(crictl inspect -o go-template --template '{{.info.pid}}' "$id" 2> /dev/null)
     exe=$(readlink "/proc/$pid/exe") && printf '%s\n' "/proc/$pid/root${exe%/*}"
   done
@@ -35,6 +37,7 @@ of_running() {
 # CRI-O's file ``lower`` lists a container's layers, relative to the directory of all layers.
 of_crio() {
   for id in $(crictl ps -a -q $labels 2> /dev/null); do
+    is_static "$id" || continue
     root=$(crictl inspect -o go-template --template '{{.info.runtimeSpec.root.path}}' "$id" 2> /dev/null)
     case $root in /*/merged) ;; *) continue ;; esac
     lower=$(cat "${root%/*}/lower" 2> /dev/null) || continue

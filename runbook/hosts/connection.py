@@ -238,8 +238,9 @@ class Link:
         if self.uses_ssh and missing:
             trouble = Trouble(f"this host needs the system's ssh, but {missing}", Cause.SETTINGS)
             raise Unreachable(self.address, trouble, Again.NEVER)
-        if alone and not missing and any(hop.settings.get("revokedhostkeys") for hop in hops):
-            trouble = Trouble("only ssh can check RevokedHostKeys, but the transport is fabric", Cause.SETTINGS)
+        if alone and any(hop.settings.get("revokedhostkeys") for hop in hops):
+            because = missing or "the transport is fabric"
+            trouble = Trouble(f"only ssh can check RevokedHostKeys, but {because}", Cause.SETTINGS)
             raise Unreachable(self.address, trouble, Again.NEVER)
         if not self.uses_ssh:
             try:

@@ -7,8 +7,10 @@ the user's own ``SSH_ASKPASS``, or on the terminal. A key's passphrase stays in 
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import os
+import re
 import shlex
 import socket
 import subprocess
@@ -25,6 +27,8 @@ PATIENCE = 120.0
 """Seconds that a person has for one answer."""
 FOR_A_KEY = "Enter passphrase"
 """How ``ssh`` begins the question for a key. It puts ``(user@host)`` before a server's questions."""
+_MARKS_QUESTIONS = (8, 5)
+"""An older ``ssh`` does not, so a server could ask for a passphrase in its words."""
 _TURN, _STARTING = threading.Lock(), threading.Lock()
 _OPEN: set[object] = set()
 _PASSPHRASES: dict[str, tuple[bytes, set[int]]] = {}
@@ -85,9 +89,18 @@ def _reply(sock: socket.socket) -> None:
             sock.recv(1)
             return
         with _TURN:
-            answer = _passphrase(text, question["by"]) if text.startswith(FOR_A_KEY) else _ask(text, kind)
+            for_a_key = text.startswith(FOR_A_KEY) and _version() >= _MARKS_QUESTIONS
+            answer = _passphrase(text, question["by"]) if for_a_key else _ask(text, kind)
         if answer is not None:
             sock.sendall(answer + b"\n")
+
+
+@functools.cache
+def _version() -> tuple[int, int]:
+    """Return the version of the system's ``ssh``; (0, 0) if it does not say. Raises OSError."""
+    said = subprocess.run(["ssh", "-V"], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)  # noqa: S607
+    found = re.search(r"OpenSSH_(\d+)\.(\d+)", said.stderr)
+    return (int(found[1]), int(found[2])) if found else (0, 0)
 
 
 @contextlib.contextmanager

@@ -7,13 +7,17 @@ if [ -f "$1" ] && [ -r "$1" ]; then
   printf 'config %s %s\n' "$(encoded "$1")" "$(head -c 1048576 -- "$1" | base64 -w 0)"
 fi
 shift
+# Only of a static pod, whose UID has no dashes.
 described() {
   if command -v crictl > /dev/null; then
     for id in $(crictl ps -a -q --label io.kubernetes.pod.namespace=kube-system \
-      --label "io.kubernetes.container.name=$1" | head -n 1); do crictl inspect -o json "$id"; done
+      --label "io.kubernetes.container.name=$1"); do
+      said=$(crictl inspect -o json "$id")
+      printf '%s\n' "$said" | grep -Eq '^ *"io.kubernetes.pod.uid": *"[0-9a-f]+-' || { printf '%s\n' "$said"; break; }
+    done
   else
     filter='labels."io.kubernetes.pod.namespace"==kube-system,labels."io.kubernetes.container.name"=='$1
-    for id in $(ctr --connect-timeout 3s -n k8s.io containers list -q "$filter" | head -n 1); do
+    for id in $(ctr --connect-timeout 3s -n k8s.io containers list -q "$filter"',labels."io.kubernetes.pod.uid"~="^[0-9a-f]{32}$"' | head -n 1); do
       ctr -n k8s.io containers info "$id"
     done
   fi

@@ -155,6 +155,14 @@ def test_the_layers_of_an_exited_container_of_crio(host: Host) -> None:
     assert host.found() == both("image", "3.5.24")
 
 
+def test_a_pod_from_the_api_gives_no_programs(host: Host) -> None:
+    test_the_layers_of_an_exited_container_of_crio(host)
+    label = '  "io.kubernetes.pod.uid": "0f8fad5b-d9cb-469f-a165-70867728950e",'
+    answers = f"""ps*) echo abc ;; *json*) echo '{label}' ;; inspect*) echo "$HOME/overlay/own/merged" ;;"""
+    host.program("bin/crictl", f'case "$*" in {answers} esac')
+    assert host.found() == {}
+
+
 def test_only_what_is_not_uploaded_is_gathered(host: Host) -> None:
     n = host.target
     n = replace(n, plan=replace(PLAN, tools=Tools(upload=host.root)), bound=replace(n.bound, crictl_sha256="ab"))
