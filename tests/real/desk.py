@@ -107,12 +107,16 @@ class RealDesk(Keeper):
         hosts = [word for host in self.lab.nodes for word in ("--host", f"root@{host.ip}")]
         return [*hosts, "--identity-file", self.lab.identity, "--known-hosts-file", self.lab.known_hosts]
 
-    def triage(self, way: str, *options: str | Path) -> Path:
-        """The plan that triage writes for its recommendation, which must be this way."""
+    def recommended(self, way: str, *options: str | Path) -> dict[str, Any]:
+        """What triage recommends, which must be this way."""
         options = ("--tools", self.tools(), "-o", self.home / "plans", "--output", "json", *options)
         report = json.loads(self.runbook("triage", *self.hosts(), *options).stdout)
         assert report["recommended"] == way
-        return Path(next(each["plan"] for each in report["ways"] if each["id"] == way))
+        return next(each for each in report["ways"] if each["id"] == way)
+
+    def triage(self, way: str, *options: str | Path) -> Path:
+        """The plan that triage writes for that way."""
+        return Path(self.recommended(way, *options)["plan"])
 
     def summary(self, plan: Path) -> str:
         """All that `run` shows on a terminal before it asks for the plan's name. The answer is no."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import datetime
+import json
 import secrets
 import shlex
 
@@ -148,6 +149,29 @@ def test_survivor(desk: RealDesk) -> None:
     desk.runbook("finish", "--yes")
     assert spec["workers"] == [desk.lab.hosts[-1].ip]
     assert kubelet_of_worker(desk.lab) != kubelet, "the worker's kubelet was restarted"
+
+
+@pytest.mark.never_restored
+def test_wiped_first(desk: RealDesk) -> None:
+    """Only the first node is wiped, and serves an empty cluster. Triage's commands replace it, and nothing is lost."""
+    lab, (first, second, third) = desk.lab, desk.lab.nodes
+    with Writer(lab, third) as writer:
+        writer.wait_for(20)
+        desk.seen = desk.revision_shown()
+        members.kill(lab, first, members.WIPE)
+        eventually("it leads a cluster of its own", lambda: "" if members.status(lab, first).leads else "not yet")
+        writer.wait_for(20)
+        for step in desk.recommended("replace-member")["steps"]:
+            if step["command"] and not step["command"].startswith("runbook triage "):
+                print("$", step["command"])
+                lab.exec("operator", ["sh", "-c", step["command"]], timeout=300, check=True)
+        desk.over = datetime.datetime.now(datetime.UTC)
+        writer.wait_for(10)
+    desk.judge("the commands")
+    assert_nothing_lost(writer)
+    voters = members.ask(lab, second, "cluster/member/list", {})["members"]
+    assert sorted(each["name"] for each in voters if not each.get("isLearner")) == [host.name for host in lab.nodes]
+    assert json.loads(desk.runbook("triage", *desk.hosts(), "--output=json").stdout)["recommended"] == "nothing"
 
 
 def test_point_in_time(desk: RealDesk) -> None:

@@ -6,7 +6,6 @@ No registry is asked. The base image is a Debian with Python, made by debootstra
 from __future__ import annotations
 
 import hashlib
-import os
 import platform
 import shutil
 import subprocess
@@ -28,8 +27,8 @@ SERIES = ("3.5", "3.6", "3.7")
 
 def program() -> Path:
     """runbook.pyz of this working tree."""
-    with locked(_home()):
-        made = _of_this_tree() / "runbook.pyz"
+    made = _of_this_tree() / "runbook.pyz"
+    with locked(made.parent):
         if not made.exists():
             with said("make dist"):
                 _run(sys.executable, "-m", "tests.dist")
@@ -62,7 +61,7 @@ def _of_this_tree() -> Path:
     folder = _home() / f"tree-{digest.hexdigest()[:12]}"
     for other in set(_home().glob("tree-*")) - {folder}:
         shutil.rmtree(other)
-    folder.mkdir(exist_ok=True)
+    folder.mkdir(parents=True, exist_ok=True)
     return folder
 
 
@@ -93,18 +92,20 @@ def _build(tools: Path, base: Path, pyz: Path, work: Path) -> Path:
     policy.write_text('{"default": [{"type": "insecureAcceptAnything"}]}')  # each image is made here
 
     def buildah(verb: str, *words: str | Path) -> str:
-        libraries = os.pathsep.join(map(str, tools.glob("usr/lib/*-linux-gnu*")))
-        own = ("unshare", "--net", "--mount", "env", f"LD_LIBRARY_PATH={libraries}", f"TMPDIR={work}")
-        storage = ("--storage-driver=vfs", f"--root={work}/storage", f"--runroot={work}/run")
+        # buildah starts itself again without its environment, so its libraries must be in their usual place.
+        installed = 'mount -t overlay -o "lowerdir=$0/usr:/usr" tools /usr && exec "$@"'
+        own = ("unshare", "--net", "--mount", "sh", "-c", installed, tools, "env", f"TMPDIR={work}")
+        storage = ("--storage-driver=overlay", f"--root={work}/storage", f"--runroot={work}/run")
         trust = [f"--signature-policy={policy}"] if verb != "config" else []
-        return _run(*own, tools / "usr/bin/buildah", *storage, verb, *trust, *words).strip()
+        return _run(*own, "buildah", *storage, verb, *trust, *words).strip()
 
     container = buildah("from", "scratch")
     buildah("add", container, base, "/")
     buildah("config", "--env=PATH=/usr/local/bin:/usr/bin:/bin", container)
-    buildah("commit", "--rm", container, "localhost/base")
+    buildah("commit", "--rm", "--disable-compression", container, "localhost/base")
     recipe = ("--file", TOP / "Containerfile", *arguments, "--tag", IMAGE, context)
-    buildah("build", "--isolation=chroot", "--pull-never", *recipe)
+    limits = ("--ulimit=nofile=1024:1024", "--ulimit=nproc=4096:4096")  # its defaults may be more than root can have
+    buildah("build", "--isolation=chroot", "--pull-never", *limits, *recipe)
     buildah("push", "--disable-compression", IMAGE, f"docker-archive:{work}/image.tar:{IMAGE}")
     return work / "image.tar"
 
