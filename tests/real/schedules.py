@@ -8,6 +8,7 @@ import json
 import re
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -89,10 +90,15 @@ def document(file: Path, kind: str, spec: Json) -> Path:
 
 
 def load_image(desk: RealDesk, *hosts: Host) -> None:
-    for host in hosts:
-        with shipped.image().open("rb") as archive:
+    image = shipped.image()
+
+    def load(host: Host) -> None:
+        with image.open("rb") as archive:
             argv = desk.lab.argv(host.name, ["ctr", "-n", "k8s.io", "images", "import", "-"])
             subprocess.run(argv, stdin=archive, check=True, timeout=600)
+
+    with ThreadPoolExecutor(len(hosts)) as pool:
+        list(pool.map(load, hosts))
 
 
 def soon() -> str:
