@@ -22,6 +22,7 @@ from runbook.view.report import document as report
 from tests.compat import options, shapes
 from tests.compat.files import Laptop, cut, host_copy
 from tests.compat.releases import FIRST, RELEASES, SECOND, STORED
+from tests.fake.desk import Desk
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
 SAME = ("run", "state", "refused", "closed", "step", "step_state", "steps", "outage_seconds", "absent", "updated")
@@ -212,3 +213,23 @@ def test_the_files_are_small_and_name_no_machine():
     assert [
         path for path in files if re.search(rb"/root/|/home/|/tmp/(?<!/var/tmp/)|PRIVATE KEY", path.read_bytes())
     ] == []
+
+
+def test_a_complete_run_with_a_journal_of_the_first_release_is_finished(tmp_path, monkeypatch):
+    """The run is on the fake hosts, so its journal is rewritten here. tests/compat does this with the real 0.1.0."""
+    desk = Desk(tmp_path, monkeypatch)
+    run, raw, prev = desk.restore(), b"", journal.ZEROS
+    for line in run.lines():
+        line = {key: value for key, value in line.items() if key not in ("format", "public_key", "sum", "sig")}
+        text = json.dumps(line | {"prev": prev} | ({"version": "0.1.0"} if "version" in line else {})).encode()
+        raw, prev = raw + text + b"\n", journal.sha(text)
+    run.journal_path.write_bytes(raw)
+    (run.path / "engine.key").unlink()
+    (refused,) = desk.results(desk.type("finish", "--yes", "--output", "json", code=4))
+    assert refused["reference"] == "journal-incomplete", "the hosts still have the signed journal"
+    for host in desk.world.hosts.values():
+        host.put(f"/var/lib/etcd-runbook/{run.id}/journal.jsonl", raw.decode(), synced=True)
+    desk.type("finish", "--yes")
+    past = replay_run(run)
+    assert (past.closed, past.unsigned, past.left) == (True, True, {})
+    assert not any(host.read(f"/var/lib/etcd-runbook/{run.id}/plan.yaml") for host in desk.world.hosts.values())

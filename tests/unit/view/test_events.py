@@ -21,7 +21,7 @@ from tests.support.events import faults
 ROOT = Path(__file__).parents[3]
 BEFORE = {"run", "adopted", "local"}
 """Journal lines that are written before a command shows its events."""
-PRINTED = {"start", "dropped", "result"}
+PRINTED = {"format", "start", "dropped", "result"}
 """Events that are not in the journal."""
 START: dict[str, Any] = {
     "at": "2026-04-09T14:05:00Z",
