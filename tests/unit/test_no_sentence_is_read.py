@@ -22,6 +22,7 @@ READERS = {
     "diagnose/collect.py": (1, "the mark that a script leaves where it cuts a log"),
     "discovery/snapshot_argument.py": (2, "stat"),
     "discovery/stored_nodes.py": (1, "stat"),
+    "discovery/triage/host_state.py": (1, "stat"),
     "hosts/fabric_login.py": (1, "paramiko"),
     "hosts/login.py": (1, "ssh"),
     "hosts/ssh_errors.py": (8, "ssh"),
