@@ -107,4 +107,5 @@ def test_aliases_a_user_a_bastion_a_host_authority_and_red_hat(fresh_lab: Callab
     runbook("snapshot", "follow", "backup.yaml", "--once")
     assert list((tmp_path / "store").iterdir())
     runbook("adopt", "--host", "cp2")
+    runbook("resume")  # an adopted run is verified again
     runbook("finish", "--yes")
