@@ -49,6 +49,8 @@ def parse_time(text: str, now: datetime | None = None, *, in_utc: bool = False) 
     Raises:
         ValueError: the message continues a sentence after the text.
     """
+    if re.search(r"\d ?M\b", text):
+        raise ValueError("has the unit M, which may mean months; write m for minutes, or d for days")
     try:
         found, relative = _parsed(" ".join(text.lower().split()), now or datetime.now(UTC), in_utc)
         exact = _written(found.astimezone(UTC))
@@ -84,6 +86,8 @@ def _parsed(text: str, now: datetime, in_utc: bool) -> tuple[datetime, bool]:
     parts = next((found.groupdict("") for form in _FORMS if (found := form.fullmatch(text))), None)
     if parts is None:
         raise _not_a_time(text)
+    if not parts["hour"] and re.search(r"\d", parts["zone"]):  # 2026-04-09 1400 is not midnight at +14:00
+        raise ValueError("has a number after its date; write a space and the time of day there, as in 2026-04-09 14:05")
     if parts["zone"] or in_utc:
         return _in_zone(parts, _zone(parts["zone"] or "z"), now), "year" not in parts
     utc, local = _in_zone(parts, UTC, now), _in_zone(parts, None, now).astimezone()

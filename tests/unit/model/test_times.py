@@ -146,3 +146,14 @@ def test_what_is_no_time_limit(typed: str) -> None:
     with pytest.raises(ValueError, match=r"\w") as caught:
         parse_duration(typed)
     golden(caught.value)
+
+
+@pytest.mark.parametrize("tail", [" 1405", " 0930", "-14:05", "-1400", "+0930", "-09"])
+def test_a_time_of_day_is_never_read_as_an_offset(tail: str) -> None:
+    with pytest.raises(ValueError, match="time of day"):
+        parse_time("2026-12-25" + tail, NOW)
+
+
+def test_months_are_never_read_as_minutes() -> None:
+    with pytest.raises(ValueError, match="months"):
+        parse_time("1M ago", NOW)
