@@ -18,6 +18,8 @@ class Baseline:
     """A cluster's good snapshots, newest first. Suspect ones are not among them, so none can vouch for the next."""
 
     snapshots: tuple[Sidecar, ...] = ()
+    unreadable: bool = False
+    """The cluster has snapshots whose sidecars cannot be read here. They may be good ones."""
 
     @staticmethod
     def read(store: Store, cluster: str) -> Baseline:
@@ -29,7 +31,8 @@ class Baseline:
         """Snapshots from the future count too: a wrong clock must not leave the store without protection."""
         own = [i.sidecar for i in listed.items if i.sidecar and (i.good or i.ahead) and not i.sidecar.suspect]
         own.sort(key=lambda one: (one.taken, one.revision, one.name), reverse=True)
-        return Baseline(tuple(one for one in own if one.cluster == cluster))
+        unreadable = bool(listed.unreadable(cluster) or listed.unread(cluster))
+        return Baseline(tuple(one for one in own if one.cluster == cluster), unreadable)
 
     @property
     def reference(self) -> Sidecar | None:
@@ -39,20 +42,21 @@ class Baseline:
 
     def judged(self, facts: Facts, *, counted: bool = True) -> Facts:
         """Return the facts, marked if the snapshot is suspect. ``counted``: their ``kinds`` are known."""
+        new = Profile(facts.identity, facts.kinds if counted else None, facts.fingerprints, revision=facts.revision)
         if (reference := self.reference) is None:
-            return facts
+            return replace(facts, suspect=identity.EMPTY) if self.unreadable and new.stage is Stage.EMPTY else facts
         # An old snapshot may be of the cluster that the store had before --new-cluster. It cannot become the newest.
         if facts.at < reference.taken and any(identity.is_same(facts.identity, one.identity) for one in self.snapshots):
             return facts
-        new = Profile(facts.identity, facts.kinds if counted else None, facts.fingerprints, revision=facts.revision)
         return replace(facts, suspect=identity.mismatch(new, _profile(reference)))
 
     def warning(self, made: Sidecar) -> str:
         """Return what a person must know about a suspect snapshot that was stored."""
-        newest = self.snapshots[0]
+        newest = next(iter(self.snapshots), None)
+        latest = f"remains {newest.name}, from {newest.at}" if newest else "does not choose it"
         return (
             f"{made.name} is suspect: it is a snapshot of {identity.described(made.suspect)}. It is stored, but "
-            f"?latest remains {newest.name}, from {newest.at}. If the cluster has lost its data, run `runbook triage`. "
+            f"?latest {latest}. If the cluster has lost its data, run `runbook triage`. "
             "If this is the cluster that you mean to back up from now on, repeat the command once with --new-cluster"
         )
 

@@ -29,6 +29,8 @@ from runbook.snapshots import catalogue, provenance, selection
 from runbook.snapshots.followed import restoring
 from runbook.snapshots.format.content import read
 from runbook.snapshots.sidecar import Sidecar
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.files import Files
 from runbook.snapshots.upload import Facts
 from tests.support.backup_plan import backup
 from tests.support.cluster_data import (
@@ -223,3 +225,22 @@ def test_the_identity_is_read_below_any_prefix_and_not_from_lookalikes(backups: 
     keys = {key.replace(b"/registry", b"/k8s/prod"): value for key, value in real().items()}
     keys[b"/k8s/prod/configmaps/namespaces/kube-system"] = namespace(OTHER_UID)
     assert read(backups.file(keys)).identity == Identity(True, True, UID, YEAR_AGO)
+
+
+@pytest.mark.parametrize("cause", ["denied", "later release"])
+def test_an_empty_cluster_is_suspect_beside_snapshots_that_cannot_be_read(
+    backups: Backups, monkeypatch: pytest.MonkeyPatch, cause: str
+) -> None:
+    good, read_small = backups.push(real(), hours=1), Files.read_small
+
+    def unreadable(store: Files, name: str, most: int) -> bytes:
+        if not name.startswith(good.name):
+            return read_small(store, name, most)
+        if cause == "denied":
+            raise StoreTrouble("access denied", "", cause)
+        return b'{"apiVersion": "runbook/v9"}'
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Files, "read_small", unreadable)
+        assert backups.push(empty()).suspect == EMPTY
+    assert backups.selected() == good.name
