@@ -99,6 +99,13 @@ class Catalogue:
         own = [(named_time(i.name), i) for i in self.items if i.later and cluster in ("", cluster_of(i.name))]
         return [item for at, item in own if at is None or (since or at) <= at <= (until or at)]
 
+    def faulty(self, cluster: str, after: datetime, until: datetime | None = None) -> list[Item]:
+        """Return the incomplete, damaged or unverified snapshots of ``cluster`` in a period, newest first."""
+        bad = (i for i in self.items if not (i.good or i.suspect or i.ahead or i.later or i.trouble))
+        own = [(_dated(i.name), i) for i in bad if cluster_of(i.name) == cluster]
+        own.sort(key=lambda pair: pair[0], reverse=True)
+        return [item for at, item in own if after < at <= (until or at)]
+
     def newest(self, cluster: str = "") -> Item | None:
         """Return the newest good snapshot of ``cluster`` ("": of any cluster), or None."""
         good = (i for i in self.items if i.good and i.sidecar and cluster in ("", i.sidecar.cluster))

@@ -12,7 +12,7 @@ from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import Reference
 from runbook.snapshots.catalogue import Catalogue
 from runbook.snapshots.followed import segment
-from runbook.snapshots.followed.restoring import LATER, Base, not_read
+from runbook.snapshots.followed.restoring import LATER, Base, not_good, not_read
 from runbook.snapshots.recovery.moment import rfc3339
 from runbook.snapshots.selection import Found
 from runbook.snapshots.sidecar import Sidecar
@@ -34,6 +34,8 @@ def about(store: Store, reference: Reference, found: Found) -> Iterator[ChoiceWa
         yield passed_over(later)
     if unread := listed.unread(chosen.cluster, chosen.taken, moment):
         yield ChoiceWarning(LATER, not_read(unread), formats.UPGRADE)
+    if faulty := listed.faulty(chosen.cluster, chosen.taken, moment):
+        yield not_good(faulty)
     if not moment:
         yield from _about_log(store, listed, chosen)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from typing import IO, Any
@@ -12,7 +12,7 @@ from typing import IO, Any
 from runbook.base import formats, sshsig
 from runbook.base.errors import Refused
 from runbook.base.text import plural
-from runbook.model.plan import Recovery
+from runbook.model.plan import ChoiceWarning, Recovery
 from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.times import parse_time
 from runbook.snapshots import catalogue
@@ -24,7 +24,7 @@ from runbook.snapshots.recovery.moment import rfc3339
 from runbook.snapshots.recovery.rebuild import Replay, opened, rebuild
 from runbook.snapshots.sealing import Unsealable
 from runbook.snapshots.selection import refuse_gap, usable
-from runbook.snapshots.sidecar import Sidecar, segment_name
+from runbook.snapshots.sidecar import Sidecar, named_time, segment_name
 from runbook.snapshots.stores.base import Store, StoreTrouble
 from runbook.snapshots.wal import records
 from runbook.snapshots.wal.entries import Entries
@@ -41,13 +41,15 @@ LATER = "later-release"
 class Base:
     """A snapshot, and the names of its log's segments in the store; none if it was not followed.
 
-    ``unread``: the cluster's newer snapshots that a later release has written.
+    ``unread``: the cluster's newer snapshots that a later release has written. ``faulty``: its newer snapshots that
+    are not good, if the newest data was asked for.
     """
 
     store: Store
     sidecar: Sidecar
     segments: Sequence[str]
     unread: Sequence[catalogue.Item] = ()
+    faulty: Sequence[catalogue.Item] = ()
 
     def end_after(self, later: Sidecar) -> segment.Header | None:
         """Return the end of the log if it reaches a later snapshot, and no restore is between.
@@ -79,6 +81,8 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
     listed = catalogue.read(store, now)
     good = usable(store, listed, None, now, cluster)
     every = [Base(store, one, listed.segments(one.name), listed.unread(one.cluster, one.taken)) for one in good]
+    if not until:
+        every = [replace(base, faulty=listed.faulty(base.sidecar.cluster, base.sidecar.taken)) for base in every]
     if followed and not (every := [base for base in every if base.segments]):
         raise Refused(f"no snapshot in {store.url} has a followed log", reference="followed-log-missing")
     early = [base for base in every if (base.sidecar.name == name if name else _is_before(base.sidecar, until))]
@@ -125,6 +129,13 @@ def _not_covered(newest_first: Sequence[Base]) -> Iterator[Base]:
 def not_read(unread: Sequence[catalogue.Item]) -> str:
     """Describe the snapshots of a later release, newest first, that are newer than the selected one."""
     return f"{plural(len(unread), 'newer snapshot')} cannot be used: {unread[0].name} is {unread[0].why}"
+
+
+def not_good(faulty: Sequence[catalogue.Item]) -> ChoiceWarning:
+    """Return the warning about faulty snapshots, newest first, that are newer than the selected data."""
+    newest = faulty[0]
+    saw = f"passing over {plural(len(faulty), 'newer snapshot')}: {newest.name} ({newest.why or 'not verified'})"
+    return ChoiceWarning("newer-faulty", saw, "look at `runbook snapshot list`: newer data may still be usable")
 
 
 @dataclass
@@ -202,6 +213,9 @@ class StoredLog:
             account.note("not-followed", saw, "if a member's disk is left, member://freshest has newer data", end=end)
         if self.base.unread:
             account.note(LATER, not_read(self.base.unread), formats.UPGRADE)
+        if faulty := [one for one in self.base.faulty if (at := named_time(one.name)) and at.timestamp() > self.end]:
+            warning = not_good(faulty)
+            account.note(warning.id, warning.saw, warning.do)
         if fault:
             do = formats.UPGRADE if self.later else "find out who changed the store"
             account.note("broken", f"{fault}; later changes are unknown", do)

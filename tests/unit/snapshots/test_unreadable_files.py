@@ -117,3 +117,23 @@ def test_an_archived_log_of_an_old_base(mock):
     found = find(store, Reference(store.url), NOW)
     assert (found.name, list(choice_warnings.about(store, Reference(store.url), found))) == (new, [])
     assert bases(store, "", "")[0].sidecar.name == new
+
+
+@pytest.mark.parametrize("sidecar", [None, b"{"])
+def test_a_newer_snapshot_without_a_valid_sidecar_is_named(mock, sidecar):
+    old, new = stored(mock, 2, 1)
+    stored(mock, 0, cluster="test")
+    del mock.files[new + SUFFIX]
+    if sidecar:
+        mock.files[new + SUFFIX] = sidecar
+    store = mock.open()
+
+    def warnings(at=""):
+        reference = Reference(store.url, at=at)
+        found = find(store, reference, NOW, "prod")
+        assert found.name == old
+        return [(one.id, new in one.saw) for one in choice_warnings.about(store, reference, found)]
+
+    assert warnings() == [("newer-faulty", True)]
+    assert warnings("2026-04-09T12:30:00Z") == []
+    assert [item.name for item in bases(store, "prod", "")[0].faulty] == [new]
