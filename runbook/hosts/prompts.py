@@ -98,7 +98,7 @@ def _reply(sock: socket.socket) -> None:
 @functools.cache
 def _version() -> tuple[int, int]:
     """Return the version of the system's ``ssh``; (0, 0) if it does not say. Raises OSError."""
-    said = subprocess.run(["ssh", "-V"], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)  # noqa: S607
+    said = subprocess.run(["ssh", "-V"], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     found = re.search(r"OpenSSH_(\d+)\.(\d+)", said.stderr)
     return (int(found[1]), int(found[2])) if found else (0, 0)
 
