@@ -88,6 +88,9 @@ def _parsed(text: str, now: datetime, in_utc: bool) -> tuple[datetime, bool]:
         raise _not_a_time(text)
     if not parts["hour"] and re.search(r"\d", parts["zone"]):  # 2026-04-09 1400 is not midnight at +14:00
         raise ValueError("has a number after its date; write a space and the time of day there, as in 2026-04-09 14:05")
+    # In RFC 3339, an offset follows the seconds or a T. Anything else that looks like a second time of day may be one.
+    if re.fullmatch(r"[- ]\d\d?:\d\d", parts["zone"]) and not parts["second"] and not re.search(r"\dt\d", text):
+        raise ValueError("may be two times of day; write one, and an offset without a colon, as in 14:05 -0500")
     if parts["zone"] or in_utc:
         return _in_zone(parts, _zone(parts["zone"] or "z"), now), "year" not in parts
     utc, local = _in_zone(parts, UTC, now), _in_zone(parts, None, now).astimezone()

@@ -157,3 +157,9 @@ def test_a_time_of_day_is_never_read_as_an_offset(tail: str) -> None:
 def test_months_are_never_read_as_minutes() -> None:
     with pytest.raises(ValueError, match="months"):
         parse_time("1M ago", NOW)
+
+
+@pytest.mark.parametrize("typed", ["2026-12-25 14:05-14:10", "2026-12-25 09:00 10:00", "9:00-10:00"])
+def test_a_range_is_never_read_as_a_time_with_an_offset(typed: str) -> None:
+    with pytest.raises(ValueError, match="two times"):
+        parse_time(typed, NOW)
