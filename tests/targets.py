@@ -55,6 +55,8 @@ SECOND: Named = {
     "lab/test_snapshot_schedule": ("by_hand_from_etcd",),
     "lab/test_snapshot_stores": ("saved_listed_and_restored[s3",),
     "lab/test_source": (ALL,),
+    "lab/test_ssh_configurations": (ALL,),
+    "lab/test_ssh_transports": (ALL,),
     "lab/test_tutorial": (ALL,),
     "lab/test_wal_etcd": ("every_acknowledged_write_is_in_the_snapshot_and_the_revision_is_exact[3.5",),
     "unit/snapshots/test_etcd_files": (ALL,),
@@ -77,11 +79,12 @@ def target_of(item: pytest.Item) -> str:
         return REAL
     if _names(FIRST, item):
         return TEST
-    if _names(SECOND, item) or "sample" in marks:
+    if (_names(SECOND, item) and "long" not in marks) or "sample" in marks:
         return MORE
     parameters = getattr(getattr(item, "callspec", None), "params", {}).values()
     # CI builds only the newest series of etcd, and has the oldest from Debian.
-    if marks & {"lab", "long", "sweep"} or any(isinstance(one, str) and one == "3.6" for one in parameters):
+    needs_a_build = "slow" in marks and any(isinstance(one, str) and one == "3.6" for one in parameters)
+    if marks & {"lab", "long", "sweep"} or needs_a_build:
         return LONG
     return MORE if marks & {"slow", "stores"} else TEST
 

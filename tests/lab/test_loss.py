@@ -14,7 +14,7 @@ from runbook.runs.journal import Line
 from tests.lab.kit import Desk
 from tests.lab.test_recovery import kill_etcd
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 PRECIOUS, ACCOUNT = "/registry/secrets/default/precious", "/registry/serviceaccounts/default/revoked"
 KEY = "/etc/kubernetes/pki/etcd/peer.key"
 

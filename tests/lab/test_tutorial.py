@@ -14,7 +14,7 @@ from tests.docs import FOLDER
 from tests.tutorial import page, picture, wording
 from tests.tutorial.shell import Shell
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 PAGE, PICTURE = FOLDER / "tutorial.md", FOLDER / "live-view.svg"
 HOME = "/tmp/tutorial"
 
