@@ -63,8 +63,11 @@ def elect(candidates: Sequence[Candidate], member: str = FRESHEST) -> Election:
     if not usable:
         raise Refused(f"found no usable data of a member; {figures(candidates)}", reference="member-data-unreadable")
     winner = _best(usable)
+    later = [c for c in named if _continues(c, winner, candidates)]
+    passed = _history(winner, candidates) if later else []
+    winner = _best(later) if later else winner
     history = _history(winner, candidates)
-    standing = {c.name: _standing(c, history) for c in candidates}
+    standing = {c.name: Standing.BEHIND if c in passed else _standing(c, history) for c in candidates}
     best = _best(history)
     members = membership(max(history, key=lambda c: (c.intact, c.log_end, c.database.applied)))
     leads = winner.log_end == best.log_end
@@ -106,6 +109,27 @@ def _best(candidates: Sequence[Candidate]) -> Candidate:
         return end, c.intact, bool(c.log and c.log.first_index <= c.log.last_index)
 
     return max(sorted(candidates, key=lambda c: c.name), key=rank)
+
+
+def _continues(candidate: Candidate, logged: Candidate, candidates: Sequence[Candidate]) -> bool:
+    """Return True for a database without a log that has a later term of the history of the best log, ``logged``.
+
+    That log is then a deposed leader's. A disk from before a restore by hand also has a later term, so the log's own
+    database must show that it was never restored: only then has each of its revisions an entry.
+    """
+    log, own, theirs = logged.log, candidate.database, logged.database
+    if candidate.log or not log or log.restored or not 0 < theirs.revision <= theirs.applied:
+        return False
+    history = _history(logged, candidates)
+    return (
+        own.term > log.last_term
+        and len(own.members) > 1
+        and own.members.keys() == theirs.members.keys()
+        and all(own.applied >= c.log.known_commit and own.revision >= c.database.revision for c in history if c.log)
+        and own.applied - own.revision >= theirs.applied - theirs.revision
+        and candidate.configured >= logged.configured
+        and not _has_majority(history, logged)
+    )
 
 
 def _history(winner: Candidate, candidates: Sequence[Candidate]) -> list[Candidate]:

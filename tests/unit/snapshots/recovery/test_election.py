@@ -151,6 +151,29 @@ def test_a_database_of_a_later_term_beats_the_longer_log_of_a_deposed_leader():
     assert elect([deposed, lost(2, applied=39, term=2, revision=38)]).winner == "m1"
 
 
+@pytest.mark.parametrize(
+    ("log", "database", "wins"),
+    [
+        ({}, {}, True),
+        ({"restored": True}, {}, False),
+        ({"revision": 41}, {"applied": 50, "revision": 46}, False),
+        ({"voters": (1, 2, 7)}, {}, False),
+        ({"configured": True}, {}, False),
+        ({}, {"applied": 39, "revision": 35}, False),
+        ({}, {"revision": 1_000_040}, False),
+    ],
+)
+def test_it_wins_unasked_only_if_it_continues_that_log(log, database, wins):
+    deposed = member(1, 60, **{"commit": 40, "applied": 40, "revision": 35} | log)
+    members = member(2, 60).database.members
+    newer = lost(2, **{"applied": 45, "term": 3, "revision": 39, "members": members} | database)
+    if wins:
+        chosen = elect([deposed, newer])
+        assert (chosen.winner, chosen.complete, chosen.standing["m1"]) == ("m2", False, Standing.BEHIND)
+    else:
+        assert refused(deposed, newer) == "members-disagree"
+
+
 def test_without_any_log_the_newest_database_wins():
     chosen = elect([lost(1, applied=90, term=2, revision=80), lost(2, applied=45, term=3, revision=80), lost(3)])
     assert (chosen.winner, chosen.complete) == ("m2", False)
