@@ -46,6 +46,8 @@ MAX_BYTES = 16 * 1024 * 1024
 """A journal has a few hundred lines; a larger file is not a journal."""
 MAX_VALUES = 1_000_000
 """A journal has a few thousand values. A journal forged by one host must not exhaust this machine's memory."""
+_FIRST_LINE = 1 << 17
+"""Bytes. A real first line has a few thousand."""
 BROKEN = "the entry does not continue the previous one (its field prev differs)"
 MAX_TRIES = 2000
 """Maximum number of keys checked in a journal, and of wrongly signed lines skipped for each key."""
@@ -126,7 +128,7 @@ def read(path: Path, *, signatures: bool = False) -> tuple[list[Line], int]:
 
 def first_line(raw: bytes) -> Line:
     """Return the first line, unchecked, to learn which release wrote the journal; {} if it is not a JSON object."""
-    return _parse(raw[:MAX_VALUES].partition(b"\n")[0]) or {}
+    return _parse(raw[:_FIRST_LINE].partition(b"\n")[0]) or {}
 
 
 def _contents(path: Path) -> bytes:

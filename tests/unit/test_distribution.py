@@ -67,7 +67,9 @@ def test_there_is_one_version() -> None:
 def test_the_wheel_says_what_it_is(wheel: zipfile.ZipFile) -> None:
     said = metadata(wheel)
     assert (said["Name"], said["Version"], said["License-Expression"]) == ("etcd-runbook", __version__, "MIT")
-    assert len(said.get_all("Requires-Dist", [])) == len(PROJECT["dependencies"])
+    always = [line for line in said.get_all("Requires-Dist", []) if "extra ==" not in line]
+    assert len(always) == len(PROJECT["dependencies"])
+    assert said.get_all("Provides-Extra") == ["aws"]
     pythons = {str(c).rpartition(" ")[2] for c in said.get_all("Classifier", []) if ":: Python :: 3." in str(c)}
     assert pythons == {"3.11", "3.12", "3.13", "3.14"}
     assert (said["Requires-Python"], said["Keywords"].split(",")[0]) == (">=3.11", "etcd")

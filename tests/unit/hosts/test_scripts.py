@@ -179,7 +179,9 @@ def test_each_answer_has_its_own_output_errors_and_code(host: Host, shell: list[
     answers = host.run(nonce, remote_script.ask(nonce, asks))[1:]
     assert time.monotonic() - begun < patient(15)
     assert [o.name for o, _ in answers] == list("012345")
-    expired = "143" if "busybox" in shell[0] else "124"
+    # Only some builds of BusyBox prefer their own programs to those on PATH.
+    own = b"BusyBox" in subprocess.run([*shell, "-c", "timeout --help 2>&1"], capture_output=True, check=False).stdout
+    expired = "143" if own else "124"
     assert [o.code for o, _ in answers] == ["7", "0", "127", expired, "137", "0"]
     assert (answers[0][0].body, answers[0][1].body) == (b"out", b"err")
     assert answers[1][0].body == b"/dev/null\n"

@@ -15,7 +15,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from runbook.cluster import clients
+from runbook.cluster import clients, tools
 from runbook.model.plan import Cluster, Node, Paths, Plan, Snapshot, Tools, Verify, Worker
 from runbook.model.step import Action, Binding, Command, Irreversible, Phase, Probe, Scope, Step, Target, Upload
 from runbook.model.transport import LOCK
@@ -28,7 +28,8 @@ from tests.fake.sessions import BOUND, RUN, plan
 
 STEPS = kubeadm.STEPS
 TEXTS = {text for name, text in vars(scripts).items() if name.isupper() and isinstance(text, str)}
-TEXTS |= {'"$@" > /dev/null', clients.ONCE_ALLOWED}
+TEXTS |= {'"$@" > /dev/null', clients.ONCE_ALLOWED, clients.WITHOUT_ETCD}
+TEXTS |= {tools.RUN, tools.GATHER, tools.WITH_CRICTL}
 """The shell texts that a command may hold: constants, every one."""
 
 PROGRAMS = ("sh", "rm", "cat", "crictl", "ss", "kubectl", "systemctl", "test")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from pathlib import Path
 from typing import NoReturn
 
@@ -11,6 +12,7 @@ import pytest
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import Binding
 from runbook.procedures.replay import replay_run
+from runbook.restore.binding import planned_binding
 from runbook.runs.directory import Run, all_runs
 from tests.fake.desk import Desk
 from tests.fake.sessions import SHA256
@@ -62,7 +64,11 @@ def test_the_first_line_does_not_wait_for_the_hash(desk: Desk) -> None:
     assert replay_run(run).header["snapshot_sha256"] == SHA256
 
 
-def test_its_digest_is_that_of_the_preview(desk: Desk) -> None:
+def test_its_digest_is_that_of_the_preview(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+    def previewed(plan):
+        return replace(planned_binding(plan), sha256=SHA256), ""
+
+    everywhere(monkeypatch, "runbook.restore.binding.preview_binding", previewed)
     preview = desk.type("preview", str(desk.plan_path), "--output", "json")
     assert replay_run(desk.restore()).header["preview_digest"] in preview.out
 

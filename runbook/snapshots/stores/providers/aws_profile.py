@@ -79,7 +79,7 @@ class _BotocoreProfile(Profile):
         except Exception as error:  # a credential process or a cache file can cause any kind
             sso = self.get("sso_session") or self.get("sso_start_url")
             do = "log in again: aws sso login" if sso else "try the profile: aws sts get-caller-identity"
-            what = f"cannot use {self._url}: the profile {self.name} gives no credentials: {shown(str(error))}"
+            what = f"cannot use {self._url}: the profile {self.name} does not work: {shown(str(error))}"
             raise StoreTrouble(what, f"{do} --profile {self.name}", "no-credentials") from None
         return _keys(found.access_key, found.secret_key, found.token)
 

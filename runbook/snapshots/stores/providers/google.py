@@ -69,5 +69,5 @@ def _token(url: str, gcloud: str) -> dict[str, Any]:
         if done.returncode == 0 and done.stdout.strip():
             return {"token": done.stdout.strip(), "expires_at": datetime.now(UTC) + _VALID}
         said = done.stderr
-    what = f"cannot use {url}: gcloud gives no token: {shown(said)}"
+    what = f"cannot use {url}: gcloud cannot log in: {shown(said)}"
     raise StoreTrouble(what, f"try it: gcloud {' '.join(_PRINT_TOKEN)}", "no-credentials")
