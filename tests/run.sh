@@ -30,6 +30,7 @@ case $target in
     ;;
   test-more)
     part shellcheck make --no-print-directory shellcheck
+    part real make --no-print-directory test-real
     part slow session -n 4 --dist worksteal -m "not lab"
     ;;
   test-long)
@@ -37,10 +38,7 @@ case $target in
     ;;
 esac
 part lab session -n 4 --dist loadfile -m lab
-case $target in
-  test-more) part real make --no-print-directory test-real ;;
-  test-long) part real make --no-print-directory real ;;
-esac
+[ "$target" != test-long ] || part real make --no-print-directory real
 
 [ "$(id -u)" = 0 ] && [ "$(uname)" = Linux ] ||
   echo "make $target: the tests on the lab were left out, because it needs root on Linux"

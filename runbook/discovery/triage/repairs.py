@@ -175,9 +175,9 @@ def _replace(c: Cluster) -> Iterator[NextStep]:
         yield from (step for m in waiting for step in _start(m))
         read = (*waiting[0].etcdctl, "get", "health", "--keys-only")
         yield NextStep(on(waiting[0].node, "sh", "-c", UNTIL_IT_WORKS, *read), "waits for the quorum")
+    patient = ("sh", "-c", UNTIL_IT_WORKS) if waiting else ()  # etcd wants five seconds of a stable quorum
     for m in (m for m in failed if m.id):
         remove = (*helper.etcdctl, "member", "remove", f"{m.id:x}")
-        patient = ("sh", "-c", UNTIL_IT_WORKS) if waiting else ()  # etcd wants five seconds of a stable quorum
         yield NextStep(on(helper.node, *patient, *remove), f"removes {m.name} from etcd")
     if "CORRUPT" in c.alarms:
         yield NextStep(_etcdctl(helper, "alarm", "disarm"))
@@ -187,10 +187,10 @@ def _replace(c: Cluster) -> Iterator[NextStep]:
     elif m.silent:
         yield by_hand(f"delete the node {m.name}, and add a new host with {join}")
     else:
-        yield from _rejoin(m, helper, [one for one in c.members if one not in failed[1:]])
+        yield from _rejoin(m, helper, [one for one in c.members if one not in failed[1:]], patient)
 
 
-def _rejoin(m: Member, helper: Member, members: list[Member]) -> Iterator[NextStep]:
+def _rejoin(m: Member, helper: Member, members: list[Member], patient: tuple[str, ...]) -> Iterator[NextStep]:
     paths = m.node.paths
     yield NextStep(on(m.node, "sh", "-c", END_POD), "ends etcd's old pod")
     for directory in filter(None, (f"{paths.data_dir}/member", paths.wal_dir)):
@@ -209,7 +209,8 @@ def _rejoin(m: Member, helper: Member, members: list[Member]) -> Iterator[NextSt
     yield NextStep(on(m.node, "sed", "-i", edit, manifest), "makes etcd join the current members")
     check = on(m.node, "grep", "-F", "-A1", "-e", wanted, manifest)
     yield NextStep(check, "must show both flags; otherwise set them by hand")
-    add = _etcdctl(helper, "member", "add", m.name, "--learner", f"--peer-urls={','.join(m.node.peer_urls)}")
+    learner = ("member", "add", m.name, "--learner", f"--peer-urls={','.join(m.node.peer_urls)}")
+    add = on(helper.node, *patient, *helper.etcdctl, *learner)
     yield NextStep(add, "a learner cannot cost the quorum; after `unhealthy cluster`, repeat this in five seconds")
     yield NextStep(on(m.node, "systemctl", "start", KUBELET), f"{m.name} gets the data from the leader")
     yield _promote(m, helper)

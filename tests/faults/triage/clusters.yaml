@@ -50,5 +50,5 @@ clusters:
   namespace-deleted-and-quota-exceeded: {nodes: 1, do: [delete_namespace m1, space_alarm m1], answer: point-in-time, also: [clear-alarm], source: restore}
   force-new-cluster-left: {do: [stop m1, force-new-cluster m1], answer: restart, source: temporary}
   leader-has-a-wrong-value: {do: [diverge m3], answer: replace-member, names: m3 has, source: corrupt}
-  healthy-member-refused-by-a-wrong-one: {do: [diverge m3, refused m1], answer: replace-member, names: m3 has, source: corrupt}
+  healthy-member-refused-by-a-wrong-one: {do: [snapshot_often m1, diverge m3, refused m1], answer: replace-member, names: m3 has, source: corrupt}
   all-back-empty-together: {do: [stop m1 m2 m3, wipe m1 m2 m3, list-all m1 m2 m3, start m2 m3, start_empty m1], snapshot: true, answer: snapshot, source: restore}

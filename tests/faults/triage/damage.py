@@ -117,9 +117,14 @@ def settle(desk: Desk, host: str) -> None:
     desk.etcdctl(host, "snapshot", "save", "/root/saved.db")
 
 
-def lose_database_writes(desk: Desk, host: str) -> None:
+def snapshot_often(desk: Desk, host: str) -> None:
+    """Until its first snapshot, etcd 3.5 starts without knowing its peers, and so compares no hashes with them."""
     do(desk, f"stop {host}", f"frequent-snapshots {host}", f"start {host}")
     takes_writes(desk, host)
+
+
+def lose_database_writes(desk: Desk, host: str) -> None:
+    snapshot_often(desk, host)
     desk.put("era", "lost")
     settle(desk, host)
     for _ in range(25):
@@ -133,6 +138,8 @@ def lose_database_writes(desk: Desk, host: str) -> None:
 def diverge(desk: Desk, host: str) -> None:
     """Change a value in the database of a running member, which then leads."""
     desk.put("balance", "GOODVALUE")
+    for number in range(6):  # each commit copies the last page, so the value must be on an earlier one
+        desk.put(f"filler-{number}", "x" * 4000)
     assert desk.get(host, "balance") == "GOODVALUE"
     settle(desk, host)
     do(desk, f"wrong-value {host}")
@@ -151,7 +158,7 @@ def refused(desk: Desk, host: str) -> None:
 
 _PLAIN = (kill_leader, start_empty, exceed_quota, delete_namespace, delete_two_namespaces, delete_config_maps)
 ACTIONS: dict[str, Callable[[Desk, str], object]] = {
-    **{f.__name__: f for f in (*_PLAIN, settle, lose_database_writes, diverge, refused)},
+    **{f.__name__: f for f in (*_PLAIN, settle, snapshot_often, lose_database_writes, diverge, refused)},
     "corrupt_alarm": partial(raise_alarm, "CORRUPT"),
     "space_alarm": partial(raise_alarm, "NOSPACE"),
     "expire_etcd": partial(expire, ("etcd/server.crt", "etcd/peer.crt")),
