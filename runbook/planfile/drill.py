@@ -70,7 +70,7 @@ def build(data: Values, file: Path, text: bytes) -> Drill:
         apiserver=path(tools, "apiserver"),
         encryption_config=path(verify, "encryptionConfig"),
         secrets=tuple(map(secret_path, verify.get("secrets", ()))),
-        rbac=tuple(map(rbac_path, verify.get("rbac", ()))),
+        rbac=tuple(map(_role, verify.get("rbac", ()))),
         checks=tuple(OwnCheck(on="local", **_seconds(check, "within")) for check in verify.get("checks", ())),
         **_seconds(targets, "rto", "rpo"),
         evidence=evidence.get("url", ""),
@@ -84,3 +84,9 @@ def build(data: Values, file: Path, text: bytes) -> Drill:
 
 def _seconds(values: Values, *durations: str) -> dict[str, Any]:
     return {key: parse_age(value) if key in durations else value for key, value in values.items() if value}
+
+
+def _role(text: str) -> str:
+    """A role is its check's ID in the evidence, so it keeps the case in which it was typed."""
+    usual = rbac_path(text)
+    return text if text.lower() == usual.lower() else usual
