@@ -190,7 +190,6 @@ def comes_back(row: Row, *command: str) -> None:
     assert row.status()["absent"] == []
 
 
-@pytest.mark.sample
 def test_without_a_host_from_the_beginning(row: Row) -> None:
     """One host is dead, and the run goes without it; later it is back | from the beginning."""
     row.lab.crash("m3")

@@ -143,6 +143,7 @@ def test_the_objects_to_verify() -> None:
     rbac = "[ClusterRole/a:b, clusterrole.rbac.authorization.k8s.io/c, roles/d -n a, rolebindings/a/e]"
     verify = f"  verify:\n    secrets: {secrets}\n    rbac: {rbac}\n"
     FILE.write_text(f"{DRILL}  level: api\n{verify}")
-    for found in (read((GOOD + verify).encode(), FILE)[0].verify, load_drill(FILE)[0]):
+    restore, drill = read((GOOD + verify).encode(), FILE)[0].verify, load_drill(FILE)[0]
+    for found, first in ((restore, "clusterrole/a:b"), (drill, "ClusterRole/a:b")):  # as the releases spell them
         assert found.secrets == ("secret/db", "a/b", "a/c", "a/d")
-        assert found.rbac == ("clusterrole/a:b", "clusterrole/c", "role/a/d", "rolebinding/a/e")
+        assert found.rbac == (first, "clusterrole/c", "role/a/d", "rolebinding/a/e")
