@@ -203,6 +203,8 @@ class Follower:
     def _new_base(self, tail: Tail, status: Status, why: str, *, needs_proof: bool = False) -> Chain:
         described = tail.member.describe(self._backup)  # first: this raises while a run has the lock
         self._tell(f"taking a base snapshot from {tail.member.name}: {why}")
+        if self.chain:  # snapshots are ordered by their second, so a new base needs a later one
+            time.sleep(max(0.0, min(1.0, int(self.chain.base.taken.timestamp()) + 1 - time.time())))
         admit = partial(self._admit, needs_proof)
         self.chain = chains.begin(self._backup, self._store, self._key, tail.member, status, described, admit)
         self._intended = False
