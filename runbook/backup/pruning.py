@@ -48,7 +48,8 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
     A snapshot with any problem is kept: a person must decide. Only suspect ones expire, or they would fill the store.
     """
     own = [i for i in found.items if i.sidecar and i.sidecar.cluster == cluster]
-    taken = [Taken(i.name, i.sidecar.taken, i.good, i.suspect) for i in own if i.sidecar and (i.suspect or not i.why)]
+    judged = [(i, i.sidecar) for i in own if i.sidecar and (i.suspect or not i.why)]
+    taken = [Taken(i.name, sidecar.taken, i.good, i.suspect, sidecar.revision) for i, sidecar in judged]
     why = reasons(taken, keep, now)
     if (base := found.followed(cluster)) and base.name in why:
         end = found.logs[base.name][-1].at

@@ -42,6 +42,7 @@ class Taken:
     at: datetime | None
     verified: bool = False
     suspect: bool = False
+    revision: int = 0
 
 
 _TIERS: Mapping[str, Callable[[datetime], object]] = {
@@ -62,7 +63,7 @@ def reasons(taken: Sequence[Taken], keep: Keep, now: datetime) -> dict[str, list
 def _reasons(taken: Sequence[Taken], keep: Keep, now: datetime) -> dict[str, list[str]]:
     why: dict[str, list[str]] = {t.name: [] for t in taken}
     dated = [(t.at.astimezone(UTC), t) for t in taken if t.at is not None and t.at <= now]
-    dated.sort(key=lambda pair: (pair[0], pair[1].name), reverse=True)
+    dated.sort(key=lambda pair: (pair[0], pair[1].revision, pair[1].name), reverse=True)
     newest = [t for _, t in dated]
     for t in taken:
         if t.at is None:

@@ -86,7 +86,7 @@ class Catalogue:
     def followed(self, cluster: str) -> Item | None:
         """Return the cluster's newest snapshot that has a log, even if the snapshot is damaged."""
         own = [(i.sidecar, i) for i in self.items if i.sidecar and i.name in self.logs and not i.ahead]
-        own.sort(key=lambda pair: (pair[0].taken, pair[0].revision, pair[0].name), reverse=True)
+        own.sort(key=lambda pair: pair[0].order, reverse=True)
         return next((item for sidecar, item in own if sidecar.cluster == cluster), None)
 
     def suspects(self, cluster: str, since: datetime | None) -> list[Sidecar]:
@@ -209,5 +209,5 @@ def _orphan(store: Store, name: str) -> Sidecar | None:
 
 def _sorted(items: Sequence[Item]) -> list[Item]:
     """Sort by state (good, not verified, faulty), the newest first within each."""
-    newest = sorted(items, key=lambda i: (i.sidecar.taken if i.sidecar else _NEVER, i.name), reverse=True)
+    newest = sorted(items, key=lambda i: i.sidecar.order if i.sidecar else (_NEVER, 0, i.name), reverse=True)
     return sorted(newest, key=lambda i: (bool(i.why), not i.good))

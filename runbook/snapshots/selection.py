@@ -101,7 +101,7 @@ def usable(
         raise NoneFits(
             what, "compare `date -u` on this machine and where snapshots are taken, or choose a snapshot by name"
         )
-    return sorted(good, key=lambda sidecar: (sidecar.taken, sidecar.revision, sidecar.name), reverse=True)
+    return sorted(good, key=lambda sidecar: sidecar.order, reverse=True)
 
 
 def refuse_gap(store: Store, listed: catalogue.Catalogue, chosen: Sidecar, until: datetime | None) -> None:

@@ -144,6 +144,11 @@ class Sidecar:
         """When the snapshot was taken."""
         return datetime.fromisoformat(self.at)
 
+    @property
+    def order(self) -> tuple[datetime, int, str]:
+        """Sorts older snapshots first. A time has whole seconds, so the revision decides within one."""
+        return self.taken, self.revision, self.name
+
     @staticmethod
     def from_json(text: str | bytes) -> Sidecar:
         """Parse the output of :meth:`json`. Raises NoSidecar, which may be a LaterSidecar."""

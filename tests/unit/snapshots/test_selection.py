@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterator
+from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
+from runbook.backup.pruning import judge
+from runbook.model.retention import Keep
 from runbook.model.snapshot_url import Reference
 from runbook.snapshots import catalogue
 from runbook.snapshots.selection import Found, NoneFits, aged, find
@@ -229,3 +232,12 @@ def test_how_old() -> None:
 def test_two_of_the_same_second(shelf: Shelf) -> None:
     one, two = shelf.put(SMALL), shelf.put(SMALL)
     assert latest(shelf).name == max(one.name, two.name)
+
+
+@pytest.mark.parametrize("newer", [min, max])
+def test_prune_keeps_the_one_of_a_second_that_latest_takes(shelf: Shelf, newer) -> None:
+    wanted = newer(shelf.put(SMALL), shelf.put(SMALL), key=lambda sidecar: sidecar.name)
+    shelf.write(replace(wanted, revision=wanted.revision + 1))
+    listed = catalogue.read(shelf.store, NOW)
+    assert latest(shelf).name == listed.items[0].name == wanted.name
+    assert [one.name for one in judge(listed, "prod", Keep(last=1), NOW).kept] == [wanted.name]
