@@ -85,7 +85,7 @@ def well(findings: Iterable[Finding]) -> list[str]:
 
 def _mark(passed: Finding) -> str:
     """A disk that cannot be used gets no tick. If the restore loses something by it, a warning says so."""
-    return UNUSED if passed.data.get("intact") is False else MARKS["ok"]
+    return UNUSED if passed.data.get("usable") is False else MARKS["ok"]
 
 
 def telling() -> set[str]:

@@ -173,7 +173,7 @@ class WhatIsLost(OfContent):
             yield self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": node.name})
         for note in (note for note in notes if note["id"] not in ("changes", *VERBS)):
             data = {"note": note["id"], **note["data"]}
-            data |= {"intact": _is_intact(data)} if note["id"] == "disk" else {}
+            data |= {"usable": _is_usable(data)} if note["id"] == "disk" else {}
             yield self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
 
     def _compared(self, node: Node, now: Living, content: Content, source: _Source) -> Iterator[Finding]:
@@ -252,7 +252,7 @@ def _moment(notes: Mapping[str, Mapping[str, Any]], content: Content, now: float
     return _Source(f"the restored data is from {_ago(at, now, how)}", at)
 
 
-def _is_intact(disk: Mapping[str, Any]) -> bool:
+def _is_usable(disk: Mapping[str, Any]) -> bool:
     """Return True if a disk's figures show a readable database and a whole log, of the history that is restored."""
     whole_log = disk.get("tail", Tail.CORRUPT) != Tail.CORRUPT
     return whole_log and bool(disk.get("revision")) and disk.get("standing") in (Standing.SAME, Standing.BEHIND)

@@ -175,10 +175,10 @@ def test_the_room_for_a_rollback_is_measured_where_its_copies_go(tmp_path: Path,
     assert devices == [Path(measured or tmp_path).stat().st_dev, tmp_path.stat().st_dev]
 
 
-def test_only_an_intact_disk_gets_a_tick(plan: Plan) -> None:
+def test_only_a_usable_disk_gets_a_tick(plan: Plan) -> None:
     account, good = Account("m3", LAST), {"revision": LAST, "standing": "same", "tail": Tail.TORN}
     disks = {
-        "intact": good,
+        "usable": good,
         "unreadable": {"revision": 0, "standing": "no-log"},
         "no-log": {"revision": LAST, "standing": "no-log"},
         "no-database": good | {"revision": 0},
@@ -188,4 +188,4 @@ def test_only_an_intact_disk_gets_a_tick(plan: Plan) -> None:
     for name, figures in disks.items():
         account.note("disk", name, name=name, **figures)
     rows = [row.split() for row in well(of("WhatIsLost", built(plan, account, member="freshest"), no_etcd()))]
-    assert {row[1]: row[0] for row in rows if row[1] in disks} == dict.fromkeys(disks, "-") | {"intact": "✓"}
+    assert {row[1]: row[0] for row in rows if row[1] in disks} == dict.fromkeys(disks, "-") | {"usable": "✓"}
