@@ -61,7 +61,7 @@ class FabricChannel:
     def __init__(self, channel: paramiko.Channel) -> None:
         self._channel, self._bell = channel, Bell()
         channel.in_buffer.set_event(self._bell)  # type: ignore[arg-type]  # only set and clear are called
-        channel.in_stderr_buffer.set_event(self._bell)  # type: ignore[arg-type]
+        channel.in_stderr_buffer.set_event(self._bell)  # type: ignore[arg-type]  # likewise
 
     @property
     def packet(self) -> int:

@@ -189,7 +189,7 @@ class _Attempt:
         for keyword, name in ALGORITHMS.items():
             if settings.ssh and keyword in settings.changed:  # only ssh resolves +, - and ^
                 setattr(options, name, [n for n in getattr(options, name) if n in settings.get(keyword).split(",")])
-        return transport  # type: ignore[no-any-return]
+        return transport  # type: ignore[no-any-return]  # Any above, to set a private attribute
 
     def _disconnected(self, message: paramiko.Message) -> None:
         message.get_int()

@@ -49,7 +49,8 @@ def _tool_sums(plan: Plan) -> dict[str, str]:
 
 def planned_binding(plan: Plan) -> Binding:
     """Return the values in the plan itself, and the checksums of the tools to upload. Raises Refused."""
-    return replace(Binding(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True), **_tool_sums(plan))  # type: ignore[arg-type]
+    bound = Binding(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True)
+    return replace(bound, **_tool_sums(plan))  # type: ignore[arg-type]  # the keys name only fields of type str
 
 
 def preview_binding(plan: Plan) -> tuple[Binding, str]:

@@ -119,7 +119,7 @@ def test_no_pair_is_found() -> None:
 def test_what_is_asked_only_once_is_asked_of_one_host() -> None:
     machines = cluster()
     hosts = Machines({m.ip: m for m in machines})
-    survey(hosts, places(machines))  # type: ignore[arg-type]
+    survey(hosts, places(machines))
     assert len(hosts.rounds) == 3
     last = [w for commands in hosts.rounds[2].values() for c in commands for w in c.words()]
     assert last.count("get") == 2  # the names of Secrets, kubeadm's configuration
@@ -295,7 +295,7 @@ def test_an_api_server_elsewhere_is_asked_there_and_written_into_the_plan() -> N
     machines = cluster(m1=moved("m1"), m2=moved("m2"), m3={"up": False})
     assert [n.api_server for n in written(machines)[1].nodes] == [ApiServer(ip, 8443) for ip in IPS.values()]
     hosts = Machines({m.ip: m for m in machines})
-    survey(hosts, places(machines))  # type: ignore[arg-type]
+    survey(hosts, places(machines))
     assert any("https://10.0.1.11:8443" in command.words() for command in hosts.rounds[1]["10.0.1.11"])
 
 
