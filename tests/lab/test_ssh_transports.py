@@ -289,6 +289,14 @@ def test_a_service_account_without_a_shell_uses_a_bastion(laptop: Laptop, transp
     assert laptop.who(transport=transport).out == "ops\n"
 
 
+def test_revoked_keys_are_not_ignored_without_ssh(laptop: Laptop) -> None:
+    laptop.write("config", NODE + " RevokedHostKeys {keys}/host.pub\n" + KEY)
+    laptop.write("known_hosts", KNOWN)
+    laptop.without_ssh()
+    assert cause(laptop.who()) is Cause.SETTINGS
+    assert laptop.logged("Accepted publickey") == 0
+
+
 def test_openssh_needs_ssh(laptop: Laptop) -> None:
     laptop.without_ssh()
     assert cause(laptop.who(transport="openssh")) is Cause.SETTINGS
