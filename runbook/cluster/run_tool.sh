@@ -21,7 +21,7 @@ if choose "$name" "$own"; then
   exec "$tool" "$@"
 fi
 id=
-[ "$name" != etcdctl ] || id=$(timeout 3 crictl ps -q --state Running $labels 2> /dev/null | head -n 1)
+[ "$name" != etcdctl ] || id=$(crictl ps -q --state Running $labels 2> /dev/null | head -n 1)
 [ -n "$id" ] || { echo "$name was found neither on this host nor in the image of its etcd container" >&2; exit 127; }
 set -- etcdctl "$@"
 variables='{{range .info.runtimeSpec.process.env}}{{println .}}{{end}}'

@@ -20,6 +20,7 @@ from runbook.cluster import clients, etcd, kubernetes
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.timeouts import longer
 
 LISTING = 10.0
 """Seconds to list all nodes of a large cluster."""
@@ -61,6 +62,10 @@ def members_listing(n: Target) -> Command:
     return clients.etcdctl(n, "member", "list", "-w", "json", timeout=QUICK, early=True)
 
 
+def _all_statuses(n: Target) -> Command:
+    return clients.etcdctl(n, "endpoint", "status", "--cluster", "-w", "json", timeout=15, early=True)
+
+
 def statuses(result: Result) -> tuple[etcd.EndpointStatus, ...]:
     """Return the endpoints that answered; none if the output cannot be read."""
     try:
@@ -81,11 +86,21 @@ class Members(Check):
         """The member list, which needs a quorum, and the status of each member, which does not."""
         if not is_node(n):
             return ()
-        return [
-            own_status(n),
-            members_listing(n),
-            clients.etcdctl(n, "endpoint", "status", "--cluster", "-w", "json", timeout=15, early=True),
-        ]
+        return [own_status(n), members_listing(n), _all_statuses(n)]
+
+    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+        """Ask again with more time if a member outside the plan may only be slow: it would block, and not just warn."""
+        own, members, everyone = results
+        if (seen := _members(members)) is None:
+            in_doubt = any(status.leader for status in statuses(own))
+        else:
+            living = {status.member_id for status in statuses(everyone)}
+            in_doubt = any(m.id not in living and not _planned(n.plan, m) for m in seen.members)
+        return self.may_follow(n) if in_doubt else ()
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """The member list and the statuses, with more time."""
+        return [longer(members_listing(n)), longer(_all_statuses(n))] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """A listed member outside the plan blocks if it answers; otherwise it is a warning."""
@@ -94,11 +109,11 @@ class Members(Check):
         living: dict[int, str] = {}
         clusters: set[int] = set()
         listed_members: dict[int, etcd.Member] = {}
-        for _, (own, members, everyone) in answered:
-            for status in (*statuses(own), *statuses(everyone)):
+        for _, results in answered:  # statuses and member lists alternate
+            for status in (status for result in results[::2] for status in statuses(result)):
                 living[status.member_id] = status.endpoint
                 clusters.add(status.cluster_id)
-            if (seen := _members(members)) is not None:
+            for seen in filter(None, map(_members, results[1::2])):
                 listed_members |= {m.id: m for m in seen.members}
         if len(no_tool) == len(answered):
             if answered:

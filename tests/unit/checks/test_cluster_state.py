@@ -16,7 +16,7 @@ from runbook.model.plan import BY_TRIAGE, ChoiceWarning, Place, Plan, Recovery, 
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots.recovery.moment import rfc3339
 from tests.support.cluster_data import CONFIG, OTHER_UID, Keys, empty, real, snapshot_of, without
-from tests.support.healthy_cluster import LIVING, PLAN, Change, findings, four, framed
+from tests.support.healthy_cluster import LIVING, PLAN, Change, findings, four, framed, healthy
 
 END = 1_800_000_000
 
@@ -107,3 +107,14 @@ def test_triage_is_not_advised_if_it_chose_the_source(tmp_path: Path) -> None:
     advice = [of("RestoreNeeded", one, holding(empty()))[0].do for one in plans]
     assert ["runbook triage" in text for text in advice] == [True, False]
     assert elected.compared_with_disks
+
+
+@pytest.mark.parametrize("slow", ["list", "--cluster"])
+def test_a_running_member_outside_the_plan_blocks_also_if_the_first_answer_is_late(slow: str) -> None:
+    def change(n: Target, command: Command, result: Result) -> Result:
+        if slow in command.words() and command.timeout in (5, 15) and "--dial-timeout=2s" in command.words():
+            return Result(124)
+        return healthy(Target(PLAN, n.bound, n.node), command) if {"list", "--cluster"} & {*command.words()} else result
+
+    found = findings(change, plan=replace(PLAN, nodes=PLAN.nodes[:2]))
+    assert ["m3" in f.saw for f in found if f.check == "Members" and f.severity is Severity.BLOCKS] == [True]

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from runbook.checks.base import RETURN, Check
-from runbook.checks.preflight import disk_space, manifests
+from runbook.checks.preflight import disk_space, manifests, members
 from runbook.checks.preflight.revision_bump import enough
 from runbook.checks.registry import all_checks
 from runbook.model.finding import Severity
@@ -232,12 +232,14 @@ def test_the_preview_knows_every_further_question() -> None:
         if type(check).follow is not Check.follow:
             n = Target(PLAN, BOUND, NODES[1])
             answers = [healthy(n, command) for command in check.asks(n)]
-            answers[check.asks(n).index(manifests.read_all(n))] = Result(0, framed(found))
+            changed = {manifests.read_all(n): Result(0, framed(found))}
+            changed |= {members.members_listing(n): Result(124)} if check.id() == "Members" else {}
+            answers = [changed.get(command, answer) for command, answer in zip(check.asks(n), answers, strict=True)]
             texts = [c.words()[2] for c in check.follow(n, answers)]
             assert texts
             assert texts == [c.words()[2] for c in check.may_follow(n)]
             followed.add(check.id())
-    assert followed == {"Peers", "Encryption", "ApiServerManifest", "RestoreNeeded"}
+    assert followed == {"Members", "Peers", "Encryption", "ApiServerManifest", "RestoreNeeded"}
 
 
 def test_no_plan_text_stands_in_a_shell_text() -> None:
