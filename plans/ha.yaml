@@ -107,4 +107,6 @@ spec:
   notify:                       # webhooks that get the events of a run; default: none
     - urlFrom: {env: SLACK_WEBHOOK, file: ""}  # where your machine has the URL: a variable or a file, never the plan
       on: [outage, halted, complete, unverified, rolled-back]
-      as: slack                 # slack | generic (all fields as JSON, the default)
+      as: slack                 # slack | pagerduty | generic (all fields as JSON, the default)
+      headersFrom: {env: "", file: ""}     # further HTTP headers, one a line; default: none
+      routingKeyFrom: {env: "", file: ""}  # only for pagerduty

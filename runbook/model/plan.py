@@ -339,6 +339,10 @@ class Plan:
         # Stored runs pin this digest and must still open, so these keys count only where they are set.
         if not self.notify:
             del plain["notify"]
+        for webhook in plain.get("notify", ()):
+            for key in ("headers_from", "routing_key_from"):
+                if not any(webhook[key].values()):
+                    del webhook[key]
         for node in plain["nodes"]:
             if node["api_server"] == asdict(ApiServer()):
                 del node["api_server"]

@@ -1,6 +1,7 @@
-"""The webhooks of a plan: where their URLs are, which events they get, and why they may get none.
+"""The webhooks of a plan: where their secrets are, which events they get, and why they may get none.
 
-A webhook's URL is a credential. So it is in no plan, journal, log or message, only in the environment or in a file.
+A webhook's URL, headers and routing key are credentials. So they are in no plan, journal, log or message, only in the
+environment or in a file.
 """
 
 from __future__ import annotations
@@ -13,14 +14,19 @@ from typing import Literal
 
 EVENTS = ("outage", "halted", "complete", "unverified", "rolled-back")
 """The events that a webhook can get."""
+SECRET_KEYS = ("urlFrom", "headersFrom", "routingKeyFrom")
+"""The plan's keys that say where a secret is."""
 
 
 @dataclass(frozen=True)
-class UrlFrom:
-    """Where a webhook's URL is on the responder's machine: an environment variable or a file, exactly one."""
+class SecretFrom:
+    """Where a secret is on the responder's machine: an environment variable or a file. False with neither."""
 
     env: str = ""
     file: Path | None = None
+
+    def __bool__(self) -> bool:
+        return bool(self.env or self.file)
 
     @property
     def place(self) -> str:
@@ -32,9 +38,11 @@ class UrlFrom:
 class Webhook:
     """One webhook. ``on`` has the events that it gets, ``form`` the format of a post."""
 
-    url_from: UrlFrom
+    url_from: SecretFrom
     on: tuple[str, ...] = EVENTS
-    form: Literal["generic", "slack"] = "generic"
+    form: Literal["generic", "slack", "pagerduty"] = "generic"
+    headers_from: SecretFrom = SecretFrom()
+    routing_key_from: SecretFrom = SecretFrom()
 
 
 class Fault(StrEnum):
@@ -42,6 +50,8 @@ class Fault(StrEnum):
 
     MISSING = "webhook-url-missing"
     INVALID = "webhook-url-invalid"
+    SECRET_MISSING = "webhook-secret-missing"  # noqa: S105 - an ID
+    SECRET_INVALID = "webhook-secret-invalid"  # noqa: S105
     UNREACHABLE = "webhook-unreachable"
     UNTRUSTED = "webhook-untrusted"
     SILENT = "webhook-silent"
@@ -58,6 +68,14 @@ MEANINGS: Mapping[str, tuple[str, str]] = {
         "The URL of a webhook is not an https:// URL, so runbook does not use it.",
         "Correct the URL in the environment variable or file that `spec.notify` names.",
     ),
+    Fault.SECRET_MISSING: (
+        "This machine does not have the headers or the routing key of a webhook.",
+        "Set the environment variable, or create the file, that `spec.notify` names.",
+    ),
+    Fault.SECRET_INVALID: (
+        "The headers or the routing key of a webhook cannot be sent as they are written.",
+        "Write each header as `Name: value` on its own line, and a routing key without any other text.",
+    ),
     Fault.UNREACHABLE: (
         "No connection to the webhook was possible.",
         "Check the name and port in the URL, the network, and HTTPS_PROXY.",
@@ -69,7 +87,7 @@ MEANINGS: Mapping[str, tuple[str, str]] = {
     Fault.SILENT: ("The webhook did not answer in time.", "Check the network and the webhook's server."),
     Fault.REFUSED: (
         "The webhook refused the event, or answered with a redirect.",
-        "Check the URL. The journal has the HTTP status.",
+        "Check the URL, the headers and the routing key. The journal has the HTTP status.",
     ),
 }
 """What each fault means, and what to do."""

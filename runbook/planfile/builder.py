@@ -30,7 +30,7 @@ from runbook.model.plan import (
 )
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import is_reference, parse_reference
-from runbook.model.webhook import EVENTS, UrlFrom, Webhook
+from runbook.model.webhook import EVENTS, SECRET_KEYS, SecretFrom, Webhook
 
 Values = dict[str, Any]
 
@@ -55,6 +55,8 @@ FIELDS = {
     "allowMissingTrailer": "allow_missing_trailer",
     "signedBy": "signed_by",
     "urlFrom": "url_from",
+    "headersFrom": "headers_from",
+    "routingKeyFrom": "routing_key_from",
     "as": "form",
 }
 """Plan keys with a different name than their dataclass field."""
@@ -181,7 +183,8 @@ def _check(values: Values) -> OwnCheck:
 
 def built_webhook(values: Values, base: Path) -> Webhook:
     """Build one webhook of ``spec.notify``."""
-    source = values["urlFrom"]
-    file = source.get("file")
-    place = UrlFrom(source.get("env", ""), local(file, base) if file else None)
-    return Webhook(place, tuple(values.get("on", EVENTS)), values.get("as", "generic"))
+    url, headers, key = (
+        SecretFrom(source.get("env", ""), local(source["file"], base) if source.get("file") else None)
+        for source in (values.get(name, {}) for name in SECRET_KEYS)
+    )
+    return Webhook(url, tuple(values.get("on", EVENTS)), values.get("as", "generic"), headers, key)

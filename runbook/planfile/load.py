@@ -101,7 +101,7 @@ def load_fleet(path: Path) -> tuple[Inventory, tuple[Problem, ...]]:
 def validate(path: Path, *, here: bool = False) -> tuple[Problem, ...]:
     """Return errors and warnings of a plan file of any kind, in file order. A valid plan has only warnings.
 
-    ``here``: also check whether this machine has the URLs of the plan's webhooks.
+    ``here``: also check whether this machine has the secrets of the plan's webhooks.
     """
     try:
         data = _bytes(path)

@@ -13,6 +13,7 @@ from runbook.model.durations import parse_duration
 from runbook.model.plan import default_client_urls
 from runbook.model.recovery_url import FRESHEST, snapshot_part
 from runbook.model.snapshot_url import OBJECTS, is_reference
+from runbook.model.webhook import SECRET_KEYS
 from runbook.planfile import locations as places
 from runbook.planfile.problems import Where, nearest, shown, written
 from runbook.planfile.schema import resolved, schema
@@ -308,15 +309,21 @@ def _bump(view: View) -> Iterator[Complaint]:
 
 
 def _webhooks(view: View) -> Iterator[Complaint]:
-    """The URL of a webhook is in one place."""
+    """Each secret of a webhook is in one place. A routing key goes with the format that has one."""
     for at in view.entries((*SPEC, "notify")):
-        where = (*at, "urlFrom")
-        source = view.get(where)
-        if not isinstance(source, dict) or source.keys() - {"env", "file"}:  # already reported
-            continue
-        given = [key for key in source if view.get((*where, key)) != ""]
-        if len(given) != 1:
-            yield where, f"found {'both env and file' if given else 'neither env nor file'}; allowed: one of them"
+        for name in SECRET_KEYS:
+            where = (*at, name)
+            source = view.get(where, None if name == "urlFrom" else {})
+            if not isinstance(source, dict) or source.keys() - {"env", "file"}:  # already reported
+                continue
+            given = [key for key in source if view.get((*where, key)) != ""]
+            form = view.get((*at, "as"), "generic")
+            if len(given) > 1 or (name == "urlFrom" and not given):
+                yield where, f"found {'both env and file' if given else 'neither env nor file'}; allowed: one of them"
+            elif name == "routingKeyFrom" and form == "pagerduty" and not given:
+                yield (*at, "as"), "found pagerduty, which needs a routing key; add routingKeyFrom"
+            elif name == "routingKeyFrom" and form not in ("pagerduty", None) and given:
+                yield where, f"the format {form} has no routing key; set as: pagerduty, or remove this key"
 
 
 def warnings(view: View) -> Iterator[Complaint]:

@@ -145,9 +145,11 @@ def _converted(error: ValidationError, where: Where, tree: Tree, kind: str) -> I
 
 
 def _to_show(tree: Tree, where: Where) -> Tree | None:
-    """Return the node for a message. The URL of a webhook is a credential, so only its scheme is shown."""
+    """Return the node for a message, without a webhook's credentials. Of its URL, the scheme is shown."""
     node = look_up(tree, where)
     if where[:2] == ("spec", "notify") and isinstance(node, Scalar):
+        if node.text and where[3:4] in (("headersFrom",), ("routingKeyFrom",)):
+            return replace(node, text="…")
         return replace(node, text=re.sub(r"://.*", "://…", node.text, flags=re.DOTALL))
     return node
 

@@ -28,6 +28,7 @@ class Hook(ThreadingHTTPServer):
         self.answer, self.url = answer, f"{scheme}://127.0.0.1:{self.server_port}{SECRET}"
         self.posts: list[dict[str, Any]] = []
         self.paths: list[str] = []
+        self.headers: list[dict[str, str]] = []
 
     @property
     def events(self) -> list[str]:
@@ -47,6 +48,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         self.server.paths.append(f"POST {self.path}")
+        self.server.headers.append({name.lower(): value for name, value in self.headers.items()})
         self.server.posts.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
         self.server.answer(self)
 

@@ -1,4 +1,4 @@
-"""Check that this machine has the URLs of the plan's webhooks. Nothing is posted to them here."""
+"""Check that this machine has the secrets of the plan's webhooks. Nothing is posted to them here."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Result
 from runbook.model.webhook import MEANINGS, Webhook
-from runbook.planfile.webhooks import NoUrl, url_of
+from runbook.planfile.webhooks import Unusable, secrets_of
 
 
 class Webhooks(Check):
@@ -25,11 +25,11 @@ class Webhooks(Check):
         return bool(plan.notify)
 
     def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
-        """The environment variables and files with the URLs."""
+        """The environment variables and files with the URLs, headers and routing keys."""
         return [_looked(webhook) for webhook in plan.notify]
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
-        """A missing URL, or one that is not https, never stops a restore: the webhook gets no events."""
+        """A missing or wrong secret never stops a restore: the webhook gets no events."""
         for index, result in enumerate(answers[""]):
             where = f"spec.notify[{index}]"
             if result.ok:
@@ -40,9 +40,9 @@ class Webhooks(Check):
 
 
 def _looked(webhook: Webhook) -> Result:
-    """Return the fault and its message, without the URL."""
+    """Return the fault and its message, without the secret."""
     try:
-        url_of(webhook.url_from)
-    except NoUrl as error:
+        secrets_of(webhook)
+    except Unusable as error:
         return Result(1, str(error.fault), str(error))
     return Result(0)

@@ -50,9 +50,18 @@ class Notification:
     outage_seconds: float
     message: str
 
-    def document(self, form: str) -> dict[str, Any]:
+    def document(self, form: str, routing_key: str = "") -> dict[str, Any]:
         """Return the JSON document of a post, in one of the formats of ``spec.notify[].as``."""
-        return {"text": self.message} if form == "slack" else {"format": FORMAT, **asdict(self)}
+        fields = {"format": FORMAT, **asdict(self)}
+        if form != "pagerduty":
+            return {"text": self.message} if form == "slack" else fields
+        alert = {"summary": self.message, "source": self.plan, "severity": "critical", "timestamp": self.at}
+        return {
+            "routing_key": routing_key,
+            "event_action": "resolve" if self.event in ("complete", "rolled-back") else "trigger",
+            "dedup_key": self.run,
+            "payload": {**alert, "custom_details": fields},
+        }
 
 
 class Events:

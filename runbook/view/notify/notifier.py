@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from runbook.base.process import polite_end
 from runbook.model.webhook import Fault
-from runbook.planfile.webhooks import NoUrl, url_of
+from runbook.planfile.webhooks import Unusable, secrets_of
 from runbook.view.notify.events import Events, Notification
 from runbook.view.notify.posting import Answer, post
 
@@ -86,14 +86,14 @@ class Mailbox:
 
     def _deliver(self, delivery: Delivery) -> None:
         try:
-            url = url_of(self.webhook.url_from)
-        except NoUrl as error:
+            secrets = secrets_of(self.webhook)
+        except Unusable as error:
             delivery.answer = Answer(error.fault)
             return
-        body = json.dumps(delivery.notification.document(self.webhook.form)).encode()
+        body = json.dumps(delivery.notification.document(self.webhook.form, secrets.routing_key)).encode()
         while delivery.tries < TRIES and not self._closed:
             delivery.tries += 1
-            delivery.answer = post(url, body)
+            delivery.answer = post(secrets.url, body, secrets.headers)
             if delivery.answer.final or delivery.answer.retry_after > LONGEST_PAUSE or delivery.tries == TRIES:
                 return
             time.sleep(max(PAUSE, delivery.answer.retry_after))

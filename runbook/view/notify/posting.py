@@ -1,6 +1,6 @@
 """Post one JSON document to a webhook: without redirects, for a few seconds at most, and without an exception.
 
-An exception of the libraries may contain the URL, which is a credential. So it is turned into a fault here.
+An exception of the libraries may contain the URL or a header, which are credentials. So it is turned into a fault here.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from __future__ import annotations
 import ssl
 import threading
 import time
+from collections.abc import Mapping
 from email.utils import parsedate_to_datetime
 from queue import Empty, SimpleQueue
 from typing import NamedTuple
@@ -46,22 +47,22 @@ class Answer(NamedTuple):
         return refused or self.fault in (None, Fault.UNTRUSTED)
 
 
-def post(url: str, body: bytes) -> Answer:
-    """Post the body. Return after ``SECONDS`` at the latest.
+def post(url: str, body: bytes, headers: Mapping[str, str] | None = None) -> Answer:
+    """Post the body; ``headers`` replace ours. Return after ``SECONDS`` at the latest.
 
     A timeout of the socket alone is not enough: it does not cover name resolution, and begins again with each byte. So
     the post has its own thread, which is left behind if it takes too long.
     """
     answers: SimpleQueue[Answer] = SimpleQueue()
-    threading.Thread(target=lambda: answers.put(_posted(url, body)), name="webhook post", daemon=True).start()
+    sent = {"Content-Type": "application/json", "User-Agent": f"runbook/{__version__}", **(headers or {})}
+    threading.Thread(target=lambda: answers.put(_posted(url, body, sent)), name="webhook post", daemon=True).start()
     try:
         return answers.get(timeout=SECONDS)
     except Empty:
         return Answer(Fault.SILENT)
 
 
-def _posted(url: str, body: bytes) -> Answer:
-    headers = {"Content-Type": "application/json", "User-Agent": f"runbook/{__version__}"}
+def _posted(url: str, body: bytes, headers: dict[str, str]) -> Answer:
     try:
         request = Request(url, body, headers)  # noqa: S310 - https, or http to this machine (planfile.webhooks)
         with _opener(request.type == "https").open(request, timeout=SECONDS):  # the body of the answer is not read

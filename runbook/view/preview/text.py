@@ -134,7 +134,9 @@ def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
 def _webhook(webhook: Webhook) -> str:
     """Return which events are posted, and where the URL is."""
     events = "all events" if webhook.on == EVENTS else ", ".join(webhook.on)
-    return printable(f"gets {events}; its URL is in {webhook.url_from.place}")
+    more = (("headers", webhook.headers_from), ("routing key", webhook.routing_key_from))
+    places = "".join(f", its {name} in {source.place}" for name, source in more if source)
+    return printable(f"gets {events}; its URL is in {webhook.url_from.place}{places}")
 
 
 def _sum(whole: RunOutline, seen: str, place: str) -> str:

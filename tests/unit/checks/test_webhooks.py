@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 
 from runbook.model.finding import Severity
-from runbook.model.webhook import UrlFrom, Webhook
+from runbook.model.webhook import SecretFrom, Webhook
 from tests.support.healthy_cluster import PLAN, bad, findings
 
-HOOKS = replace(PLAN, notify=(Webhook(UrlFrom("GOOD")), Webhook(UrlFrom("OTHER"))))
+HOOKS = replace(PLAN, notify=(Webhook(SecretFrom("GOOD")), Webhook(SecretFrom("OTHER"))))
 
 
 @pytest.mark.parametrize(

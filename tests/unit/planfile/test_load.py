@@ -14,7 +14,7 @@ import yaml
 from jsonschema import Draft202012Validator
 
 from runbook.model.plan import Cluster, Node, OwnCheck, Paths, Place, Plan, Ssh, Timeouts, Tools, Verify
-from runbook.model.webhook import UrlFrom, Webhook
+from runbook.model.webhook import SecretFrom, Webhook
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import (
@@ -184,7 +184,7 @@ def test_every_field_has_a_key() -> None:
     """Each of the dataclasses' fields can be said in a plan, but for those that are worked out."""
     keys = {key for key, _, _ in every_key()}
     names = {field: key for key, field in FIELDS.items()}
-    for kind in (Ssh, Tools, Paths, Timeouts, Cluster, Verify, OwnCheck, Node, Webhook, UrlFrom):
+    for kind in (Ssh, Tools, Paths, Timeouts, Cluster, Verify, OwnCheck, Node, Webhook, SecretFrom):
         for field in fields(kind):
             assert names.get(field.name, field.name) in keys, f"{kind.__name__}.{field.name}"
 

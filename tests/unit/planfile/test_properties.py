@@ -31,7 +31,7 @@ from runbook.model.plan import (
     Worker,
     default_client_urls,
 )
-from runbook.model.webhook import EVENTS, UrlFrom, Webhook
+from runbook.model.webhook import EVENTS, SecretFrom, Webhook
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import PlanErrors, Problem, format_duration, parse_duration, pinned_differences, read
@@ -135,14 +135,16 @@ paths = st.lists(words, min_size=1, max_size=3).map(lambda parts: "/top/" + "/".
 durations = st.one_of(st.integers(1, 86400).map(float), st.integers(1, 86_400_000).map(lambda n: n / 1000))
 local_paths = paths.map(Path)
 lines = st.text(st.characters(exclude_categories=("C", "Z")), min_size=1, max_size=20)
-sources = st.builds(UrlFrom, env=st.from_regex(r"[A-Z_][A-Z0-9_]{0,8}", fullmatch=True)) | st.builds(
-    UrlFrom, file=local_paths
+sources = st.builds(SecretFrom, env=st.from_regex(r"[A-Z_][A-Z0-9_]{0,8}", fullmatch=True)) | st.builds(
+    SecretFrom, file=local_paths
 )
 webhooks = st.builds(
     Webhook,
     sources,
     st.lists(st.sampled_from(EVENTS), min_size=1, unique=True).map(tuple),
     st.sampled_from(["generic", "slack"]),
+    sources | st.just(SecretFrom()),
+    st.just(SecretFrom()),
 )
 
 sshs = st.builds(

@@ -12,9 +12,9 @@ import yaml
 from click.testing import CliRunner
 
 from runbook.cli.main import cli
-from runbook.model.webhook import EVENTS, Fault, UrlFrom, Webhook
+from runbook.model.webhook import EVENTS, Fault, SecretFrom, Webhook
 from runbook.planfile.load import PlanErrors, pinned_differences, validate
-from runbook.planfile.webhooks import NoUrl, url_of
+from runbook.planfile.webhooks import Unusable, secrets_of, url_of
 from tests.support.golden import golden
 from tests.unit.planfile.test_load import plan, with_spec
 
@@ -27,9 +27,9 @@ def one(**entry: Any) -> str:
 
 
 def test_what_each_key_becomes() -> None:
-    assert plan(one()).notify == (Webhook(UrlFrom("HOOK"), EVENTS, "generic"),)
+    assert plan(one()).notify == (Webhook(SecretFrom("HOOK"), EVENTS, "generic"),)
     slack = plan(one(urlFrom={"file": "secrets/hook"}, on=["halted"], **{"as": "slack"})).notify
-    assert slack == (Webhook(UrlFrom(file=Path("/plans/secrets/hook")), ("halted",), "slack"),)
+    assert slack == (Webhook(SecretFrom(file=Path("/plans/secrets/hook")), ("halted",), "slack"),)
 
 
 def test_a_resume_may_change_them() -> None:
@@ -38,7 +38,12 @@ def test_a_resume_may_change_them() -> None:
 
 def test_the_digest_covers_them_and_is_the_old_one_without_them() -> None:
     assert plan(with_spec(notify=[])).digest() == plan().digest()
-    assert len({plan().digest(), plan(one()).digest(), plan(one(on=["halted"])).digest()}) == 3
+    others = (one(), one(on=["halted"]), one(headersFrom={"env": "A"}), one(headersFrom={"env": "B"}))
+    assert len({plan().digest(), *(plan(text).digest() for text in others)}) == 5
+
+
+def test_the_digest_of_a_webhook_with_only_a_url_is_the_released_one() -> None:
+    assert plan(one()).digest() == "4abaf3d91c327a126228eff8b85b901f9c0af827ae7b61576ce18db511a930d2"
 
 
 @pytest.mark.parametrize(
@@ -56,6 +61,13 @@ def test_the_digest_covers_them_and_is_the_old_one_without_them() -> None:
         ({"on": ["complet"]}, "spec.notify[0].on[0]", ["complete?"]),
         ({"on": []}, "spec.notify[0].on", ["1"]),
         ({"as": URL}, "spec.notify[0].as", ["generic, slack"]),
+        ({"as": "pagerduty"}, "spec.notify[0].as", ["routingKeyFrom"]),
+        ({"routingKeyFrom": {"env": "KEY"}}, "spec.notify[0].routingKeyFrom", ["pagerduty"]),
+        ({"routingKeyFrom": SECRET, "as": "pagerduty"}, "spec.notify[0].routingKeyFrom", ["env, file"]),
+        ({"headersFrom": f"Authorization: {SECRET}"}, "spec.notify[0].headersFrom", ["env, file"]),
+        ({"headersFrom": {"env": f"Authorization: {SECRET}"}}, "spec.notify[0].headersFrom.env", []),
+        ({"headersFrom": {"Authorization": SECRET}}, "spec.notify[0].headersFrom.Authorization", ["env, file"]),
+        ({"headersFrom": {"env": "A", "file": "b"}}, "spec.notify[0].headersFrom", []),
     ],
 )
 def test_each_mistake_is_reported_once_and_without_the_url(entry: dict[str, Any], path: str, data: list[str]) -> None:
@@ -74,7 +86,7 @@ def test_each_mistake_is_reported_once_and_without_the_url(entry: dict[str, Any]
 def test_good_urls(url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOOK", url)
     (tmp_path / "hook").write_text(url)
-    assert url_of(UrlFrom("HOOK")) == url_of(UrlFrom(file=tmp_path / "hook")) == url.strip()
+    assert url_of(SecretFrom("HOOK")) == url_of(SecretFrom(file=tmp_path / "hook")) == url.strip()
 
 
 @pytest.mark.parametrize(
@@ -98,8 +110,8 @@ def test_good_urls(url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
 )
 def test_bad_urls_are_refused_and_not_shown(url: str, fault: Fault, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOOK", url)
-    with pytest.raises(NoUrl) as caught:
-        url_of(UrlFrom("HOOK"))
+    with pytest.raises(Unusable) as caught:
+        url_of(SecretFrom("HOOK"))
     assert caught.value.fault is fault
     assert "HOOK" in str(caught.value)
     assert not any(part in str(caught.value) for part in (SECRET, "hooks.example"))
@@ -108,8 +120,8 @@ def test_bad_urls_are_refused_and_not_shown(url: str, fault: Fault, monkeypatch:
 def test_a_file_that_cannot_be_read_and_a_pipe_that_nobody_writes(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     for path in (tmp_path / "none", tmp_path, tmp_path / "pipe"):
-        with pytest.raises(NoUrl) as caught:
-            url_of(UrlFrom(file=path))
+        with pytest.raises(Unusable) as caught:
+            url_of(SecretFrom(file=path))
         assert caught.value.fault is Fault.MISSING
         assert str(path) in str(caught.value)
 
@@ -143,3 +155,55 @@ def test_a_plan_is_valid_on_every_machine(tmp_path: Path, monkeypatch: pytest.Mo
     (tmp_path / "plan.yaml").write_text(one())
     assert validate(tmp_path / "plan.yaml") == ()
     assert yaml.safe_load(one())["spec"]["notify"]
+
+
+PAGER = Webhook(SecretFrom("HOOK"), EVENTS, "pagerduty", SecretFrom("HEADERS"), SecretFrom("KEY"))
+
+
+@pytest.fixture
+def pager(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, value in (("HOOK", URL), ("HEADERS", "X-Key: 1"), ("KEY", "R0123")):
+        monkeypatch.setenv(name, value)
+
+
+@pytest.mark.usefixtures("pager")
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_headers_and_a_routing_key_from_files(tmp_path: Path, encoding: str) -> None:
+    (tmp_path / "headers").write_bytes("Authorization: Bearer a:b \r\n\r\nX-Team:sre\r\n".encode(encoding))
+    (tmp_path / "key").write_bytes("R0123\r\n".encode(encoding))
+    files = {"headersFrom": {"file": f"{tmp_path}/headers"}, "routingKeyFrom": {"file": f"{tmp_path}/key"}}
+    found = secrets_of(plan(one(**files, **{"as": "pagerduty"})).notify[0])
+    assert (found.url, found.routing_key) == (URL, "R0123")
+    assert found.headers == {"Authorization": "Bearer a:b", "X-Team": "sre"}
+    assert "R0123" not in repr(found)
+
+
+@pytest.mark.usefixtures("pager")
+@pytest.mark.parametrize(
+    ("variable", "text", "fault"),
+    [
+        ("HEADERS", "", Fault.SECRET_MISSING),
+        ("KEY", "\n", Fault.SECRET_MISSING),
+        ("HEADERS", f"Bearer {SECRET}", Fault.SECRET_INVALID),
+        ("HEADERS", f"Bearer x: {SECRET}", Fault.SECRET_INVALID),
+        ("HEADERS", "Authorization:", Fault.SECRET_INVALID),
+        ("HEADERS", f"A: {SECRET}\u00a0é", Fault.SECRET_INVALID),
+        ("HEADERS", f"A: 1\na: {SECRET}", Fault.SECRET_INVALID),
+        ("HEADERS", f"A: {SECRET}\nContent-Length: 1", Fault.SECRET_INVALID),
+        ("HEADERS", f"A: {SECRET * 400}", Fault.SECRET_INVALID),
+        ("KEY", f"routing_key: {SECRET}", Fault.SECRET_INVALID),
+        ("KEY", URL, Fault.SECRET_INVALID),
+    ],
+)
+def test_bad_headers_and_keys_are_refused_and_not_shown(
+    variable: str, text: str, fault: Fault, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(variable, text)
+    keys = {"headersFrom": {"env": "HEADERS"}, "routingKeyFrom": {"env": "KEY"}, "as": "pagerduty"}
+    (tmp_path / "plan.yaml").write_text(one(**keys))
+    assert plan(one(**keys)).notify == (PAGER,)
+    [problem] = validate(tmp_path / "plan.yaml", here=True)
+    assert (problem.reference, problem.warning) == (fault, fault is Fault.SECRET_MISSING)
+    assert problem.path == f"spec.notify[0].{'routingKeyFrom' if variable == 'KEY' else 'headersFrom'}"
+    assert variable in problem.message
+    assert SECRET not in problem.message

@@ -100,6 +100,19 @@ def test_a_halted_run_in_the_format_for_slack(desk: Desk, hook: Hook) -> None:
     assert run.id in post["text"]
 
 
+def test_headers_and_routing_key_reach_only_the_pager(desk: Desk, hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HEADERS", "X-Key: very-secret-1")
+    monkeypatch.setenv("KEY", "very-secret-2")
+    more = ", as: pagerduty, headersFrom: {env: HEADERS}, routingKeyFrom: {env: KEY}}]"
+    desk.plan_path.write_text(desk.plan_path.read_text().replace(ENTRY, ENTRY.replace("}]", more)))
+    desk.restore()
+    assert [(post["event_action"], post["routing_key"]) for post in hook.posts] == [
+        (action, "very-secret-2") for action in ("trigger", "resolve")
+    ]
+    assert [got["x-key"] for got in hook.headers] == ["very-secret-1"] * 2
+    no_trace(desk)
+
+
 def test_a_run_that_a_check_refuses_tells_nobody(desk: Desk, hook: Hook) -> None:
     desk.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full", "make room")]
     desk.restore(code=3)

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.model.webhook import Fault, UrlFrom, Webhook
+from runbook.model.webhook import Fault, SecretFrom, Webhook
 from runbook.view.notify import notifier, posting
 from runbook.view.notify.events import Notification
 from runbook.view.notify.posting import Answer, post
@@ -97,7 +97,7 @@ def test_when_a_post_is_repeated(monkeypatch: pytest.MonkeyPatch, status: int, r
     with serving(answer) as hook:
         monkeypatch.setenv("HOOK", hook.url)
         delivery = notifier.Delivery(Notification("halted", "plan", "run", "", 0, ""))
-        notifier.Mailbox("", Webhook(UrlFrom("HOOK")))._deliver(delivery)
+        notifier.Mailbox("", Webhook(SecretFrom("HOOK")))._deliver(delivery)
     assert (slept, len(hook.posts)) == (pauses, len(pauses) + 1)
 
 
@@ -167,3 +167,37 @@ def test_plain_http_never_goes_through_a_proxy(monkeypatch: pytest.MonkeyPatch) 
         monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{proxy.server_port}")
         assert post(hook.url, BODY) == Answer(None)
         assert (len(hook.posts), proxy.paths) == (1, [])
+
+
+def delivered(webhook: Webhook, event: str) -> Answer:
+    delivery = notifier.Delivery(Notification(event, "prod", "prod-1", "2026-04-09T14:01:12Z", 7.5, "words"))
+    notifier.Mailbox("", webhook)._deliver(delivery)
+    return delivery.answer
+
+
+def test_headers_are_sent_and_replace_ours(hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HOOK", hook.url)
+    monkeypatch.setenv("HEADERS", "Authorization: Bearer token\ncontent-type: application/json; charset=utf-8")
+    assert delivered(Webhook(SecretFrom("HOOK"), headers_from=SecretFrom("HEADERS")), "halted") == Answer(None)
+    [got] = hook.headers
+    assert (got["authorization"], got["content-type"]) == ("Bearer token", "application/json; charset=utf-8")
+
+
+def test_nothing_is_posted_without_the_headers(hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HOOK", hook.url)
+    monkeypatch.delenv("HEADERS", raising=False)
+    answer = delivered(Webhook(SecretFrom("HOOK"), headers_from=SecretFrom("HEADERS")), "halted")
+    assert (answer, hook.paths) == (Answer(Fault.SECRET_MISSING), [])
+
+
+def test_a_pager_gets_one_alert_for_a_run_and_its_end(hook: Hook, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HOOK", hook.url)
+    monkeypatch.setenv("KEY", "R0123")
+    pager = Webhook(SecretFrom("HOOK"), form="pagerduty", routing_key_from=SecretFrom("KEY"))
+    for event in ("outage", "halted", "unverified", "complete", "rolled-back"):
+        assert delivered(pager, event) == Answer(None)
+    assert [post["event_action"] for post in hook.posts] == ["trigger"] * 3 + ["resolve"] * 2
+    assert {(post["routing_key"], post["dedup_key"]) for post in hook.posts} == {("R0123", "prod-1")}
+    payload = hook.posts[1]["payload"]
+    assert (payload["summary"], payload["source"], payload["severity"]) == ("words", "prod", "critical")
+    assert payload["custom_details"]["event"] == "halted"
