@@ -11,6 +11,7 @@ import pytest
 from hypothesis import settings
 
 from tests.examples import PROFILE, examples
+from tests.waits import set_waits
 
 pytest_plugins = ["tests.targets"]
 pytest.register_assert_rewrite("tests.support.golden")
@@ -39,6 +40,13 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.markexpr = ""
 
 
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """A lab shares two cores with three others. The limit only ends a test that hangs."""
+    for item in items:
+        if item.get_closest_marker("lab") and not item.get_closest_marker("timeout"):
+            item.add_marker(pytest.mark.timeout(900))
+
+
 def pytest_collection_finish() -> None:
     """Keep the garbage collector from scanning thousands of collected tests again and again."""
     if sys.version_info < (3, 14):  # from then on, Hypothesis looks for referrers, and misses frozen ones
@@ -46,9 +54,12 @@ def pytest_collection_finish() -> None:
 
 
 @pytest.fixture(autouse=True)
-def _no_lines_about_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    """How busy the machine is must not show in a command's output. The tests of these lines set their own time."""
-    monkeypatch.setattr("runbook.view.progress.waiting.FIRST", 3600.0)
+def _output_of_an_idle_machine(monkeypatch: pytest.MonkeyPatch) -> None:
+    """How busy the machine is must not show in a command's output.
+
+    No line tells of a wait, and none is given up because its thread was slow. The tests of both set their own times.
+    """
+    set_waits(monkeypatch, first_notice=3600.0, idle_reader=30.0)
 
 
 @pytest.fixture(autouse=True)

@@ -16,11 +16,12 @@ from runbook.base.errors import HostLocked, NextStep, Refused, RunbookError
 from runbook.base.shell import load
 from runbook.base.text import duration
 from runbook.base.untrusted import whole
+from runbook.base.waits import WAITS
 from runbook.cluster.tools import planned
 from runbook.hosts import remote_script
 from runbook.hosts.connection import Link
 from runbook.hosts.login import Unreachable
-from runbook.hosts.remote_command import GAP, MARGIN, START, nonce, refusal
+from runbook.hosts.remote_command import GAP, nonce, refusal
 from runbook.hosts.session import Ended, Frame, Lost, Session
 from runbook.model.step import Target
 from runbook.model.transport import LOCK
@@ -83,7 +84,7 @@ class Taking:
                 self._link, remote_script.streaming_shell(self._link.address.elevates, len(text)), word, 1 << 16
             )
             self._session.send(text)
-            self._session.next(START)
+            self._session.next(WAITS.shell_start)
             frame = self._answer(n.plan.timeouts.restore)
         except Ended as error:
             raise self._refused(f"{self._link.address.label}: {refusal(self._link, error).err}") from error
@@ -105,11 +106,11 @@ class Taking:
         """Skip heartbeats, upload the tools that the host requests, and return the next frame."""
         if self._session is None:
             raise Lost("not open")
-        until = time.monotonic() + seconds + 5 + MARGIN
+        until = time.monotonic() + seconds + 5 + WAITS.command_margin
         while (frame := self._session.next(GAP)).name in ("beat", "bring"):
             if frame.name == "bring":
                 self._bring(self._session, frame.code)
-                until = time.monotonic() + seconds + 5 + MARGIN
+                until = time.monotonic() + seconds + 5 + WAITS.command_margin
             if time.monotonic() > until:
                 raise Lost("the snapshot took longer than spec.timeouts.save allows")
         return frame
@@ -119,8 +120,8 @@ class Taking:
         tool = next(t for t in self._order.tools if t.name == name)
         try:
             for chunk in tool.chunks(session.packet):
-                self._link.expires = time.monotonic() + 3 * remote_script.STALL
-                if not session.push(chunk, remote_script.STALL):
+                self._link.expires = time.monotonic() + 3 * WAITS.stalled_upload
+                if not session.push(chunk, WAITS.stalled_upload):
                     return
         except OSError as error:
             raise self._refused(f"spec.tools.upload: cannot read {tool.path}: {error.strerror}") from error
@@ -148,7 +149,7 @@ class Taking:
             LOCK,
             need,
             limit,
-            str(remote_script.BEAT),
+            str(WAITS.heartbeat),
             str(STALL),
             self.tool("etcdutl"),
             " ".join(t.word for t in order.tools),
@@ -162,7 +163,7 @@ class Taking:
         came, label = 0, self._link.address.label
         try:
             self._session.send(b"go\n")
-            for block in self._session.raw(remote_script.STALL):
+            for block in self._session.raw(WAITS.stalled_upload):
                 came += len(block)
                 for at in range(0, len(block), CHUNK):
                     yield block[at : at + CHUNK]

@@ -21,8 +21,6 @@ from collections.abc import Callable, Iterator
 from queue import Empty, SimpleQueue
 from typing import Any, NoReturn
 
-LAST = 30.0
-"""Seconds that a command's last message waits for a reader, if nothing else depends on the command."""
 _PENDING = 64
 """Maximum number of the main thread's writes that wait for a reader; further ones are lost."""
 _patience: float | None = None

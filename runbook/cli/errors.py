@@ -17,6 +17,7 @@ from runbook.base.errors import Interrupted, NextStep, RunbookError, UsageError
 from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.redaction import redact
 from runbook.base.text import as_json, visible
+from runbook.base.waits import WAITS
 from runbook.cli.colour import coloured
 
 
@@ -97,7 +98,7 @@ def misused(error: click.UsageError, words: Sequence[str]) -> NoReturn:
 
 def fail(error: RunbookError, words: Sequence[str]) -> NoReturn:
     """Print the message without control characters, because it may contain text from hosts, and exit."""
-    process.hurry(process.LAST)
+    process.hurry(WAITS.last_words)
     files = dict.fromkeys(problem.file for problem in getattr(error, "problems", ()))
     if files:  # one line per problem, like a compiler's: it begins with the file's name
         error.true, error.means = "nothing was changed, and no host was contacted", "a plan with errors is not used"

@@ -9,12 +9,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from runbook.base.text import duration
+from runbook.base.waits import WAITS
 from runbook.diagnose.questions import Topic
 from runbook.model.step import Result
 from runbook.model.transport import Hosts
 
-TOGETHER = 40.0
-"""Seconds for all questions to all hosts. Answers that are missing by then are named and left out."""
 BATCH = 12.0
 """Maximum seconds that the questions of one round trip may take together."""
 TICK = 0.2
@@ -42,7 +41,7 @@ class Ended:
 Told = Answer | Ended
 
 
-def gather(hosts: Hosts, asks: Mapping[str, Sequence[Topic]], within: float = TOGETHER) -> Iterator[Told]:
+def gather(hosts: Hosts, asks: Mapping[str, Sequence[Topic]]) -> Iterator[Told]:
     """Yield every answer as it arrives, and the end of each host. Each topic of each host is reported exactly once.
 
     A host is not asked any further if it does not answer the first question, or later two questions in a row. Changes
@@ -51,7 +50,7 @@ def gather(hosts: Hosts, asks: Mapping[str, Sequence[Topic]], within: float = TO
     arrived: queue.SimpleQueue[Told] = queue.SimpleQueue()
     stop = threading.Event()
     open_ = {name: list(topics) for name, topics in asks.items()}
-    until = time.monotonic() + within
+    until = time.monotonic() + WAITS.diagnosis
     for name, topics in asks.items():
         threading.Thread(
             target=_host, args=(hosts, name, topics, arrived, stop), name=f"ask-{name}", daemon=True
@@ -74,7 +73,7 @@ def gather(hosts: Hosts, asks: Mapping[str, Sequence[Topic]], within: float = TO
             yield one
     finally:
         stop.set()
-    why = f"no answer within {duration(within)}, the time limit for all hosts"
+    why = f"no answer within {duration(WAITS.diagnosis)}, the time limit for all hosts"
     for name, topics in open_.items():
         for topic in topics:
             yield Answer(name, topic, Result(None, err=why))

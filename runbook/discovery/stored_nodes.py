@@ -19,6 +19,7 @@ from runbook.base import age_keys
 from runbook.base.errors import RunbookError
 from runbook.base.text import duration
 from runbook.base.untrusted import Untrusted
+from runbook.base.waits import WAITS
 from runbook.cluster import kubernetes
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import StoredNodes
@@ -39,8 +40,6 @@ from runbook.snapshots.selection import find
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.registry import open_store
 
-PATIENCE = 45.0
-"""Seconds for all copies together. The restore works without workers, so a slow link must not delay the plan."""
 _Nodes = tuple[KubeNode, ...]
 _Read = Callable[[], _Nodes]
 _TROUBLE = (RunbookError, SourceTrouble, StoreTrouble, Unsealable, age_keys.NoKey, OSError, ValueError)
@@ -57,7 +56,7 @@ class NodeReader:
 
         The members' data comes before a snapshot elsewhere: it also has the workers that joined later.
         """
-        result, deadline = StoredNodes(), time.monotonic() + PATIENCE
+        result, deadline = StoredNodes(), time.monotonic() + WAITS.stored_nodes
 
         def take(place: str, read: _Read) -> _Nodes:
             if place not in self._begun:
@@ -65,7 +64,7 @@ class NodeReader:
             try:
                 nodes = self._begun[place].result(max(0.0, deadline - time.monotonic()))
             except TimeoutError:
-                result.failures.append(f"{place}: not read within {duration(PATIENCE)}")
+                result.failures.append(f"{place}: not read within {duration(WAITS.stored_nodes)}")
             except _TROUBLE as error:
                 result.failures.append(f"{place}: {error.message if isinstance(error, RunbookError) else error}")
             else:

@@ -10,7 +10,8 @@ import threading
 from collections.abc import Sequence
 
 from runbook.base.debug_log import logger
-from runbook.hosts import remote_script, settings, ssh_command
+from runbook.base.waits import WAITS
+from runbook.hosts import settings, ssh_command
 from runbook.hosts.address import Address
 from runbook.hosts.channel import Channel
 from runbook.hosts.connection import Link
@@ -29,10 +30,10 @@ def by_client(link: Link, what: Delivery, stop: threading.Event) -> Result | Non
 
     def pour(session: Session) -> None:
         with file.opened() as (opened, size):
-            going = session.pour(opened, max(0, size - 1), remote_script.STALL)
+            going = session.pour(opened, max(0, size - 1), WAITS.stalled_upload)
             last = opened.read(1)
         # the last byte is held back until the file is known to be unchanged: the host accepts no incomplete file
-        if going and session.push(last, remote_script.STALL):
+        if going and session.push(last, WAITS.stalled_upload):
             session.finish()
 
     if link.uses_ssh:

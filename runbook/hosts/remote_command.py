@@ -11,6 +11,7 @@ from dataclasses import replace
 from runbook.base.debug_log import is_wanted, logger
 from runbook.base.redaction.secret import Secret
 from runbook.base.untrusted import CUT, whole
+from runbook.base.waits import WAITS
 from runbook.hosts import remote_script
 from runbook.hosts.connection import Link
 from runbook.hosts.login import Again, Unreachable
@@ -23,15 +24,8 @@ CAP = 4 * 1024 * 1024
 """Bytes kept of a read-only command's output, and of its errors."""
 LARGE = 64 * 1024 * 1024
 """The same for a question with a large answer (``Command.large``): all nodes or pods of a large cluster."""
-START = 30.0
-"""Seconds for sudo and a shell to start; a directory service may be slow."""
 GAP = 30.0
 """Seconds without a heartbeat after which a host is considered lost, and asked again."""
-MARGIN = 15.0
-"""Seconds added to a command's own timeout, which the host itself enforces."""
-AWAY = 60.0
-"""Seconds to try to reconnect to a lost host, unless its command's time is over sooner. A machine can reboot in that
-time, and a dead one must not prolong an outage. A later resume finds out what still runs there."""
 ENDED = (124, 137, 143)
 """Exit codes of a command that exceeded its time limit and was ended."""
 NO_SHELL = 127
@@ -97,11 +91,11 @@ def _ask(link: Link, commands: Sequence[Command], results: list[Result]) -> None
     cap = LARGE if any(command.large for command in commands) else CAP
     with Session(link, remote_script.shell(link.address.elevates), word, cap) as session:
         session.send(remote_script.ask(word, commands))
-        session.next(START)
+        session.next(WAITS.shell_start)
         started = time.monotonic()
         for command in commands:
             began = started if command.parallel else time.monotonic()
-            frame = session.next(remote_script.limit(command.timeout) + MARGIN)
+            frame = session.next(remote_script.limit(command.timeout) + WAITS.command_margin)
             result = _result(frame, time.monotonic() - began, command.timeout)
             # the text of an answer without an exit code must not look like a message from this machine
             results.append(replace(result, out="", err="the host reported no exit code") if result.unknown else result)
@@ -149,10 +143,10 @@ def bare(link: Link, command: Command) -> Result:
         with Session(link, remote_script.shell(link.address.elevates), word, CAP, again=False) as session:
             session.send(remote_script.bare(word, command))
             try:
-                session.next(START)
+                session.next(WAITS.shell_start)
             except Ended as error:
                 return refusal(link, error)
-            frame = session.next(remote_script.limit(command.timeout) + remote_script.KILL + MARGIN)
+            frame = session.next(remote_script.limit(command.timeout) + WAITS.kill_grace + WAITS.command_margin)
             return scrubbed(command, _result(frame, time.monotonic() - began, command.timeout))
     except Unreachable as error:
         return unanswered(error.trouble, "; nothing was started")
@@ -193,7 +187,7 @@ class Errand:
         self._opens = opens
         self._timeout = timeout
         self._began = time.monotonic()
-        self._until = self._began + remote_script.limit(timeout) + remote_script.KILL + MARGIN
+        self._until = self._began + remote_script.limit(timeout) + WAITS.kill_grace + WAITS.command_margin
         self.started = False
         """True once a script was sent, at least in part: a command may be running on the host."""
         self._lost = 0.0
@@ -224,7 +218,7 @@ class Errand:
             if not self._lost:
                 self._lost = now
                 self._link.lost(str(why))
-            if self._stop.is_set() or now + pause > min(self._until, self._lost + AWAY):
+            if self._stop.is_set() or now + pause > min(self._until, self._lost + WAITS.lost_host):
                 break
             self._stop.wait(pause)
             pause = min(3.0, pause * 1.6)
@@ -249,7 +243,7 @@ class Errand:
             self.started = True
             session.send(text)
             try:
-                session.next(min(START, self._left()))
+                session.next(min(WAITS.shell_start, self._left()))
             except Ended as error:
                 return refusal(self._link, error, self._seconds)
             self._lost = 0.0

@@ -14,18 +14,13 @@ import shlex
 from collections.abc import Sequence
 
 from runbook.base import formats
+from runbook.base.waits import WAITS
 from runbook.hosts.scripts import GUARD, KEEP, PARALLEL, PRELUDE, READ, RECEIVE, RUN, RUNNER, SETTLE
 from runbook.model.step import Command
 from runbook.model.transport import LOCK, Claim, Copy
 
 TAIL = 64 * 1024
 """Bytes of a changing command's output and errors that are sent back. The full output stays on the host."""
-BEAT = 5
-"""Seconds between two heartbeats while a command runs."""
-STALL = 15
-"""Seconds without data after which a host gives up an upload."""
-KILL = 5
-"""Seconds between SIGTERM and SIGKILL for a changing command that exceeds its timeout."""
 WAIT = 3
 """Seconds that a start waits for the flock, which another waiting script may hold for a moment."""
 
@@ -113,7 +108,7 @@ def ask(nonce: str, commands: Sequence[Command]) -> bytes:
 
 def bare(nonce: str, command: Command) -> bytes:
     """Return a script with one changing command without the wrapper. The frame's name is ``end``."""
-    return _script(nonce, (), lines=b"%s; frame end $?\n" % _limited(command, kill=KILL))
+    return _script(nonce, (), lines=b"%s; frame end $?\n" % _limited(command, kill=WAITS.kill_grace))
 
 
 def _limited(command: Command, kill: int) -> bytes:
@@ -140,7 +135,7 @@ def _guard(run_dir: str, run: str, claim: Claim, void: Sequence[str]) -> list[st
 
 
 def _numbers(wait: int) -> str:
-    return f"beat={BEAT} wait={wait} tail={TAIL} format={formats.HOST_DIRECTORY}\n"
+    return f"beat={WAITS.heartbeat} wait={wait} tail={TAIL} format={formats.HOST_DIRECTORY}\n"
 
 
 class Guarded:
@@ -151,7 +146,7 @@ class Guarded:
 
     def run(self, nonce: str, key: str, intent: str, command: Command) -> bytes:
         """Start a changing command detached, or find it again, and wait for its end; frame ``end`` with its code."""
-        words = [checked_key(key), intent, RUNNER, str(limit(command.timeout)), str(KILL), *command.words()]
+        words = [checked_key(key), intent, RUNNER, str(limit(command.timeout)), str(WAITS.kill_grace), *command.words()]
         return _script(nonce, [*self._guard, *words], _numbers(WAIT), GUARD, RUN)
 
     def settle(self, nonce: str, wait: float) -> bytes:
@@ -193,7 +188,7 @@ class Guarded:
             f"{mode:04o}",
             origin,
             str(limit(timeout)),
-            str(STALL),
+            str(WAITS.stalled_upload),
             *([] if inline is None else [inline]),
         ]
         kind = _script if origin or inline is not None else _reading if counted else streaming

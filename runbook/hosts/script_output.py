@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Generator, Sequence
 
+from runbook.base.waits import WAITS
 from runbook.hosts import remote_script
 from runbook.hosts.connection import Link
 from runbook.hosts.login import Unreachable
-from runbook.hosts.remote_command import START, nonce
+from runbook.hosts.remote_command import nonce
 from runbook.hosts.session import Ended, Lost, Session
 from runbook.hosts.upload import SourceTrouble
 
@@ -21,9 +22,9 @@ def script_output(link: Link, script: str, words: Sequence[str]) -> Generator[by
     try:
         with Session(link, remote_script.shell(link.address.elevates), word, remote_script.TAIL) as session:
             session.send(remote_script.streaming(word, words, script))
-            session.next(START)
-            session.next(START)
+            session.next(WAITS.shell_start)
+            session.next(WAITS.shell_start)
             session.send(b"go\n")
-            yield from session.raw(remote_script.STALL)
+            yield from session.raw(WAITS.stalled_upload)
     except (Unreachable, Lost, Ended) as error:
         raise SourceTrouble(f"{link.address.label}: {error}") from error

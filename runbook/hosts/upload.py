@@ -22,11 +22,12 @@ from pathlib import Path
 from typing import Protocol
 
 from runbook.base.untrusted import whole
+from runbook.base.waits import WAITS
 from runbook.hosts import remote_script, ssh_master
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.hosts.login import Unreachable
-from runbook.hosts.remote_command import MARGIN, START, Errand, Streaming, nonce
+from runbook.hosts.remote_command import Errand, Streaming, nonce
 from runbook.hosts.session import Ended, Lost, Opening, Session
 from runbook.hosts.traffic import Upload
 from runbook.model.step import Result
@@ -149,8 +150,8 @@ class NodeFile:
                 self._link, remote_script.shell(self._link.address.elevates), word, remote_script.TAIL
             )
             self._session.send(remote_script.read(word, self._path))
-            self._session.next(START)
-            frame = self._session.next(START)
+            self._session.next(WAITS.shell_start)
+            frame = self._session.next(WAITS.shell_start)
         except (Unreachable, Lost, Ended) as error:
             raise SourceTrouble(f"cannot read {self._path} on {self._link.address.label}: {error}") from error
         octets = whole(frame.code)
@@ -166,7 +167,7 @@ class NodeFile:
         count = 0
         try:
             self._session.send(b"go\n")
-            for block in self._session.raw(remote_script.STALL):
+            for block in self._session.raw(WAITS.stalled_upload):
                 count += len(block)
                 for at in range(0, len(block), size):
                     yield block[at : at + size]
@@ -288,8 +289,8 @@ def deliver(
 def _stream(link: Link, source: Source, counted: bool, session: Session) -> None:
     """Send all chunks, and close the input unless the host counts them."""
     for chunk in source.chunks(session.packet):
-        link.expires = time.monotonic() + 3 * remote_script.STALL
-        if not session.push(chunk, remote_script.STALL):
+        link.expires = time.monotonic() + 3 * WAITS.stalled_upload
+        if not session.push(chunk, WAITS.stalled_upload):
             return  # the script ended early; its answer has the reason
         link.upload.sent += len(chunk)
     if not counted:
@@ -328,7 +329,7 @@ def by_process(link: Link, what: Delivery, stop: threading.Event) -> Result:
         start_new_session=True,  # Ctrl-C is handled by the parent
         env={**ssh_master.environment(), "PYTHONPATH": paths},
     )
-    link.expires = time.monotonic() + what.timeout + remote_script.KILL + 2 * MARGIN
+    link.expires = time.monotonic() + what.timeout + WAITS.kill_grace + 2 * WAITS.command_margin
     link.upload = Upload()
     said = b""
     with link.helped(sender), sender:

@@ -12,12 +12,11 @@ from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
+from runbook.base.waits import WAITS
 from runbook.hosts.traffic import SILENT, silence
 
 FILE = "silent.json"
 """In the run's directory on this machine, while a command works on the run."""
-LOOK = 0.2
-"""Seconds between two looks at the connections."""
 
 
 @contextlib.contextmanager
@@ -46,7 +45,7 @@ def _note(directory: Path, over: threading.Event) -> None:
     file, before = directory / FILE, set[str]()
     with contextlib.suppress(OSError):
         file.unlink(missing_ok=True)  # of a command that was killed
-    while not over.wait(LOOK):
+    while not over.wait(WAITS.silence_look):
         now = datetime.now(UTC)
         hosts = {
             host: (now - timedelta(seconds=ago)).isoformat(timespec="seconds")

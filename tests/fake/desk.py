@@ -77,7 +77,6 @@ class Desk:
         for module in ("runbook.engine.executor", "runbook.checks.runner"):
             everywhere(self.patch, f"{module}.inspect", lambda group, *_, **__: list(self.findings.get(group, [])))
         everywhere(self.patch, "runbook.base.clock.RealClock", lambda: self.world)
-        everywhere(self.patch, "runbook.view.progress.listener.PATIENCE", 0.0)
         known = (Binding(sha256=SHA256), "a small snapshot")
         for name in (
             "binding.preview_binding",

@@ -7,18 +7,17 @@ import secrets
 from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass
-from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
 from runbook.lab.errors import Missing
 from runbook.model.backup_plan import Place
-from runbook.snapshots.stores import objects
 from runbook.snapshots.stores.base import Store
 from runbook.snapshots.stores.files import Files
 from runbook.snapshots.stores.objects import Objects
 from tests.stores.servers import KINDS, Server, closed_port, isolate, running
+from tests.waits import set_waits
 
 
 def case(kind: str, *values: object) -> object:
@@ -150,6 +149,4 @@ def nobody() -> Iterator[str]:
 @pytest.fixture
 def soon(monkeypatch: pytest.MonkeyPatch) -> None:
     """The same patience, shorter."""
-    monkeypatch.setattr(objects, "FIRST", timedelta(seconds=0.5))
-    monkeypatch.setattr(objects, "PATIENCE", timedelta(seconds=3))
-    monkeypatch.setattr(objects, "SILENCE", timedelta(seconds=2))
+    set_waits(monkeypatch, store_first_request=0.5, store_transfer=3, store_silence=2)

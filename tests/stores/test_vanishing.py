@@ -17,7 +17,6 @@ from typing import Any
 
 import pytest
 
-from runbook.snapshots.stores import patience
 from runbook.snapshots.stores.base import AlreadyThere, NotThere, StoreTrouble
 from runbook.snapshots.stores.objects import Objects
 from tests.patience import patient
@@ -27,6 +26,7 @@ from tests.stores.servers import KINDS, Server
 from tests.stores.signing import Refused
 from tests.stores.wire import wire
 from tests.support.golden import golden
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.stores
 ENDS = pytest.mark.parametrize(
@@ -72,7 +72,7 @@ def test_the_server_vanishes_in_an_upload(own: Site, soon: None, how: str) -> No
 def test_who_waits_for_a_server_that_vanished_is_told_so(
     own: Site, soon: None, how: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(patience, "FIRST", 1.0)
+    set_waits(monkeypatch, store_notice=1.0)
     lines: list[str] = []
     server = own.server
     assert server
@@ -96,7 +96,7 @@ def test_who_waits_for_a_server_that_vanished_is_told_so(
 def test_who_reads_from_a_server_that_vanished_is_told_so(
     own: Site, soon: None, how: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(patience, "FIRST", 1.0)
+    set_waits(monkeypatch, store_notice=1.0)
     lines: list[str] = []
     assert own.server
     store = Objects(own.place(), lines.append)

@@ -15,7 +15,6 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from datetime import timedelta
 from email.message import Message
 from email.utils import formatdate
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -27,6 +26,7 @@ import pytest
 from runbook.model.plan import Place
 from runbook.snapshots.stores import objects
 from tests.stores.servers import isolate, no_metadata
+from tests.waits import set_waits
 
 ACCOUNT = "account"
 
@@ -205,6 +205,6 @@ def serving(monkeypatch: pytest.MonkeyPatch, home: Path, tls: ssl.SSLContext | N
 
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Give up on a failing request at once."""
-    monkeypatch.setattr(objects, "PATIENCE", timedelta(0))
+    set_waits(monkeypatch, store_transfer=0)
     real = objects.Bucket.client
-    monkeypatch.setattr(objects.Bucket, "client", lambda self, _, silence: real(self, timedelta(0), silence))
+    monkeypatch.setattr(objects.Bucket, "client", lambda self, _, silence: real(self, 0, silence))

@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 from runbook.base import untrusted
 from runbook.base.text import printable
 from runbook.base.untrusted import whole
+from runbook.base.waits import WAITS
 from runbook.cluster import clients, container_logs, crictl
 from runbook.cluster.tools import with_crictl
 from runbook.model.step import Command, Probe, Result, Target, probe
@@ -21,8 +22,6 @@ PORTS = {"kube-controller-manager": 10257, "kube-scheduler": 10259}
 """Ports of the components without data: once the port is closed, a short grace period loses nothing."""
 BOOT = 90
 """Seconds after a boot in which a kubelet without an API server may still start its static pods."""
-RELIST = 22
-"""Seconds after which every kubelet has reread its manifest directory (``fileCheckFrequency`` is 20 s)."""
 LISTENING = 10.0
 """Seconds for crictl to report on a container that has ended."""
 BOOTED = 110.0
@@ -78,7 +77,8 @@ def stop(n: Target, *names: str) -> Command:
     If the kubelet does not stop the pods, the container runtime does. For etcd, the pod is then watched until the
     kubelet has reread its manifests: data never moves while etcd may start again.
     """
-    limit, relist = max(n.plan.timeouts.stop, RELIST + 8), RELIST if "etcd" in names else 0
+    limit = max(n.plan.timeouts.stop, WAITS.kubelet_relist + 8)
+    relist = WAITS.kubelet_relist if "etcd" in names else 0
     api = n.node.api_server
     ports = {**PORTS, "kube-apiserver": api.socket if api.bind_address else api.secure_port}
     words = [f"{name}/{ports[name]}" if name in ports else name for name in names]

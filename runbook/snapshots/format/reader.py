@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import IO, Any, TypeVar
 
 from runbook.base.text import duration, so_far
+from runbook.base.waits import WAITS
 from runbook.hosts import ssh_master
 from runbook.hosts.address import Address
 from runbook.snapshots.format.bolt import NotBolt
@@ -28,9 +29,6 @@ from runbook.snapshots.format.reading_process import DAMAGED, NOT_WHOLE, WRITTEN
 
 LONGEST = 600.0
 """Timeout in seconds for the largest snapshot that etcd allows, on a slow disk."""
-PATIENCE = 180.0
-"""Timeout in seconds for fetching and reading a snapshot. A slow link must not delay a restore for longer: the contents
-then remain unknown, and a warning says so."""
 
 T = TypeVar("T")
 _Key = tuple[Path, tuple[str, ...], tuple[int, ...]]
@@ -112,9 +110,11 @@ def begin_there(there: There) -> Future[Fetched]:
         try:
             with _followed(there) as progress:
                 order = {**asdict(there), "progress": progress}
-                return Fetched.from_json(_process("runbook.snapshots.format.remote_reader", order, PATIENCE, progress))
+                return Fetched.from_json(
+                    _process("runbook.snapshots.format.remote_reader", order, WAITS.remote_snapshot, progress)
+                )
         except subprocess.TimeoutExpired:
-            raise OSError(f"fetching the snapshot took longer than {duration(PATIENCE)}") from None
+            raise OSError(f"fetching the snapshot took longer than {duration(WAITS.remote_snapshot)}") from None
         finally:
             with _LOCK:
                 del _UNDER_WAY[there]

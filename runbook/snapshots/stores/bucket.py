@@ -32,17 +32,17 @@ class Bucket:
         self._scheme, self._name, self._prefix = parts(place.url)
         self._access = PROVIDERS[self._scheme].access(place, os.environ)
         self._options = dict(self._access.options)
-        self._clients: dict[tuple[timedelta, timedelta], ObjectStore] = {}
+        self._clients: dict[tuple[float, float], ObjectStore] = {}
         self.login_failure: StoreTrouble | None = None
         """Why the last attempt to get credentials failed. The library passes on only its text."""
 
-    def client(self, patience: timedelta, silence: timedelta) -> ObjectStore:
+    def client(self, patience: float, silence: float) -> ObjectStore:
         """Return a client. Raises StoreTrouble for invalid settings.
 
-        A failed request is retried for ``patience``. A request has failed if no data arrives for ``silence``.
+        A failed request is retried for ``patience`` seconds. It has failed if no data arrives for ``silence`` seconds.
         """
         if (patience, silence) not in self._clients:
-            self._clients[patience, silence] = self._made(patience, silence)
+            self._clients[patience, silence] = self._made(timedelta(seconds=patience), timedelta(seconds=silence))
         return self._clients[patience, silence]
 
     def add_checksums(self) -> bool:

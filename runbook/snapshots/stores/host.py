@@ -13,12 +13,13 @@ from datetime import UTC, datetime
 
 from runbook.base.shell import load
 from runbook.base.untrusted import whole
+from runbook.base.waits import WAITS
 from runbook.hosts import remote_command, remote_script
 from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.connection import Link
 from runbook.hosts.login import Unreachable
-from runbook.hosts.remote_command import START, nonce
+from runbook.hosts.remote_command import nonce
 from runbook.hosts.session import Ended, Frame, Lost, Session
 from runbook.hosts.upload import NodeFile, SourceTrouble
 from runbook.model.plan import Plan
@@ -120,8 +121,8 @@ class HostFiles(Store):
         shell = remote_script.streaming_shell(self._link.address.elevates, len(text))
         with Session(self._link, shell, word, 1 << 16) as session:
             session.send(text)
-            session.next(START)
-            frame = session.next(START)
+            session.next(WAITS.shell_start)
+            frame = session.next(WAITS.shell_start)
             if frame.name == "go":
                 for piece in pieces:
                     digest.update(piece)

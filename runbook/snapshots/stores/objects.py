@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import time
 from collections.abc import Callable, Iterable, Iterator
-from datetime import timedelta
 from typing import TYPE_CHECKING, TypeVar
 
 import google_crc32c
@@ -18,6 +17,7 @@ from obstore.exceptions import BaseError, PreconditionError
 from obstore.store import ObjectStore
 
 from runbook.base.background import Beside, Feed, ahead
+from runbook.base.waits import WAITS
 from runbook.model.backup_plan import Place
 from runbook.snapshots.stores.base import AlreadyThere, Entry, NotThere, Store, StoreTrouble
 from runbook.snapshots.stores.bucket import Bucket
@@ -37,12 +37,6 @@ PIECE = 1 << 20
 """Bytes passed on at a time by a read."""
 _DEPTH = 4
 """Pieces that may wait between the library and the caller."""
-FIRST = timedelta(seconds=10)
-"""How long the first request of an operation is retried: short, so that the responder soon sees an error."""
-PATIENCE = timedelta(seconds=60)
-"""How long each request of a transfer is retried: long enough for a server to restart."""
-SILENCE = timedelta(seconds=60)
-"""A request fails after this time without a response. Three parts at once take less at 420 kB/s."""
 _CLEANING = 10.0
 """Seconds for an interrupted upload to remove its parts."""
 
@@ -95,11 +89,13 @@ class Objects(Store):
         self._bucket = Bucket(place)
         self._conditional = True
         """False once the store has said that it cannot refuse to overwrite."""
-        self._quick = self._bucket.client(FIRST, min(SILENCE, FIRST * 2))
+        self._quick = self._bucket.client(
+            WAITS.store_first_request, min(WAITS.store_silence, WAITS.store_first_request * 2)
+        )
 
     @property
     def _store(self) -> ObjectStore:
-        return self._bucket.client(PATIENCE, SILENCE)
+        return self._bucket.client(WAITS.store_transfer, WAITS.store_silence)
 
     def trial(self) -> None:
         """Do nothing: the credentials may not allow deletion, and a bucket with versions would keep the object."""
@@ -216,8 +212,8 @@ class Objects(Store):
 
         The library would not repeat it after a lost connection, and would repeat it for a minute after status 501.
         """
-        once = self._bucket.client(timedelta(0), SILENCE)
-        until, pause, repeated = time.monotonic() + PATIENCE.total_seconds(), 0.1, False
+        once = self._bucket.client(0, WAITS.store_silence)
+        until, pause, repeated = time.monotonic() + WAITS.store_transfer, 0.1, False
         while True:
             try:
                 return self._put(name, source, once, "create", over=False)
@@ -309,8 +305,8 @@ class Objects(Store):
 
     def _call(self, what: str, name: str, store: ObjectStore, work: Callable[[ObjectStore], T]) -> T:
         """Call the library and translate its errors. Ctrl-C does not wait for the call."""
-        most = FIRST * 3 if store is self._quick else PATIENCE + SILENCE
-        with self._translated(what, name), self._silence.waiting("not answered", most.total_seconds()):
+        most = WAITS.store_first_request * 3 if store is self._quick else WAITS.store_transfer + WAITS.store_silence
+        with self._translated(what, name), self._silence.waiting("not answered", most):
             return Beside(lambda: work(store)).result(self._silence.look)
 
     def _taking(self) -> contextlib.AbstractContextManager[None]:
@@ -318,11 +314,11 @@ class Objects(Store):
 
         Data in transit cannot be seen: only a part that has arrived makes room for more.
         """
-        return self._silence.waiting("not confirmed any data", (PATIENCE + SILENCE).total_seconds() * 2)
+        return self._silence.waiting("not confirmed any data", (WAITS.store_transfer + WAITS.store_silence) * 2)
 
     def _waited(self, coming: Iterator[bytes]) -> Iterator[bytes]:
         """Yield the pieces as they arrive. The time limit includes one more request for the data."""
-        most = (PATIENCE + SILENCE * 2).total_seconds()
+        most = WAITS.store_transfer + WAITS.store_silence * 2
         while True:
             with self._silence.waiting("sent almost no data", most):
                 piece = next(coming, None)

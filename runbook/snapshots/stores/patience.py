@@ -11,11 +11,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from runbook.base.text import duration
+from runbook.base.waits import WAITS
 from runbook.snapshots.stores.base import AlreadyThere, NotThere
 
 Tell = Callable[[str], None]
-FIRST = 15.0
-"""Seconds without activity before the first message. Each further message comes after twice the time."""
 AT_ONCE = 1.0
 """A new attempt within this many seconds after a failure belongs to the same silence."""
 
@@ -32,7 +31,7 @@ class Silence:
         self._url, self._tell = url, tell
         self._mutex = threading.Lock()
         self._since: float | None = None
-        self._failed, self._next = 0.0, FIRST
+        self._failed, self._next = 0.0, WAITS.store_notice
         self._nothing, self._most = "", 0.0
 
     @contextmanager
@@ -45,7 +44,7 @@ class Silence:
         with self._mutex:
             now = time.monotonic()
             if self._since is None or now - self._failed > AT_ONCE:
-                self._since, self._next = now, FIRST
+                self._since, self._next = now, WAITS.store_notice
             self._nothing, self._most = nothing, now - self._since + most
         try:
             yield

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base.errors import RunbookError
 from runbook.base.text import as_json, visible
+from runbook.base.waits import WAITS
 from runbook.view.board.page import NOTHING, page
 
 if TYPE_CHECKING:
@@ -24,8 +25,6 @@ if TYPE_CHECKING:
     from runbook.view.board.content import Content
 
 UNREADABLE = "Out of date: the journal of the run cannot be read."
-PACE = 1.0
-"""Seconds between two looks at the journal."""
 STREAMS = 32
 """Maximum number of pages that are updated at a time."""
 CONNECTIONS = 128
@@ -53,7 +52,7 @@ class Latest:
     def __call__(self) -> Content:
         """Return the content. If the journal has become unreadable, return the last one, and say so in it."""
         with self._lock:
-            if time.monotonic() - self._read_at >= PACE:
+            if time.monotonic() - self._read_at >= WAITS.board_look:
                 try:
                     self._content = self._read()
                 except RunbookError:
@@ -205,4 +204,4 @@ class Reader(BaseHTTPRequestHandler):
                 self.wfile.write(b"event: over\ndata: the run has ended\n\n")
                 return
             sent = content.parts
-            self.server.closing.wait(PACE)
+            self.server.closing.wait(WAITS.board_look)

@@ -16,6 +16,7 @@ from queue import SimpleQueue
 from typing import TYPE_CHECKING
 
 from runbook.base.process import polite_end
+from runbook.base.waits import WAITS
 from runbook.model.webhook import Fault
 from runbook.planfile.webhooks import Unusable, secrets_of
 from runbook.view.notify.events import Events, Notification
@@ -29,12 +30,8 @@ if TYPE_CHECKING:
 
 TRIES = 3
 """Maximum number of posts of one event to one webhook."""
-PAUSE = 1.0
-"""Seconds between two tries."""
 LONGEST_PAUSE = 60.0
 """A webhook that asks for a longer pause gets no more tries, because later events wait behind this one."""
-LAST = 5.0
-"""Maximum time in seconds that a command waits for its posts when the run has ended."""
 
 
 UNANSWERED = Answer(Fault.SILENT)
@@ -96,7 +93,7 @@ class Mailbox:
             delivery.answer = post(secrets.url, body, secrets.headers)
             if delivery.answer.final or delivery.answer.retry_after > LONGEST_PAUSE or delivery.tries == TRIES:
                 return
-            time.sleep(max(PAUSE, delivery.answer.retry_after))
+            time.sleep(max(WAITS.post_pause, delivery.answer.retry_after))
 
 
 class Notifier:
@@ -116,7 +113,7 @@ class Notifier:
                     mailbox.put(notification)
 
     def close(self, journal: Journal) -> None:
-        """Wait for the posts, at most ``LAST`` seconds, then write the failed ones to the journal.
+        """Wait for the posts, at most ``WAITS.last_posts`` seconds, then write the failed ones to the journal.
 
         Call this in the engine's thread, which alone may write at the end of a run. Ctrl-C ends only the wait, also if
         an earlier Ctrl-C has ended the run: the command still has to print what to type next.
@@ -128,7 +125,7 @@ class Notifier:
                 work()
 
     def _settle(self) -> None:
-        until = time.monotonic() + LAST
+        until = time.monotonic() + WAITS.last_posts
         while time.monotonic() < until and any(not delivery.settled for _, delivery in self._deliveries()):
             time.sleep(0.01)
 

@@ -26,10 +26,8 @@ from urllib.request import (
 
 from runbook import __version__
 from runbook.base.untrusted import whole
+from runbook.base.waits import WAITS
 from runbook.model.webhook import Fault
-
-SECONDS = 5.0
-"""Maximum duration of a post, name resolution included."""
 
 
 class Answer(NamedTuple):
@@ -48,7 +46,7 @@ class Answer(NamedTuple):
 
 
 def post(url: str, body: bytes, headers: Mapping[str, str] | None = None) -> Answer:
-    """Post the body; ``headers`` replace ours. Return after ``SECONDS`` at the latest.
+    """Post the body; ``headers`` replace ours. Return after ``WAITS.post`` at the latest.
 
     A timeout of the socket alone is not enough: it does not cover name resolution, and begins again with each byte. So
     the post has its own thread, which is left behind if it takes too long.
@@ -57,7 +55,7 @@ def post(url: str, body: bytes, headers: Mapping[str, str] | None = None) -> Ans
     sent = {"Content-Type": "application/json", "User-Agent": f"runbook/{__version__}", **(headers or {})}
     threading.Thread(target=lambda: answers.put(_posted(url, body, sent)), name="webhook post", daemon=True).start()
     try:
-        return answers.get(timeout=SECONDS)
+        return answers.get(timeout=WAITS.post)
     except Empty:
         return Answer(Fault.SILENT)
 
@@ -65,7 +63,7 @@ def post(url: str, body: bytes, headers: Mapping[str, str] | None = None) -> Ans
 def _posted(url: str, body: bytes, headers: dict[str, str]) -> Answer:
     try:
         request = Request(url, body, headers)  # noqa: S310 - https, or http to this machine (planfile.webhooks)
-        with _opener(request.type == "https").open(request, timeout=SECONDS):  # the body of the answer is not read
+        with _opener(request.type == "https").open(request, timeout=WAITS.post):  # the body of the answer is not read
             return Answer(None)
     except HTTPError as error:
         error.close()

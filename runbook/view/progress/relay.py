@@ -17,6 +17,8 @@ from collections.abc import Callable, Sequence
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Generic, TextIO, TypeVar
 
+from runbook.base.waits import WAITS
+
 if TYPE_CHECKING:
     from runbook.base.errors import RunbookError
     from runbook.model.plan import Plan
@@ -31,8 +33,6 @@ ENTRIES = 4096
 """Maximum number of waiting entries."""
 OCTETS = 4 * 1024 * 1024
 """Maximum number of waiting bytes; a single entry may be larger."""
-PATIENCE = 1.0
-"""Seconds without progress after which a command no longer waits for its reader at the end."""
 LEAST = 0.2
 """Minimum wait at the end in seconds, even if nothing has moved for long."""
 LONGEST = 30.0
@@ -90,7 +90,7 @@ class DropQueue(Generic[T]):
         while self._busy or self._waiting:
             now = time.monotonic()
             idle = now - max(self.moved, moved())
-            if (idle > PATIENCE and now - began > LEAST) or now - began > LONGEST:
+            if (idle > WAITS.idle_reader and now - began > LEAST) or now - began > LONGEST:
                 return False
             time.sleep(0.003)
         return True

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from runbook.base.clock import between
 from runbook.base.text import duration
+from runbook.base.waits import WAITS
 from runbook.guidance.findings import grouped, well
-from runbook.hosts.remote_command import AWAY
 from runbook.runs.run_state import ADOPTED
 from runbook.view.progress.rows import Row, objections
 
@@ -35,7 +35,11 @@ def silence(hosts: Mapping[str, float], *, acting: bool, then: str = STOPS) -> s
 
 def patience(then: str = STOPS, seconds: float = 0.0) -> str:
     """Say how long a host is waited for during a command, after so many seconds of silence, and what follows."""
-    return f"waiting up to {AWAY:.0f} s, then {then}" if seconds <= AWAY else f"{then} after this step"
+    return (
+        f"waiting up to {WAITS.lost_host:.0f} s, then {then}"
+        if seconds <= WAITS.lost_host
+        else f"{then} after this step"
+    )
 
 
 def of_step(row: Row, line: Line, label: str, title: str, *, with_absent: bool) -> list[str]:

@@ -11,14 +11,9 @@ from typing import TextIO
 from runbook.base.layout import Screen
 from runbook.base.terminal import ASKING, is_terminal
 from runbook.base.text import printable
+from runbook.base.waits import WAITS
 from runbook.snapshots.format.reader import coming
 
-FIRST = 2.0
-"""Seconds of waiting before the first message on a separate line."""
-EVERY = 10.0
-"""Seconds between two messages on separate lines."""
-REDRAWN = 0.5
-"""Seconds between two messages on a terminal, each in place of the previous one."""
 CLEAR = "\r\x1b[K"
 
 
@@ -58,10 +53,10 @@ def _reading() -> str:
 
 
 def _tell(stream: TextIO, over: threading.Event, says: Callable[[], str]) -> None:
-    spoke = -EVERY
+    spoke = -WAITS.next_notice
     with contextlib.suppress(OSError, ValueError):
         drawn = is_terminal(stream)
-        if over.wait(REDRAWN / 2 if drawn else FIRST):
+        if over.wait(WAITS.redrawn_notice / 2 if drawn else WAITS.first_notice):
             return
         while True:
             text = printable(says())
@@ -69,11 +64,11 @@ def _tell(stream: TextIO, over: threading.Event, says: Callable[[], str]) -> Non
                 pass
             elif drawn:
                 stream.write(f"{CLEAR}{Screen.current().cut(text)}")  # a second row could not be cleared
-            elif text and time.monotonic() - spoke >= EVERY:
+            elif text and time.monotonic() - spoke >= WAITS.next_notice:
                 spoke = time.monotonic()
                 stream.write(f"{text}\n")
             stream.flush()
-            if over.wait(REDRAWN):
+            if over.wait(WAITS.redrawn_notice):
                 break
         stream.write(CLEAR if drawn else "")
         stream.flush()

@@ -136,13 +136,13 @@ def test_no_room(tmp_path: Path) -> None:
 
 
 def test_a_second_one_is_told_and_takes_nothing_from_the_first(tmp_path: Path) -> None:
-    host = Host(tmp_path, sleep=2)
-    first = host.begin()
-    deadline = time.monotonic() + 10
+    host = Host(tmp_path)
+    first = host.begin()  # it keeps its snapshot until it is told to send it
+    deadline = time.monotonic() + 60
     while host.left() != ["a.taking"]:
         assert time.monotonic() < deadline
         time.sleep(0.02)
-    names, _, out, _ = ended(Host(tmp_path, sleep=2).begin())
+    names, _, out, _ = ended(host.begin())
     assert names[-1] == "busy"
     assert b"since 20" in out[-1]
     names, rest, _, _ = ended(first)
@@ -156,7 +156,7 @@ def test_a_signal_takes_all_away(tmp_path: Path, how: signal.Signals, delay: int
     """At whatever moment, some of them between the begin of something beside and the taking down of its number."""
     host = Host(tmp_path, sleep=20)
     process = host.begin()
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + 60
     while host.left() != ["a.taking"]:
         assert time.monotonic() < deadline
         time.sleep(0.001)
@@ -173,7 +173,7 @@ def test_whoever_leaves_is_noticed_while_etcd_still_saves(tmp_path: Path) -> Non
     assert process.stdin
     assert process.stdout
     assert process.stderr
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + 60
     while host.left() != ["a.taking"]:
         assert time.monotonic() < deadline
         time.sleep(0.02)
@@ -336,7 +336,7 @@ def test_a_shell_that_is_killed_leaves_nothing_either(tmp_path: Path, at: str) -
         until(process, b" saved ")
         feed(process, b"go\n")
         time.sleep(0.5)
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + 60
     while host.left() != ["a.taking"]:
         assert time.monotonic() < deadline
         time.sleep(0.02)
@@ -344,7 +344,7 @@ def test_a_shell_that_is_killed_leaves_nothing_either(tmp_path: Path, at: str) -
     process.kill()
     process.wait()  # or it is still there, as a zombie
     process.communicate(timeout=10)
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + 60
     while host.left():
         assert time.monotonic() < deadline, host.left()
         time.sleep(0.02)

@@ -277,10 +277,10 @@ def test_any_text_is_taken_and_masked_but_once(text: str) -> None:
 def test_a_long_text_takes_a_short_time(piece: str) -> None:
     """Nothing here is quadratic: a host's log may hold anything."""
     text = piece * (400_000 // len(piece))
-    began = time.perf_counter()
+    began = time.process_time()
     redact(text)
     redact(re.sub(r"\n", " ", text))
-    assert time.perf_counter() - began < patient(20)
+    assert time.process_time() - began < patient(20)
 
 
 # What earlier versions let through.

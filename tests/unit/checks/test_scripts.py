@@ -14,7 +14,6 @@ import os
 import shutil
 import subprocess
 import tarfile
-import time
 import zipfile
 from collections.abc import Callable
 from pathlib import Path
@@ -374,13 +373,11 @@ def test_hashes_are_asked_at_the_members_present_revision(tmp_path: Path) -> Non
 
 def test_a_local_check_that_outlives_its_time_leaves_nothing_behind(tmp_path: Path) -> None:
     """Its own children are ended too."""
-    marker = tmp_path / "alive"
-    began = time.monotonic()
-    text = 'sh -c "sleep 3; : > $0" "$1" & wait'
-    assert run_here(Command(("sh", "-c", text, "sh", str(marker)), 0.5)).code == 124
-    assert time.monotonic() - began < patient(2.5), "nor is a child waited for that holds the pipes"
-    time.sleep(3.5)
-    assert not marker.exists()
+    lock = tmp_path / "lock"
+    text = 'exec 9> "$1"; flock 9; sleep 3600 & echo begun >&9; wait'  # the child holds the lock, and the pipes
+    assert run_here(Command(("sh", "-c", text, "sh", str(lock)), patient(2))).code == 124
+    assert lock.read_text() == "begun\n"
+    assert subprocess.run(["flock", "-w", "60", lock, "true"], check=False).returncode == 0
 
 
 def test_the_database_of_a_running_etcd_is_not_waited_for(tmp_path: Path) -> None:

@@ -236,14 +236,13 @@ def test_an_engine_is_at_work_while_it_holds_the_run() -> None:
     assert runs.create("b-1", b"", {}).engine() is None, "no engine was ever begun"
 
 
-def test_a_look_at_the_lock_keeps_no_engine_from_starting() -> None:
+def test_a_look_at_the_lock_keeps_no_engine_from_starting(monkeypatch: pytest.MonkeyPatch) -> None:
     """`status` shares the lock for a moment; whoever wants to work waits that moment out."""
     import fcntl
-    import threading
 
     run = made("a-1", "halted")
     with open(run.path / "lock") as file:
         fcntl.flock(file, fcntl.LOCK_SH)
-        threading.Timer(0.1, lambda: fcntl.flock(file, fcntl.LOCK_UN)).start()
+        monkeypatch.setattr("time.sleep", lambda _: fcntl.flock(file, fcntl.LOCK_UN))
         with run.locked():
             pass

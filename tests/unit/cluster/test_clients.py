@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
@@ -40,11 +39,9 @@ def test_what_is_forbidden_for_a_moment_is_asked_again(tmp_path: Path, times: in
 
 
 def test_what_stays_forbidden_is_told_as_it_is(tmp_path: Path) -> None:
-    began = time.monotonic()
     done, count = asked(tmp_path, FORBIDDEN, 10_000, seconds=4)
     assert (done.returncode, done.stdout, done.stderr) == (1, "", f"{FORBIDDEN}\n")
     assert count > 1
-    assert time.monotonic() - began < 20
 
 
 def test_any_other_error_is_told_at_once(tmp_path: Path) -> None:

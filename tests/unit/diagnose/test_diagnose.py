@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -27,8 +28,8 @@ from runbook.model.plan import Worker
 from runbook.model.step import Binding, Command, Result, Target
 from tests.fake.desk import Desk
 from tests.fake.sessions import plan
-from tests.patience import patient
 from tests.support.golden import golden
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.slow
 LISTED = {
@@ -229,21 +230,28 @@ def test_one_question_that_hangs_costs_no_other(desk: Desk) -> None:
     assert "Missing:       hosts/m1/disk.txt: no answer for 17 s\n" in out
 
 
+def await_askers(but: str = "") -> None:
+    for thread in threading.enumerate():
+        if thread.name.startswith("ask-") and thread.name != but:
+            thread.join()
+
+
 def test_a_host_that_never_comes_back_is_not_waited_for(desk: Desk) -> None:
     """The whole has its time, whatever a host does; what was answered before counts."""
-    free = threading.Event()
+    free, only_m3_is_left = threading.Event(), threading.Event()
 
     def stuck(name: str, number: int, command: Command) -> Result:
         if name == "m3" and number > 6:
-            free.wait(60)
+            await_askers(but="ask-m3")
+            only_m3_is_left.set()
+            free.wait()
         return well(name, number, command)
 
     answering(desk, stuck)
-    desk.patch.setattr(ask_hosts.gather, "__defaults__", (1.0,))
-    began = time.monotonic()
+    set_waits(desk.patch, diagnosis=1.0)
+    desk.patch.setattr(ask_hosts, "time", SimpleNamespace(monotonic=lambda: 2.0 * only_m3_is_left.is_set()))
     try:
         files, manifest, out = diagnosed(desk, str(desk.plan_path))
-        assert time.monotonic() - began < patient(10)
     finally:
         free.set()
     assert "hosts/m3/host.txt" in files
@@ -254,11 +262,13 @@ def test_a_host_that_never_comes_back_is_not_waited_for(desk: Desk) -> None:
 
 
 def test_what_has_come_in_time_is_taken_however_slow_we_are(desk: Desk) -> None:
-    desk.patch.setattr(ask_hosts.gather, "__defaults__", (0.5,))
-    slow = redaction.masked
+    set_waits(desk.patch, diagnosis=3600.0)
+    slow, skipped = redaction.masked, []
+    desk.patch.setattr(ask_hosts, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + sum(skipped)))
 
     def masked(text: str) -> Any:
-        time.sleep(0.05)
+        await_askers()
+        skipped.append(3600.0)  # all answers are there, and the time is over
         return slow(text)
 
     desk.patch.setattr(collect, "masked", masked)

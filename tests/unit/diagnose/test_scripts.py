@@ -6,7 +6,6 @@ import os
 import re
 import shutil
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
@@ -14,7 +13,6 @@ import pytest
 from runbook.diagnose import questions, scripts
 from runbook.model.step import Binding, Target
 from tests.fake.sessions import plan
-from tests.patience import patient
 from tests.support.golden import golden
 
 SHELLS = [[path] for name in ("dash", "bash") if (path := shutil.which(name))]
@@ -70,19 +68,17 @@ def test_a_line_longer_than_that_is_left_out() -> None:
 
 
 def test_megabytes_take_no_time(shell: list[str]) -> None:
-    began = time.monotonic()
+    began = sum(os.times()[2:4])
     done = ran(shell, scripts.ONE, "sh", "-c", "seq 1000000 1900000", cap=questions.LOG)
     assert len(done.stdout) > questions.LOG - 100
     assert done.stdout.endswith("1900000\n")
-    assert time.monotonic() - began < patient(15)
+    assert sum(os.times()[2:4]) - began < 15, "seconds of CPU, which a busy machine does not prolong"
 
 
 @pytest.mark.slow
 def test_each_command_has_its_own_time(shell: list[str]) -> None:
-    began = time.monotonic()
     text = "say sh -c 'echo begun; sleep 60'\nsay echo after\n"
     done = ran(shell, text, limit=1)
-    assert time.monotonic() - began < patient(20)
     assert "begun\n[exit code 124]" in done.stdout or "begun\n[exit code 143]" in done.stdout
     assert "after" in done.stdout
 

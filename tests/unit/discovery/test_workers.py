@@ -12,6 +12,7 @@ from tests.support.discovered_hosts import IPS, cluster
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.store import Shelf
 from tests.unit.discovery.test_init import ALL, Desk
+from tests.waits import set_waits
 
 DB, FILE = "/var/lib/etcd/member/snap/db", "0 0 600 root root 32768 regular file"
 ROLE = {"node-role.kubernetes.io/control-plane": ""}
@@ -102,7 +103,7 @@ def test_nothing_is_downloaded_from_a_cluster_that_answers(desk):
 
 def test_a_slow_copy_does_not_hold_up_the_plan(desk, monkeypatch):
     over = threading.Event()
-    monkeypatch.setattr(stored_nodes, "PATIENCE", 0.05)
+    set_waits(monkeypatch, stored_nodes=0.05)
     monkeypatch.setattr(stored_nodes, "_on_host", lambda *_: over.wait())
     keeps(desk, 0, data("w1"), 10)
     try:

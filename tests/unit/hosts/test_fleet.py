@@ -19,7 +19,6 @@ from runbook.model.plan import Node, Plan, Snapshot
 from runbook.model.step import Action, Binding, Command, Result, Target
 from runbook.model.transport import Claim
 from runbook.model.trouble import Trouble
-from tests.patience import patient
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
@@ -75,18 +74,18 @@ def test_a_host_whose_thread_is_stuck_is_cut_off_and_hides_nothing(monkeypatch: 
     def ask(link: Link, commands: object) -> tuple[Result, ...]:
         if link.address.name == "m1":
             link.expires = time.monotonic() + 0.5
-            free.wait(20)
+            free.wait()
         return (Result(0),)
 
     monkeypatch.setattr(remote_command, "ask", ask)
     monkeypatch.setattr(Link, "drop", lambda self: cut.set())
     hosts = fleet("m1", "m2")
-    begun = time.monotonic()
-    answers = hosts.ask({"m1": [SHOULD_RUN], "m2": [SHOULD_RUN]})
-    assert time.monotonic() - begun < patient(8)
+    try:
+        answers = hosts.ask({"m1": [SHOULD_RUN], "m2": [SHOULD_RUN]})
+    finally:
+        free.set()
     assert (answers["m1"][0].unknown, answers["m2"][0].ok, cut.is_set()) == (True, True, True)
     golden(answers["m1"][0].err)
-    free.set()
 
 
 def test_nothing_to_do_needs_no_connection() -> None:

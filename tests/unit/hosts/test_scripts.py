@@ -29,9 +29,9 @@ from runbook.model.step import Command
 from runbook.model.transport import Claim
 from runbook.procedures.kubeadm import scripts
 from tests.examples import examples
-from tests.patience import patient
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
+from tests.waits import set_waits
 
 FULL = [[path] for name in ("dash", "bash") if (path := shutil.which(name))]
 # BusyBox prefers its own applets, and its flock knows no -w: such a host can be asked, but not changed
@@ -96,7 +96,7 @@ class Host:
 
     def wait_for(self, name: str) -> Path:
         path = self.dir / name
-        for _ in range(500):
+        for _ in range(6000):
             if path.exists():
                 return path
             time.sleep(0.01)
@@ -175,9 +175,7 @@ def test_each_answer_has_its_own_output_errors_and_code(host: Host, shell: list[
         Command(("sh", "-c", "kill -9 $$"), changes=False),
         Command(("sh", "-c", "umask; echo $LC_ALL; echo $PATH"), changes=False),
     ]
-    begun = time.monotonic()
     answers = host.run(nonce, remote_script.ask(nonce, asks))[1:]
-    assert time.monotonic() - begun < patient(15)
     assert [o.name for o, _ in answers] == list("012345")
     # Only some builds of BusyBox prefer their own programs to those on PATH.
     own = b"BusyBox" in subprocess.run([*shell, "-c", "timeout --help 2>&1"], capture_output=True, check=False).stdout
@@ -322,7 +320,7 @@ def test_another_command_is_refused_while_one_runs(host: Host) -> None:
 
 @pytest.mark.slow
 def test_a_waiter_says_that_it_lives(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(remote_script, "BEAT", 1)
+    set_waits(monkeypatch, heartbeat=1)
     nonce = "ef" * 16
     found = host.run(nonce, host.guarded().run(nonce, "k.0", "{}", Command(("sleep", "2.5"))))
     assert [out.name for out, _ in found] == ["start", "beat", "beat", "end"]
@@ -334,7 +332,7 @@ def test_a_killed_command_is_lost_and_never_started_again(host: Host) -> None:
     text = f"echo x >>{shlex.quote(str(count))}; ps -o sid= -p $$ >{shlex.quote(str(pid))}; sleep 60"
     caller = host.start(host.guarded().run(nonce, "k.0", "{}", Command(("sh", "-c", text))))
     host.wait_for("commands/k.0.out")
-    for _ in range(500):
+    for _ in range(6000):
         if pid.exists() and pid.read_text().strip():
             break
         time.sleep(0.01)
@@ -348,35 +346,35 @@ def test_a_killed_command_is_lost_and_never_started_again(host: Host) -> None:
 
 
 def test_a_daemon_left_behind_does_not_hold_the_flock(host: Host) -> None:
-    begun = time.monotonic()
-    assert host.command("k.0", "sh", "-c", "sleep 20 & exit 0")[0] == "0"
-    assert host.command("k.1", "true")[0] == "0"
-    assert time.monotonic() - begun < patient(10)
+    code, daemon, _ = host.command("k.0", "sh", "-c", "sleep 120 & echo $!")
+    try:
+        assert (code, host.command("k.1", "true")[0]) == ("0", "0")
+        assert b"sleep" in Path(f"/proc/{int(daemon)}/cmdline").read_bytes(), "nothing has waited for its end"
+    finally:
+        os.kill(int(daemon), signal.SIGKILL)
 
 
 @pytest.mark.slow
 def test_the_flock_outlives_the_wrappers_own_shell(host: Host) -> None:
-    nonce, pid = "ef" * 16, host.root / "pid"
-    text = f"ps -o sid= -p $$ >{shlex.quote(str(pid))}; sleep 3"
+    nonce, pid, go = "ef" * 16, host.root / "pid", host.root / "go"
+    text = f"ps -o sid= -p $$ >{shlex.quote(str(pid))}; until [ -e {shlex.quote(str(go))} ]; do sleep 0.05; done"
     caller = host.start(host.guarded().run(nonce, "k.0", "{}", Command(("sh", "-c", text))))
-    for _ in range(500):
+    for _ in range(6000):
         if pid.exists() and pid.read_text().strip():
             break
         time.sleep(0.01)
     os.kill(int(pid.read_text()), signal.SIGKILL)  # the session's leader: the shell that would write the exit code
-    begun = time.monotonic()
     assert host.settle(wait=0)[0] == "96"
+    assert caller.poll() is None, "it waits for the command"
+    go.touch()
     assert end(pieces(nonce, *caller.communicate(timeout=30)))[0] == "lost"
-    assert time.monotonic() - begun > 1
 
 
 @pytest.mark.slow
 def test_a_command_that_outlives_its_timeout_is_ended(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(remote_script, "KILL", 1)
-    begun = time.monotonic()
+    set_waits(monkeypatch, kill_grace=1)
     assert host.command("k.0", "sleep", "60", timeout=1)[0] == "124"
     assert host.command("k.1", "sh", "-c", "trap '' TERM; sleep 60 & wait; sleep 60", timeout=1)[0] == "137"
-    assert time.monotonic() - begun < patient(20)
 
 
 def test_long_output_stays_on_the_host_and_its_tail_comes_back(host: Host) -> None:
@@ -666,14 +664,14 @@ def test_a_file_cut_off_leaves_nothing_and_may_be_tried_again(host: Host, share:
 
 @pytest.mark.slow
 def test_a_sender_that_falls_silent_is_given_up(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(remote_script, "STALL", 1)
+    set_waits(monkeypatch, stalled_upload=1)
+    begun = time.monotonic()
     upload = Upload(host)
     assert upload.process.stdin
     upload.process.stdin.write(CONTENT[:1_000_000])
     upload.process.stdin.flush()
-    begun = time.monotonic()
-    assert upload.process.wait(timeout=20) == 0
-    assert 0.9 < time.monotonic() - begun < patient(8)
+    assert upload.process.wait(timeout=60) == 0
+    assert time.monotonic() - begun > 0.9
     upload.process.stdin.close()
     assert upload.process.stdout
     assert upload.process.stderr

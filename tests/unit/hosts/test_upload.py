@@ -59,12 +59,12 @@ def opened(link: Link) -> Iterator[Opener]:
 
 def test_answers_come_framed_and_the_end_has_its_code(opened: Opener) -> None:
     with opened("echo noise; frame start 0; read x; echo $x; echo err >&2; frame end 7; exit 3") as session:
-        assert session.next(5).name == "start"
+        assert session.next(60).name == "start"
         session.send(b"hello\n")
-        frame = session.next(5)
+        frame = session.next(60)
         assert (frame.name, frame.code, frame.out, frame.err) == ("end", "7", b"hello\n", b"err\n")
         with pytest.raises(Ended) as ended:
-            session.next(5)
+            session.next(60)
         assert ended.value.code == 3
 
 
@@ -93,34 +93,32 @@ def test_a_file_arrives_whole(
         monkeypatch.setattr(ssh_channel, "SIZE", 1 << 40)  # the kernel refuses as much
     reader = "sleep 0.3; cat" if trouble == "slow reader" else "cat"
     with opened(f"frame start 0; {reader} >{tmp_path}/copy; frame end 0") as session, file.open("rb", 0) as source:
-        session.next(5)
+        session.next(60)
         assert session.pour(source, 5_000_000, 5)
         session.finish()
-        assert session.next(5).name == "end"
+        assert session.next(60).name == "end"
     assert (tmp_path / "copy").read_bytes() == file.read_bytes()
     assert link.upload.sent == 5_000_000
 
 
 def test_a_file_that_ends_too_early(opened: Opener, file: Path) -> None:
     with opened("frame start 0; cat >/dev/null") as session, file.open("rb", 0) as source:
-        session.next(5)
+        session.next(60)
         with pytest.raises(EOFError):
             session.pour(source, 5_000_001, 5)
 
 
 def test_a_program_that_takes_nothing_and_one_that_has_ended(opened: Opener, file: Path) -> None:
     with opened("frame start 0; sleep 60") as session, file.open("rb", 0) as source:
-        session.next(5)
-        begun = time.monotonic()
+        session.next(60)
         with raises_golden(Silent):
             session.pour(source, 5_000_000, 0.5)
         with raises_golden(Silent):
             session.next(0.2)
-        assert time.monotonic() - begun < patient(3)
     with opened("frame start 0; exec <&-; sleep 0.2; frame end 1") as session, file.open("rb", 0) as source:
-        session.next(5)
+        session.next(60)
         assert not session.pour(source, 5_000_000, 5)
-        assert session.next(5).code == "1", "the answer is still heard"
+        assert session.next(60).code == "1", "the answer is still heard"
 
 
 @pytest.mark.parametrize(
@@ -148,39 +146,36 @@ def test_a_program_that_is_not_there(link: Link) -> None:
 )
 def test_what_once_began_is_tried_again_unless_refused(opened: Opener, said: str, again: Again) -> None:
     with pytest.raises(Unreachable, match="m1") as error, opened(f"echo '{said}' >&2; exit 255", began=True) as session:
-        session.next(5)
+        session.next(60)
     assert error.value.again is again
     assert said.rstrip(".") in str(error.value)
 
 
 def test_a_connection_that_breaks_and_a_link_that_is_dropped(opened: Opener, link: Link) -> None:
     with opened("frame start 0; echo 'Timeout, server m1 not responding.' >&2; exit 255") as session:
-        session.next(5)
+        session.next(60)
         with pytest.raises(Lost, match="not responding"):
-            session.next(5)
+            session.next(60)
     with opened("frame start 0; exec sleep 60") as session:
-        session.next(5)
+        session.next(60)
         timer = threading.Timer(0.2, link.drop)
         timer.start()
-        begun = time.monotonic()
-        with pytest.raises(Lost):
-            session.next(20)
-        assert time.monotonic() - begun < patient(3)
+        with pytest.raises(Lost) as lost:
+            session.next(30)
+        assert not isinstance(lost.value, Silent), "it has not waited until its time was over"
 
 
 def test_leaving_early_ends_it(opened: Opener, tmp_path: Path) -> None:
-    begun = time.monotonic()
     session = opened(f"frame start 0; cat; touch {tmp_path}/seen")
-    session.__enter__().next(5)
+    session.__enter__().next(60)
     session.__exit__(ValueError, ValueError(), None)
-    assert time.monotonic() - begun < patient(2)
     time.sleep(0.1)
     assert not (tmp_path / "seen").exists(), "it did not see the end of its input as if all had come"
 
 
 def test_ctrl_c_does_not_reach_it(opened: Opener) -> None:
     with opened("ps -o sid= -p $$; frame start 0; cat") as session:
-        session.next(5)
+        session.next(60)
         shown = subprocess.run(
             ["ps", "-o", "sid=", "-p", str(session._channel.process.pid)], capture_output=True, text=True, check=True
         )

@@ -335,11 +335,11 @@ def test_aliases_serve_until_they_explode() -> None:
     assert [n.ssh.user for n in plan.nodes] == ["ops", "ops", "root"]
     bomb = "a0: &a0 [x, x, x, x, x, x, x, x, x]\n"
     bomb += "".join(f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 9)}]\n" for n in range(1, 12))
-    started = time.monotonic()
+    started = time.process_time()
     [line] = errors(bomb)
     assert "20,000" in line
     golden(line)
-    assert time.monotonic() - started < patient(2)
+    assert time.process_time() - started < patient(2)
 
 
 def test_depth_by_aliases() -> None:

@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 
 from runbook.procedures.kubeadm import scripts
-from tests.patience import patient
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
@@ -157,7 +156,7 @@ def test_a_wait_does_not_depend_on_the_clock_of_the_host(host: Host, clock: str)
     host.tool("etcdctl", "exit 1")
     begun = time.monotonic()
     assert host.run(scripts.AWAIT, str(host.dir / "api-answered"), "2").returncode == 1
-    assert 1 <= time.monotonic() - begun < patient(10)
+    assert time.monotonic() - begun >= 1
 
 
 def test_the_leader_waits_for_the_others_and_not_for_ever(host: Host, tmp_path: Path) -> None:

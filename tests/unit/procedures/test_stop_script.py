@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import subprocess
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,7 +12,6 @@ from pathlib import Path
 import pytest
 
 from runbook.procedures.kubeadm import scripts
-from tests.patience import patient
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
@@ -62,6 +60,17 @@ exit 0
 SS = r"""#!/bin/sh
 cat "${0%/*}/ports"
 """
+SLEEP = r"""#!/bin/sh
+# The host's clock moves only here, so a busy machine changes nothing. At the tenth in `dies`, the script is killed.
+AT=${0%/*}
+[ "$1" = 0.2 ] || exit 1
+read -r now < "$AT/uptime"
+now=$(( ${now%.*} * 10 + ${now#*.} + 2 ))
+echo "$(( now / 10 )).$(( now % 10 ))" > "$AT/uptime"
+if [ -e "$AT/dies" ] && read -r at < "$AT/dies" && [ "$now" -ge "$at" ]; then rm "$AT/dies"; kill -9 $PPID; fi
+"""
+BOOTED = 1000
+"""The host's uptime when a test begins."""
 NAMES = {"etcd": "0a1b", "kube-apiserver": "0a2b", "kube-scheduler": "0a3b"}
 SPACE = "io.kubernetes.pod.namespace=kube-system"
 OTHERS = (
@@ -106,21 +115,25 @@ class Runtime:
         self.when("on-stop", 'grep -v "^$3" "$AT/ps" > "$AT/new"; mv "$AT/new" "$AT/ps"; exit 0')
         self.when("on-stopp", 'grep -v "^$1" "$AT/pods" > "$AT/new"; mv "$AT/new" "$AT/pods"; exit 0')
 
-    def stop(
-        self, *words: str, limit: int = 60, relist: int = 0, within: float = 90
-    ) -> subprocess.CompletedProcess[str]:
+    def stop(self, *words: str, limit: int = 60, relist: int = 0) -> subprocess.CompletedProcess[str]:
         path = f"{self.place}:{os.environ['PATH']}"
         words = words or ("etcd",)
         given = [str(self.place / "manifests"), str(self.place / "saved"), str(limit), str(relist), *words]
         text = scripts.STOP.replace("/var/log/pods", str(self.place / "pods.d"))
+        text = text.replace("/proc/uptime", str(self.place / "uptime"))
         argv = ["sh", "-c", text, "runbook", *given]
         env = {"PATH": path, "SPACE": self.space, "EMPTY": self.empty}
-        return subprocess.run(argv, env=env, capture_output=True, text=True, timeout=within, check=False)
+        return subprocess.run(argv, env=env, capture_output=True, text=True, timeout=240, check=False)
 
     def asked(self, verb: str) -> list[str]:
         log = self.place / "log"
         lines = log.read_text().splitlines() if log.exists() else []
         return [line for line in lines if line.split()[0] == verb and "--state exited" not in line]
+
+    @property
+    def waited(self) -> float:
+        """The seconds that have passed on the host."""
+        return round(float((self.place / "uptime").read_text()) - BOOTED, 1)
 
     @property
     def refused(self) -> bool:
@@ -130,10 +143,11 @@ class Runtime:
 
 @pytest.fixture
 def runtime(tmp_path: Path) -> Runtime:
-    for name, text in (("crictl", CRICTL), ("ss", SS)):
+    for name, text in (("crictl", CRICTL), ("ss", SS), ("sleep", SLEEP)):
         stub = tmp_path / name
         stub.write_text(text)
         stub.chmod(0o755)
+    (tmp_path / "uptime").write_text(f"{BOOTED}.0\n")
     (tmp_path / "manifests").mkdir()
     (tmp_path / "saved").mkdir()
     found = Runtime(tmp_path)
@@ -174,20 +188,18 @@ def test_a_shutdown_delay_may_stand_there_twice(runtime: Runtime) -> None:
     put(runtime, "saved", "kube-apiserver", text)
     runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
     runtime.obeys()
-    begun = uptime()
     done = runtime.stop(API)
     assert done.returncode == 0, done.stderr
-    assert 6 <= uptime() - begun < patient(16)
+    assert 15 <= runtime.waited < 16, "5 s and the delay, 5 s for the sandbox, and 3 s of watching"
 
 
 def test_refused_pods_are_removed_together(runtime: Runtime) -> None:
     names = ("kube-apiserver", "kube-scheduler", "kube-controller-manager")
     runtime.has("".join(map(pod, names)))
     runtime.obeys()
-    begun = uptime()
     assert runtime.stop(API, "kube-scheduler/10259", "kube-controller-manager/10257").returncode == 0
     assert len(runtime.asked("stopp")) == 3
-    assert uptime() - begun < patient(11), "5 s for the kubelet, 3 s for what it starts again, and not 5 s for each"
+    assert runtime.waited < 9, "5 s for the kubelet, 3 s for what it starts again, and not 5 s for each"
 
 
 def test_a_manifest_without_an_equal_copy_stays_and_so_do_all(runtime: Runtime) -> None:
@@ -236,22 +248,20 @@ def test_an_api_server_is_stopped_as_soon_as_its_port_is_closed(runtime: Runtime
     runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
     runtime.when("after", 'echo x >> "$AT/count"; [ "$(grep -c x "$AT/count")" -lt 3 ] || : > "$AT/ports"')
     runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
-    begun = time.monotonic()
     done = runtime.stop(API)
     assert (done.returncode, done.stderr) == (0, "")
     assert runtime.asked("stop") == ["stop --timeout 0 0a2b"]
-    assert time.monotonic() - begun < patient(4)
+    assert runtime.waited < 1
     assert not runtime.refused
 
 
 def test_an_api_server_with_a_shutdown_delay_is_waited_for_while_its_port_is_open(runtime: Runtime) -> None:
     put(runtime, "saved", "kube-apiserver", "  - --shutdown-delay-duration=8s\n")
     runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
-    runtime.when("after", f'[ "$(cut -d. -f1 /proc/uptime)" -lt {int(uptime()) + 8} ] || : > "$AT/ports"')
+    runtime.when("after", f'[ "$(cut -d. -f1 "$AT/uptime")" -lt {BOOTED + 8} ] || : > "$AT/ports"')
     runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
-    begun = uptime()
     assert runtime.stop(API).returncode == 0
-    assert uptime() - begun >= 7, "longer than a kubelet is waited for"
+    assert runtime.waited >= 7, "longer than a kubelet is waited for"
     assert runtime.asked("stop") == ["stop --timeout 0 0a2b"]
 
 
@@ -275,26 +285,20 @@ def test_a_shutdown_delay_above_the_time_limit_ends_with_the_limit(runtime: Runt
 
 def test_a_time_that_a_power_cut_tore_is_read_as_now(runtime: Runtime) -> None:
     (runtime.place / "kubelet-refuses").write_text("")
-    begun = uptime()
     done = runtime.stop(relist=5)
     assert (done.returncode, done.stderr) == (0, "")
-    assert uptime() - begun >= 4
-
-
-def uptime() -> float:
-    return float(Path("/proc/uptime").read_text().split()[0])
+    assert runtime.waited >= 4
 
 
 def test_etcd_gets_its_whole_grace_although_its_ports_are_closed(runtime: Runtime) -> None:
     runtime.has(pod("etcd"), container("etcd"))
     runtime.obeys()
-    begun = uptime()
     done = runtime.stop()
     assert done.returncode == 0
     assert runtime.asked("stop") == ["stop --timeout 30 0a1b"]
     assert runtime.asked("stopp") == ["stopp box-etcd"]
     golden(done.stderr.splitlines()[-1])
-    assert uptime() - begun >= 9, "5 s for the kubelet to begin, 5 s for it to end the sandbox"
+    assert runtime.waited >= 9, "5 s for the kubelet to begin, 5 s for it to end the sandbox"
 
 
 @pytest.mark.parametrize("late", [False, True], ids=["at once", "once it was stopped"])
@@ -304,21 +308,19 @@ def test_the_watch_over_etcd_goes_on_although_the_script_was_killed(runtime: Run
     put(runtime, "saved", "etcd")
     runtime.has(pod("etcd"), container("etcd"), ports=(2379,))
     runtime.obeys()
-    begun = uptime()
-    with pytest.raises(subprocess.TimeoutExpired):
-        runtime.stop(relist=20, within=13 if late else 11.5)
+    (runtime.place / "dies").write_text(f"{(BOOTED + (13 if late else 10)) * 10 + 2}\n")
+    assert runtime.stop(relist=20).returncode == -9
     assert runtime.refused
     assert runtime.stop(relist=20).returncode == 0
-    assert 19 <= uptime() - begun < patient(28)
+    assert 20 <= runtime.waited < 21
 
 
 def test_an_etcd_that_the_kubelet_may_be_about_to_start_is_watched_too(runtime: Runtime) -> None:
     """Its manifest was there, and no pod yet."""
     put(runtime, "manifests", "etcd")
     put(runtime, "saved", "etcd")
-    begun = uptime()
     assert runtime.stop(relist=6).returncode == 0
-    assert 5 <= uptime() - begun < patient(12)
+    assert 6 <= runtime.waited < 7
 
 
 def test_where_an_api_server_starts_the_kubelet_can_see_one_again(runtime: Runtime) -> None:
@@ -415,9 +417,8 @@ def test_a_late_etcd_is_watched_although_another_pod_was_there(runtime: Runtime)
     parkable(runtime, "etcd")
     runtime.has(pod("kube-apiserver"), container("kube-apiserver"))
     runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
-    begun = uptime()
     assert runtime.stop("etcd", API, relist=4).returncode == 0
-    assert uptime() - begun >= 3
+    assert runtime.waited >= 3
 
 
 def test_a_late_etcd_is_watched_although_the_script_died_before_its_first_listing(runtime: Runtime) -> None:
@@ -426,9 +427,8 @@ def test_a_late_etcd_is_watched_although_the_script_died_before_its_first_listin
     killer.write_text('#!/bin/sh\nrm "$0"; kill -9 $PPID\n')
     killer.chmod(0o755)
     assert runtime.stop(relist=4).returncode == -9
-    begun = uptime()
     assert runtime.stop(relist=4).returncode == 0
-    assert uptime() - begun >= 3
+    assert runtime.waited >= 3
 
 
 def test_an_api_server_that_starts_late_is_stopped(runtime: Runtime) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import signal
 import threading
-import time
 
 import pytest
 
@@ -14,7 +13,6 @@ from runbook.model.plan import Plan
 from runbook.model.step import Binding
 from runbook.restore import prefetch
 from tests.fake.sessions import plan
-from tests.patience import patient
 
 
 def test_the_binding_and_its_note_come_back(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -36,15 +34,13 @@ def test_ctrl_c_does_not_wait_for_a_slow_disk(monkeypatch: pytest.MonkeyPatch) -
     over = threading.Event()
 
     def slow(_: Plan) -> tuple[Binding, str]:
-        over.wait(20)
+        os.kill(os.getpid(), signal.SIGINT)
+        over.wait()
         return Binding(), ""
 
     monkeypatch.setattr(prefetch, "preview_binding", slow)
-    began = time.monotonic()
-    threading.Timer(0.5, os.kill, (os.getpid(), signal.SIGINT)).start()
     try:
         with pytest.raises(KeyboardInterrupt):
             prefetch.bound_meanwhile(plan())
-        assert time.monotonic() - began < patient(10)
     finally:
         over.set()

@@ -27,13 +27,13 @@ from runbook.runs.directory import Run, all_runs
 from runbook.snapshots import scratch
 from runbook.snapshots.sidecar import SUFFIX
 from runbook.snapshots.stores.files import Files
-from runbook.view.progress import waiting
 from tests.fake.desk import Desk, Typed
 from tests.fake.hosts import Fuse, Job
 from tests.fake.shell import Step
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.store import IDENTITY, PUBLIC, SAMPLE, Shelf
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.slow
 OWN = f"/proc/{os.getpid()}/"
@@ -421,8 +421,7 @@ def checks(desk: Desk, *others: Finding) -> None:
 def test_who_waits_is_told_how_much_has_come(desk: Desk, shelf: Shelf) -> None:
     name = put(shelf)
     octets = next(e.size for e in shelf.store.entries() if e.name == name)
-    for what in ("FIRST", "EVERY", "REDRAWN"):
-        desk.patch.setattr(waiting, what, 0.01)
+    set_waits(desk.patch, first_notice=0.01, next_notice=0.01, redrawn_notice=0.01)
     read = Files.read
 
     def slowly(self: Files, file: str) -> Iterator[bytes]:

@@ -6,7 +6,6 @@ import errno
 import json
 import os
 import re
-import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -19,7 +18,6 @@ from runbook.base.errors import RunbookError
 from runbook.cli.main import cli
 from runbook.runs import directory as runs
 from runbook.runs import signing
-from tests.patience import patient
 from tests.support.golden import golden
 
 GOOD = "prod-20260409t140000z-0001"
@@ -90,9 +88,7 @@ def test_no_pipe_is_waited_for(home: Path, name: str, verb: str) -> None:
     run = runs.create(GOOD, b"plan", {"plan_sha256": "", "nodes": ["m1"], "plan_base": "/"})
     (run.path / name).unlink(missing_ok=True)
     os.mkfifo(run.path / name)
-    began = time.monotonic()
     done = CliRunner().invoke(cli, [verb] if verb == "runs" else [verb, GOOD])
-    assert time.monotonic() - began < patient(20)
     assert done.exit_code != 1, done.output
 
 

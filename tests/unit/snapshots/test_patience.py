@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import time
-from collections.abc import Iterator
+import threading
 from types import SimpleNamespace
 
 import pytest
@@ -82,21 +81,19 @@ def test_a_failure_that_is_tried_again_is_the_same_silence(clock: Clock) -> None
 
 @pytest.mark.slow
 def test_whoever_waits_looks_meanwhile() -> None:
-    looks = list[int]()
-    Beside(lambda: time.sleep(0.7)).result(lambda: looks.append(1))
-    assert 2 <= len(looks) <= 4
+    looks = threading.Semaphore(0)
 
-    feed, looks = Feed(1), []
-    taker = Beside(lambda: time.sleep(0.7))
-    assert feed.give(b"taken", taker, lambda: looks.append(1))
-    assert looks == []
-    assert not feed.give(b"not taken", taker, lambda: looks.append(1))
-    assert 2 <= len(looks) <= 4
+    def two_looks() -> bytes:
+        assert all(looks.acquire(timeout=60) for _ in range(2))
+        return b"at last"
 
-    def slow() -> Iterator[bytes]:
-        time.sleep(0.7)
-        yield b"at last"
+    assert Beside(two_looks).result(looks.release) == b"at last"
 
-    looks = []
-    assert list(ahead(slow(), 2, lambda: looks.append(1))) == [b"at last"]
-    assert 2 <= len(looks) <= 4
+    looks, feed = threading.Semaphore(0), Feed(1)
+    taker = Beside(two_looks)
+    assert feed.give(b"taken", taker, pytest.fail)
+    assert not feed.give(b"not taken", taker, looks.release)
+    assert taker.result() == b"at last"
+
+    looks = threading.Semaphore(0)
+    assert list(ahead((two_looks() for _ in range(1)), 2, looks.release)) == [b"at last"]

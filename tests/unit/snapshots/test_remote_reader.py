@@ -31,6 +31,7 @@ from runbook.snapshots.format.reader import Fetched, There, begin_there
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
 from tests.support.snapshot_file import keyspace, snapshot
+from tests.waits import set_waits
 
 SAMPLE = Path(__file__).parents[2] / "support/samples/etcd-3.5.16-kubernetes.db"
 WANTED = ("/registry/secrets/default/known", "/registry/secrets/default/none")
@@ -326,7 +327,7 @@ def test_a_host_that_cannot_be_reached_is_named(mute: There) -> None:
 
 @pytest.mark.slow
 def test_it_takes_no_longer_than_it_may(mute: There, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(reader, "PATIENCE", 1.0)
+    set_waits(monkeypatch, remote_snapshot=1.0)
     with raises_golden(OSError):
         begin_there(mute).result(30)
 

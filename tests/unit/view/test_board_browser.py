@@ -13,13 +13,13 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.support.wait import WebDriverWait
 
 from runbook.runs.journal import scan
-from runbook.view.board import server
 from runbook.view.board.content import OVER
 from runbook.view.report.html import TITLES
 from tests.support import lifelike
 from tests.support.journal_chain import a_key, chained
 from tests.support.page_site import Site
 from tests.unit.view.test_report_page import SOME, told
+from tests.waits import set_waits
 
 CHROMIUM, DRIVER = shutil.which("chromium") or "", shutil.which("chromedriver") or ""
 pytestmark = [
@@ -42,7 +42,7 @@ def run() -> Iterator[lifelike.Told]:
 @pytest.fixture
 def site(tmp_path: Path, run: lifelike.Told, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
     """A run in its outage."""
-    monkeypatch.setattr(server, "PACE", 0.1)
+    set_waits(monkeypatch, board_look=0.1)
     site = Site(tmp_path, run.lines, run.plan)
     site.grow(next(i for i, line in enumerate(run.lines) if line.get("step") == "StartApiServers"))
     with site.up():

@@ -20,6 +20,7 @@ from runbook.view.board.access import Access
 from runbook.view.report.html import TITLES
 from tests.support import lifelike
 from tests.support.page_site import Site
+from tests.waits import set_waits
 
 SECRET = "prod-eu1"
 """The name of the plan, which only readers with the cookie may see."""
@@ -35,7 +36,7 @@ def told() -> Iterator[lifelike.Told]:
 @pytest.fixture
 def still(tmp_path: Path, told: lifelike.Told, monkeypatch: pytest.MonkeyPatch) -> Site:
     """A site that is not up yet; its run is half done."""
-    monkeypatch.setattr(server, "PACE", 0.02)
+    set_waits(monkeypatch, board_look=0.02)
     site = Site(tmp_path, told.lines, told.plan)
     site.grow(len(told.lines) // 2)
     return site

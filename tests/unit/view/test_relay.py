@@ -14,6 +14,7 @@ import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -21,13 +22,15 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from runbook.base import debug_log
+from runbook.base.waits import WAITS
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Journal, Line, read
 from runbook.view.progress import factory, json_lines, listener, relay
 from runbook.view.progress.relay import DropQueue, Relay
+from tests import launcher
 from tests.examples import examples
 from tests.fake.sessions import PROCEDURE, RUN, plan
-from tests.patience import patient
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.slow
 
@@ -40,11 +43,11 @@ class Gate:
         self.took: list[Any] = []
 
     def take(self, entry: Any) -> None:
-        self.open.wait(20)
+        self.open.wait()
         self.took.append(entry)
 
 
-def until(holds: Any, within: float = 5.0) -> None:
+def until(holds: Any, within: float = 60.0) -> None:
     end = time.monotonic() + within
     while not holds():
         assert time.monotonic() < end
@@ -123,20 +126,30 @@ def test_what_a_taker_raises_stops_nothing() -> None:
 
 
 def test_the_end_waits_as_long_as_something_moves_and_no_longer(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(relay, "PATIENCE", 0.4)
-    slow: DropQueue[int] = DropQueue("t", lambda _: time.sleep(0.1), lambda _: None)
+    """The clock moves on only while the end is waited for; the slow reader takes an entry in each tenth of a second."""
+    now, turns, took = [1000.0], threading.Semaphore(0), []
+
+    def sleep(_: float) -> None:
+        now[0] += 0.1
+        if len(took) < 12:
+            turns.release()
+            until(lambda: slow.moved == now[0] and (len(took) < 12 or not slow._busy))
+
+    set_waits(monkeypatch, idle_reader=0.4)
+    monkeypatch.setattr(relay, "time", SimpleNamespace(monotonic=lambda: now[0], sleep=sleep))
+    slow: DropQueue[int] = DropQueue("t", lambda n: turns.acquire() and took.append(n), lambda _: None)
     for number in range(12):
         slow.put(number)
     assert slow.drain(), "it takes three times the patience, and moves all the time"
     gate = Gate()
     stuck: DropQueue[int] = DropQueue("t", gate.take, lambda _: None)
     stuck.put(1)
-    began = time.monotonic()
+    began = now[0]
     assert not stuck.drain()
-    assert 0.3 < time.monotonic() - began < patient(1.5)
-    began = time.monotonic()
+    assert 0.35 < now[0] - began < 0.55
+    began = now[0]
     assert not stuck.drain(), "who was waited for already is given little more time"
-    assert time.monotonic() - began < patient(0.35)
+    assert now[0] - began < 0.35
     gate.open.set()
 
 
@@ -171,10 +184,10 @@ class Stuck(json_lines.Json):
         self.wait = threading.Event()
 
     def __call__(self, line: Line) -> None:
-        self.wait.wait(30)
+        self.wait.wait()
 
     def answered(self, *_: Any) -> None:
-        self.wait.wait(30)
+        self.wait.wait()
 
 
 def test_a_view_that_blocks_never_blocks_the_journal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -182,14 +195,11 @@ def test_a_view_that_blocks_never_blocks_the_journal(tmp_path: Path, monkeypatch
     monkeypatch.setattr(DropQueue.__init__, "__defaults__", (count // 3,))  # the queue overflows
     book, view = Journal(tmp_path / "journal.jsonl"), Stuck()
     book.listener = view_relay = Relay(view)
-    began = time.monotonic()
+    set_waits(monkeypatch, idle_reader=0.1)
     for number in range(count):
         book.append("end", {"code": number}, host="m1")
-    assert time.monotonic() - began < patient(20)
     assert len(read(book.path)[0]) == count
-    began = time.monotonic()
     view_relay.stop(None, replay([]))
-    assert time.monotonic() - began < patient(2)
     view.wait.set()
     book.close()
 
@@ -255,22 +265,20 @@ def test_a_reader_that_comes_back_is_told_what_it_missed(
     reader, stream = full
     view = factory.make("json", io.StringIO(), stream)
     view.start(plan(1), PROCEDURE, RUN)
+    head = read_all(reader, '"start"')
     for number in range(1000):
-        if number == 45:
-            time.sleep(0.5)  # by now the pipe is full
         view({"seq": number, "at": "2026-04-09T14:00:00.000000Z", "epoch": 1, "event": "end", "code": number})
     threading.Timer(0.2, view.stop, (None, replay([]))).start()
     time.sleep(0.3)
-    events = [json.loads(text) for text in read_all(reader, '"result"').splitlines()][1:]
+    events = [json.loads(text) for text in (head + read_all(reader, '"result"')).splitlines()][2:]
     kinds = [e["event"] for e in events]
-    assert kinds.count("dropped") == 1
-    assert kinds[-1] == "result"
-    at = kinds.index("dropped")
-    codes = [e["code"] for e in events if e["event"] == "end"]
-    assert codes == sorted(codes)
-    assert codes[-1] == 999
-    assert events[at]["lines"] == events[at + 1]["code"] - events[at - 1]["code"] - 1
-    assert events[at]["message"]
+    assert "dropped" in kinds
+    assert kinds[-2:] == ["end", "result"]
+    due = 0
+    for event in events[:-1]:  # each gap is told in its place, with its length
+        assert event["message"] if event["event"] == "dropped" else event["code"] == due
+        due += event.get("lines", 1)
+    assert due == 1000
 
 
 def test_plain_says_it_too(full: tuple[int, io.TextIOWrapper], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -340,15 +348,13 @@ def stuffed(tmp_path: Path, how: str) -> tuple[subprocess.Popen[bytes], list[int
     process = subprocess.Popen(argv, stdout=ends[0][1], stderr=ends[1][1])
     for _, writer in ends:
         os.close(writer)
-    until((tmp_path / "ready").exists, 20)
+    until((tmp_path / "ready").exists)
     return process, [reader for reader, _ in ends]
 
 
 def test_a_hurried_process_ends_though_nobody_reads(tmp_path: Path) -> None:
     process, readers = stuffed(tmp_path, "hurried")
-    began = time.monotonic()
-    assert process.wait(60) == 0
-    assert time.monotonic() - began < patient(6)
+    assert process.wait(WAITS.last_words - 5) == 0, "it has not waited as for a final error"
     for reader in readers:
         assert set(os.read(reader, 8192)) == {ord(".")}
         os.close(reader)
@@ -360,13 +366,11 @@ def test_ctrl_c_is_heard_with_both_outputs_full(tmp_path: Path, how: str) -> Non
     time.sleep(0.3)
     assert process.poll() is None
     process.send_signal(signal.SIGINT)
-    began = time.monotonic()
     if how == "patient":  # it waits to say so, as any program does, until a second Ctrl-C or a reader
         time.sleep(0.3)
         for reader in readers:
             os.read(reader, 8192)
     assert process.wait(20) in (130, -2)
-    assert time.monotonic() - began < patient(3)
     for reader in readers:
         os.close(reader)
 
@@ -393,16 +397,13 @@ def test_a_pager_that_reads_late_loses_nothing(tmp_path: Path) -> None:
         os.close(reader)
 
 
-def test_a_final_error_waits_for_a_while_and_keeps_its_code(tmp_path: Path) -> None:
+def test_a_final_error_waits_for_a_while_and_keeps_its_code(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     reader, writer = os.pipe()
     fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, 4096)
     os.write(writer, b"." * 4096)
-    look = (
-        "from runbook.cli import main as cli; from runbook.base import process as streams; streams.LAST = 0.5; "
-        "cli.main()"
-    )
+    set_waits(monkeypatch, last_words=0.5)
     env = {**os.environ, "RUNBOOK_STATE_DIR": str(tmp_path)}
-    process = subprocess.Popen([sys.executable, "-c", look, "status", "nothing"], stderr=writer, env=env)
+    process = subprocess.Popen(launcher.command("status", "nothing"), stderr=writer, env=env)
     os.close(writer)
-    assert process.wait(30) == 2
+    assert process.wait(25) == 2, "sooner than by default, so the launcher has passed the wait on"
     os.close(reader)

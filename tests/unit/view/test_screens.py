@@ -10,6 +10,7 @@ import subprocess
 import sys
 import termios
 import time
+from pathlib import Path
 
 import pytest
 from rich.text import Text
@@ -95,7 +96,8 @@ from runbook.base import process
 from runbook.view.progress.keys import Keys
 keys = Keys(lambda key: print(f"<{key}>", flush=True))
 print("reads", keys.start(), flush=True)
-time.sleep(float(sys.argv[1]))
+while not os.path.exists(sys.argv[1]):
+    time.sleep(0.02)
 if sys.argv[2] == "stop":
     keys.stop()
 process.leave(0)
@@ -113,18 +115,19 @@ def shown_by(master: int, wanted: str) -> str:
 
 
 @pytest.mark.parametrize("how", ["stop", "leave"])
-def test_keys_are_heard_and_not_echoed_and_the_terminal_is_given_back(how: str) -> None:
+def test_keys_are_heard_and_not_echoed_and_the_terminal_is_given_back(how: str, tmp_path: Path) -> None:
     master, slave = os.openpty()
-    argv = [sys.executable, "-c", PROGRAM, "1.5", how]
+    argv = [sys.executable, "-c", PROGRAM, str(tmp_path / "go"), how]
     process = subprocess.Popen(argv, stdin=slave, stdout=slave, stderr=slave, start_new_session=True)
     try:
         shown_by(master, "reads True")
-        for _ in range(100):
+        for _ in range(3000):
             if not termios.tcgetattr(slave)[3] & termios.ECHO:
                 break
             time.sleep(0.02)
         os.write(master, b"a?")
         assert shown_by(master, "<?>").split() == ["<a>", "<?>"]
+        (tmp_path / "go").touch()
         assert process.wait(patient(20)) == 0
         modes = termios.tcgetattr(slave)[3]
         assert modes & termios.ECHO
@@ -138,7 +141,7 @@ def test_keys_are_heard_and_not_echoed_and_the_terminal_is_given_back(how: str) 
 
 def test_ctrl_c_still_interrupts() -> None:
     master, slave = os.openpty()
-    argv = [sys.executable, "-c", PROGRAM, "30", "stop"]
+    argv = [sys.executable, "-c", PROGRAM, "/never", "stop"]
     process = subprocess.Popen(argv, stdin=slave, stdout=slave, stderr=slave, start_new_session=True)
     try:
         shown_by(master, "reads True")

@@ -12,11 +12,13 @@ from pathlib import Path
 
 import pytest
 
+from runbook.base.waits import WAITS
 from runbook.model.finding import Finding
 from runbook.view.progress import waiting
 from tests.fake.desk import Desk
 from tests.patience import patient
 from tests.support.patching import everywhere
+from tests.waits import set_waits
 
 
 class Terminal(io.StringIO):
@@ -27,8 +29,7 @@ class Terminal(io.StringIO):
 @pytest.fixture
 def quick(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
     """Time runs faster; a snapshot is under way."""
-    for name, seconds in (("FIRST", 0.05), ("EVERY", 0.2), ("REDRAWN", 0.02)):
-        monkeypatch.setattr(waiting, name, seconds)
+    set_waits(monkeypatch, first_notice=0.05, next_notice=0.2, redrawn_notice=0.02)
     everywhere(monkeypatch, "runbook.snapshots.format.reader.coming", lambda: "the snapshot on m1: 120 of 500 MiB")
     return monkeypatch
 
@@ -36,35 +37,43 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
 LINE = "reading the snapshot on m1: 120 of 500 MiB"
 
 
-def said(stream: io.StringIO, seconds: float) -> str:
+def said(stream: io.StringIO, times: int) -> str:
+    """What is written until the line has come so often."""
     with waiting.told(stream):
-        time.sleep(seconds)
+        while stream.getvalue().count(LINE) < times:
+            time.sleep(0.01)
     return stream.getvalue()
 
 
 @pytest.mark.slow
 def test_lines_that_come_seldom_where_nothing_can_be_written_over(quick: pytest.MonkeyPatch) -> None:
-    text = said(io.StringIO(), 0.5)
+    began = time.monotonic()
+    text = said(io.StringIO(), 3)
     assert set(text.splitlines()) == {LINE}
-    assert 2 <= len(text.splitlines()) <= 3
+    assert len(text.splitlines()) <= 1 + (time.monotonic() - began) / WAITS.next_notice
 
 
 @pytest.mark.slow
 def test_one_line_on_a_terminal_which_is_gone_in_the_end(quick: pytest.MonkeyPatch) -> None:
     quick.setenv("TERM", "xterm")
     quick.delenv("NO_COLOR", raising=False)
-    text = said(Terminal(), 0.3)
+    text = said(Terminal(), 2)
     assert text.startswith(f"{waiting.CLEAR}{LINE}{waiting.CLEAR}")
     assert text.endswith(waiting.CLEAR)
     assert "\n" not in text
     quick.setenv("NO_COLOR", "1")
-    assert waiting.CLEAR not in said(Terminal(), 0.3)
+    assert waiting.CLEAR not in said(Terminal(), 1)
 
 
 def test_nothing_where_it_is_quick_or_nothing_comes(quick: pytest.MonkeyPatch) -> None:
-    assert said(io.StringIO(), 0.0) == ""
-    everywhere(quick, "runbook.snapshots.format.reader.coming", lambda: "")
-    assert said(io.StringIO(), 0.2) == ""
+    set_waits(quick, first_notice=3600.0)
+    assert said(io.StringIO(), 0) == ""
+    set_waits(quick, first_notice=0.01)
+    looks = threading.Semaphore(0)
+    everywhere(quick, "runbook.snapshots.format.reader.coming", lambda: looks.release() or "")
+    with waiting.told(stream := io.StringIO()):
+        assert all(looks.acquire(timeout=60) for _ in range(2))
+    assert stream.getvalue() == ""
 
 
 def test_a_stream_that_is_gone_stops_nothing(quick: pytest.MonkeyPatch) -> None:
@@ -89,11 +98,14 @@ def test_a_stream_that_is_gone_stops_nothing(quick: pytest.MonkeyPatch) -> None:
 def test_a_preview_with_checks_says_it_on_standard_error_alone(
     quick: pytest.MonkeyPatch, tmp_path: Path, output: str
 ) -> None:
-    desk = Desk(tmp_path, quick)
+    desk, looks = Desk(tmp_path, quick), threading.Semaphore(0)
+    everywhere(
+        quick, "runbook.snapshots.format.reader.coming", lambda: looks.release() or LINE.removeprefix("reading ")
+    )
 
     def slowly(*_: object, tell: Callable[[str], None]) -> list[Finding]:
         tell("asking m1: all else\x1b[2J")
-        time.sleep(0.2)
+        assert all(looks.acquire(timeout=60) for _ in range(2))  # the second look comes after the line
         return []
 
     everywhere(quick, "runbook.checks.runner.inspect", slowly)

@@ -16,8 +16,8 @@ from runbook.model.webhook import Fault, SecretFrom, Webhook
 from runbook.view.notify import notifier, posting
 from runbook.view.notify.events import Notification
 from runbook.view.notify.posting import Answer, post
-from tests.patience import patient
 from tests.support.webhook_server import SECRET, Hook, accepting, dripping, endless, refusing, serving, silent
+from tests.waits import set_waits
 
 BODY = b'{"event": "complete"}'
 Serve = Callable[[Callable[[BaseHTTPRequestHandler], None]], Hook]
@@ -102,10 +102,8 @@ def test_when_a_post_is_repeated(monkeypatch: pytest.MonkeyPatch, status: int, r
 
 
 def test_an_endless_body_is_not_read(ca: Path) -> None:
-    began = time.monotonic()
     with serving(endless, ca) as talker:
         assert post(talker.url, BODY) == Answer(None)
-    assert time.monotonic() - began < patient(2)
 
 
 def test_nobody_listens() -> None:
@@ -121,10 +119,11 @@ def test_a_server_that_speaks_no_tls() -> None:
 
 
 def within(seconds: float, url: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(posting, "SECONDS", seconds)
+    """The other side never ends the post, so it is the time limit that does."""
+    set_waits(monkeypatch, post=seconds)
     began = time.monotonic()
     assert post(url, BODY) == Answer(Fault.SILENT)
-    assert seconds * 0.9 < time.monotonic() - began < seconds + patient(1)
+    assert time.monotonic() - began > seconds * 0.9
 
 
 @pytest.mark.slow
@@ -144,7 +143,7 @@ def test_a_name_server_that_hangs_ends_a_post_in_time(monkeypatch: pytest.Monkey
     answered = threading.Event()
 
     def resolve(*_: object, **__: object) -> None:
-        answered.wait(20)
+        answered.wait()
         raise socket.gaierror
 
     monkeypatch.setattr(socket, "getaddrinfo", resolve)

@@ -1,0 +1,13 @@
+"""The one way in which tests change the program's waits (``runbook/base/waits.py``)."""
+
+from __future__ import annotations
+
+import pytest
+
+from runbook.base.waits import WAITS
+
+
+def set_waits(patch: pytest.MonkeyPatch, **seconds: float) -> None:
+    """Until the test ends: in this process, and in the commands of ``tests.launcher``, such as those of a ``Desk``."""
+    for name, value in seconds.items():
+        patch.setattr(WAITS, name, value)
