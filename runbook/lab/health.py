@@ -68,9 +68,11 @@ def not_ready(lab: LabHandle, clients: dict[Host, Client]) -> list[str]:
             status, _ = client.request("GET", "/readyz")
             if status != 200:
                 found.append(f"{host.name}: API server is not ready")
-            elif not nodes:
-                _, listed = client.request("GET", "/api/v1/nodes")
-                nodes = {item["metadata"]["name"]: ready_condition(item) for item in listed.get("items", [])}
+                continue
+            status, listed = client.request("GET", "/api/v1/nodes")
+            if status != 200:  # forbidden in its first second
+                found.append(f"{host.name}: API server does not list the nodes (HTTP {status})")
+            nodes = {item["metadata"]["name"]: ready_condition(item) for item in listed.get("items", [])}
         except OSError as error:
             found.append(f"{host.name}: API server does not answer ({error})")
     return found or [f"node {h.name} is not Ready" for h in lab.hosts if nodes.get(h.name) != "True"]

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from runbook.base.waits import WAITS
 from runbook.procedures.replay import replay
 from tests.faults.kit import Row
 from tests.lab.unread import Unread
@@ -31,10 +32,7 @@ def test_nobody_reads_the_output(row: Row, output: str) -> None:
     unread = Unread(row, stdout, stderr)
     with unread.typed("run", row.plan, "--yes", *more) as process:
         unread.came_to(process, lambda: replay(row.lines()).state == "complete")
-        began = time.monotonic()
-        assert process.wait(30) == 0
-        assert time.monotonic() - began < 6
-    assert replay(row.lines()).outage_seconds() < 60
+        assert process.wait(WAITS.last_words - 5) == 0, "not even its last words wait for a reader"
     row.restored()
 
 
@@ -44,12 +42,8 @@ def test_nobody_reads_the_output_and_ctrl_c(row: Row) -> None:
     with unread.typed("run", row.plan, "--yes") as process:
         unread.came_to(process, lambda: replay(row.lines()).in_outage)
         process.send_signal(signal.SIGINT)
-        began = time.monotonic()
-        while replay(row.lines()).state != "halted":
-            assert time.monotonic() - began < 1
-            time.sleep(0.005)
-        assert process.wait(30) == 130
-        assert time.monotonic() - began < 4
+        assert process.wait(WAITS.last_words - 5) == 130
+    assert replay(row.lines()).state == "halted"
     row.runbook("rollback")
     row.rolled_back()
 

@@ -9,6 +9,7 @@ import pytest
 
 from runbook.runs.journal import Line
 from tests.faults.kit import Row, begins, ends, reaches
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.timeout(1800)
 PATIENCE = {"command": "30s", "stop": "60s", "quorum": "60s", "restore": "60s"}
@@ -43,8 +44,9 @@ POINTS: dict[str, Callable[[Line], bool]] = {
 @pytest.mark.parametrize(
     "point", [pytest.param(p, marks=pytest.mark.sample) if p == "in the swap" else p for p in POINTS]
 )
-def test_one_host_loses_power(row: Row, point: str) -> None:
+def test_one_host_loses_power(row: Row, point: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The power of one host is cut | while preparing, in the swap, while etcd and the API servers start."""
+    set_waits(monkeypatch, lost_host=20.0)
     done = row.during(typed(row), POINTS[point], lambda: row.lab.crash("m2"), code=4)
     assert "m2" in done.stderr
     assert "runbook resume" in done.stderr

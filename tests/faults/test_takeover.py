@@ -71,9 +71,11 @@ def test_the_old_engine_wakes_up_when_all_is_over(row: Row, how: str) -> None:
     second.adopt()
     second.runbook(how)
     (second.restored if how == "resume" else second.rolled_back)()
+    before = row.tree()
     woken = row.runbook("resume", code=6)
     assert "run-ended-elsewhere" in woken.stderr
-    row.lab.wait_healthy(5)
+    assert row.tree() == before
+    row.lab.wait_healthy(120)
     if how == "resume":
         row.assert_restored(row.snapshot_revision + BUMP)
     else:

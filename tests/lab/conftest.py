@@ -2,46 +2,87 @@
 
 from __future__ import annotations
 
+import json
 import os
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from runbook.lab import Lab
+from runbook.lab.errors import LabError
 from runbook.lab.guest import wire
+from runbook.lab.guest.kubelet import MANIFESTS, static_uid, uid_of
 from runbook.lab.layout import Host
 from tests.lab.kit import Desk
 from tests.patience import patient
 
 NAME = f"test-{os.getpid()}"
+CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+SSHD_LISTENS = "ss -Hltn '( sport = :22 )' | grep -q ."
 
 
 def eventually(what: str, holds: Callable[[], object], within: float = 90.0, every: float = 0.1) -> None:
-    """Wait until it holds, for so many seconds of an ordinary machine; fail, saying what, where it does not."""
+    """Wait until it holds, for so many seconds of an ordinary machine; fail, saying what, where it does not.
+
+    A command that fails on a host means "not yet": what is waited for may not answer before then.
+    """
     within = patient(within)
     limit = time.monotonic() + within
-    while not holds():
-        assert time.monotonic() < limit, f"after {within:g} s still not: {what}"
+    while True:
+        failure = ""
+        try:
+            if holds():
+                return
+        except LabError as error:
+            failure = f" ({error})"
+        assert time.monotonic() < limit, f"after {within:g} s still not: {what}{failure}"
         time.sleep(every)
 
 
-def start_kubelet(lab: Lab, host: Host) -> None:
-    """Do what `systemctl start kubelet` does, without a new interpreter: this happens six times for each test."""
+def kubelet(lab: Lab, host: Host, verb: str) -> None:
+    """Do what `systemctl VERB kubelet` does, without a new interpreter: this happens six times for each test."""
     socket = f"/proc/{lab.host_pid(host.name)}/root{wire.SOCKET}"
-    assert "error" not in wire.ask({"op": "service", "verb": "start", "name": "kubelet"}, socket)
+    assert "error" not in wire.ask({"op": "service", "verb": verb, "name": "kubelet"}, socket)
+
+
+def run_as_written(lab: Lab, node: Host) -> None:
+    """Wait until the node's control plane runs from the present manifests, and not from those of an earlier test."""
+    paths = [f"{MANIFESTS}/{name}.yaml" for name in CONTROL_PLANE]
+    manifests = {path: lab.exec_bytes(node.name, ["cat", path]).stdout for path in paths}
+    wanted = {static_uid(node.name, path, text) for path, text in manifests.items() if text}
+    state = Path(f"/proc/{lab.host_pid(node.name)}/root{wire.STATE}/all.json")
+
+    def containers() -> list[tuple[str, bool]]:
+        found = json.loads(state.read_text())["containers"] if state.exists() else []
+        return [(uid_of(one), one["state"] == wire.RUNNING) for one in found]
+
+    def missing() -> set[str]:
+        return wanted - {uid for uid, runs in containers() if runs}
+
+    if missing() & {uid for uid, _ in containers()}:
+        kubelet(lab, node, "restart")  # it forgets its back-offs, which double with each test's crashes
+    eventually(f"the control plane of {node.name} runs", lambda: not missing(), within=120)
 
 
 def make_whole(lab: Lab) -> None:
-    """Bring a lab back to health: power, cables, kubelets; what a test changed beyond that, it puts back itself."""
+    """Bring a lab back to health: power, cables, kubelets; what a test changed beyond that, it puts back itself.
+
+    Then every host takes logins, every pod runs, and every member has served a read through the quorum.
+    """
     for host in lab.hosts:
         if lab.host_pid(host.name) is None:
             lab.boot(host.name)
         lab.plug(host.name)
-        start_kubelet(lab, host)
-    lab.wait_healthy(60)
+        kubelet(lab, host, "start")
+    for node in lab.nodes:
+        run_as_written(lab, node)
+    lab.wait_healthy(patient(120))
+    for host in lab.hosts:
+        eventually(f"{host.name} takes logins", partial(lab.exec, host.name, ["sh", "-c", SSHD_LISTENS], check=True))
 
 
 @pytest.fixture(scope="module")

@@ -19,6 +19,7 @@ from runbook.lab.guest import kernel
 from runbook.model.plan import Node, Plan, Snapshot, Ssh
 from runbook.model.step import Action, Binding, Command, Result, Target
 from runbook.model.transport import Claim
+from tests.patience import patient
 
 RUN = "prod-1"
 RUN_DIR = f"/var/lib/etcd-runbook/{RUN}"
@@ -50,8 +51,8 @@ class Bench:
         self.number = 0
 
     def target(self, name: str = "m1", host: str = "", **ssh: Any) -> Target:
-        how = {"identity_file": self.lab.identity, "known_hosts_file": self.lab.known_hosts, "connect_timeout": 5.0}
-        how["transport"] = self.transport
+        how = {"identity_file": self.lab.identity, "known_hosts_file": self.lab.known_hosts}
+        how |= {"connect_timeout": patient(5), "transport": self.transport}
         node = Node(name, host or self.lab.host(name).ip, ("https://10.0.1.10:2380",), (), ssh=Ssh(**{**how, **ssh}))
         return Target(Plan("prod", Snapshot("x", Path("x")), (node,)), Binding(run=RUN), node)
 

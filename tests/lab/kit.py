@@ -5,15 +5,16 @@ The eyes use nothing of the product's own proofs: they ask etcd and the disks di
 
 from __future__ import annotations
 
+import contextlib
 import functools
+import itertools
 import json
 import os
 import re
 import signal
 import subprocess
-import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -22,9 +23,12 @@ import yaml
 
 from runbook.lab import Lab
 from runbook.runs.journal import Line, read
+from tests import launcher
 from tests.support.events import check_events
 
 BUMP = 1_000_000_000
+PATIENT = ("--dial-timeout=30s", "--command-timeout=30s")
+"""For an etcdctl that must succeed: its own 2 and 5 s are too short for an election on a busy machine."""
 ETCD_ID = r"\b[0-9a-f]{12,16}\b"
 
 
@@ -44,6 +48,16 @@ def _journal(path: Path, _content: bytes) -> list[Line]:
     return read(path)[0]
 
 
+def _watch(process: subprocess.Popen[str], gate: launcher.Gate, holds: Callable[[], bool], pause: float) -> bool:
+    """Whether it holds before the command ends. Until then the command is let through the gate."""
+    limit = time.monotonic() + 600
+    while process.poll() is None and time.monotonic() < limit:
+        if gate.holds(holds):
+            return True
+        time.sleep(pause)
+    return False
+
+
 @dataclass
 class Desk:
     """A responder at a lab: a state directory, a plan, and a snapshot."""
@@ -51,6 +65,7 @@ class Desk:
     lab: Lab
     home: Path
     run_id: str = ""
+    _gate = None  # of the command that is being started
 
     @property
     def plan(self) -> Path:
@@ -76,11 +91,28 @@ class Desk:
 
     # The command line.
 
+    def argv(self, *args: str | Path) -> list[str]:
+        return launcher.command(*args, gate=self._gate)
+
     def popen(self, *args: str | Path, cwd: Path | None = None) -> subprocess.Popen[str]:
         env = {**os.environ, "RUNBOOK_STATE_DIR": str(self.home / "state"), "NO_COLOR": "1"}
-        argv = [sys.executable, "-m", "runbook", *map(str, args)]
-        pipe = subprocess.PIPE
+        argv, pipe = self.argv(*args), subprocess.PIPE
         return subprocess.Popen(argv, env=env, cwd=cwd, text=True, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe)
+
+    @contextlib.contextmanager
+    def gated(self, *args: str | Path) -> Iterator[tuple[subprocess.Popen[str], launcher.Gate]]:
+        """Start a command that waits for the test before each move of a step; it is killed if the block leaves it."""
+        gate = self._gate = launcher.Gate()
+        try:
+            process = self.popen(*args)
+        finally:
+            self._gate = None
+        try:
+            yield process, gate
+        finally:
+            process.kill()
+            process.wait()
+            gate.remove()
 
     def runbook(
         self, *args: str | Path, code: int | None = 0, timeout: float = 600, cwd: Path | None = None
@@ -107,20 +139,17 @@ class Desk:
 
     def kill_at(self, command: tuple[str | Path, ...], when: Callable[[Line], bool], *, after: int = 0) -> Line:
         """Type a command, and SIGKILL it at the first journal line, past ``after`` lines, for which ``when`` holds."""
-        process = self.popen(*command)
-        limit = time.monotonic() + 120
-        try:
-            while time.monotonic() < limit and process.poll() is None:
-                for line in self.lines()[after:]:
-                    if when(line):
-                        process.kill()
-                        return line
-                time.sleep(0.005)
-        finally:
-            if process.poll() is None:
-                process.kill()
-            out, err = process.communicate(timeout=30)
-        raise AssertionError(f"{command} ended with {process.returncode} before the line came\n{out}\n{err}")
+        found: list[Line] = []
+
+        def line_is_there() -> bool:
+            found.extend(itertools.islice(filter(when, self.lines()[after:]), 1))
+            return bool(found)
+
+        with self.gated(*command) as (process, gate):
+            _watch(process, gate, line_is_there, 0.005)
+        out, err = process.communicate(timeout=30)
+        assert found, f"{command} ended with {process.returncode} before the line came\n{out}\n{err}"
+        return found[0]
 
     def during(
         self, command: tuple[str | Path, ...], when: Callable[[Line], bool], do: Callable[[], object], *, code: int = 0
@@ -147,23 +176,15 @@ class Desk:
         pause: float = 0.001,
     ) -> subprocess.CompletedProcess[str]:
         """As :meth:`during`, once that holds."""
-        came = False
-        process = self.popen(*command)
-        limit = time.monotonic() + 300
-        try:
-            while not came and process.poll() is None and time.monotonic() < limit:
-                came = holds()
-                time.sleep(0 if came else pause)
-            if came:
+        with self.gated(*command) as (process, gate):
+            if came := _watch(process, gate, holds, pause):
                 process.send_signal(signal.SIGSTOP)
+                gate.remove()
                 do()
                 process.send_signal(signal.SIGCONT)
-                out, err = process.communicate(timeout=600)
-        finally:
-            if process.poll() is None:
+            else:
                 process.kill()
-            if not came:
-                out, err = process.communicate(timeout=30)
+            out, err = process.communicate(timeout=600)
         done = subprocess.CompletedProcess(command, process.returncode, out, err)
         assert came, f"{command} ended with {done.returncode} before it came to that\n{out}\n{err}"
         assert done.returncode == code, f"{command}: exit {done.returncode}\n{out}\n{err}"
@@ -180,7 +201,7 @@ class Desk:
 
     def etcdctl(self, host: str, *args: str) -> str:
         pki = "/etc/kubernetes/pki/etcd"
-        flags = [f"--cacert={pki}/ca.crt", f"--cert={pki}/server.crt", f"--key={pki}/server.key"]
+        flags = [f"--cacert={pki}/ca.crt", f"--cert={pki}/server.crt", f"--key={pki}/server.key", *PATIENT]
         done = self.lab.exec(host, ["etcdctl", "--endpoints=https://127.0.0.1:2379", *flags, *args], check=True)
         return done.stdout
 

@@ -6,6 +6,7 @@ etcdutl alone, so that the cross-member proof can be shown clusters which the pr
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import json
 import shlex
@@ -20,10 +21,13 @@ from runbook.cluster.member_view import planned
 from runbook.engine.probing import ask_once, ask_until
 from runbook.hosts.fleet import Fleet, connect
 from runbook.lab import Lab
+from runbook.lab.fill import etcd_of
 from runbook.model.plan import Node, Paths, Plan, Snapshot, Ssh, Worker
 from runbook.model.states import Verdict, View, judge
 from runbook.model.step import Action, Binding, Command, Probe, Question, Result, Target
 from runbook.model.transport import Claim
+from tests.lab.conftest import eventually
+from tests.lab.kit import PATIENT
 
 MANIFESTS = "/etc/kubernetes/manifests"
 DATA = "/var/lib/etcd"
@@ -50,6 +54,20 @@ def plan_of(lab: Lab, snapshot: Path, **changes: Any) -> Plan:
 def sh(lab: Lab, host: str, script: str, *words: str, timeout: float = 60.0) -> str:
     """A shell text on a host, as root, beside the program; raises LabError where it fails."""
     return lab.exec(host, ["sh", "-euc", script, "test", *words], timeout=timeout, check=True).stdout
+
+
+def end_leases(lab: Lab) -> None:
+    """Revoke the leases of stopped API servers. Each would expire up to 15 s later, and so move the revision."""
+
+    def revoke() -> bool:
+        with contextlib.suppress(OSError), contextlib.closing(etcd_of(lab, lab.nodes[0])) as etcd:
+            leases = etcd.call("/v3/lease/leases", {}).get("leases", [])
+            for lease in leases:
+                etcd.call("/v3/lease/revoke", {"ID": lease["ID"]})  # fails for one that has just expired
+            return not leases
+        return False
+
+    eventually("no lease is left", lambda: lab.in_operator(revoke))
 
 
 def on_all(names: Iterable[str], work: Callable[[str], T]) -> dict[str, T]:
@@ -194,6 +212,7 @@ class ByHand:
         self.names = [h.name for h in lab.nodes]
         self.current: Restored | None = None
         on_all(self.names, self._park)
+        end_leases(lab)
 
     def _park(self, host: str) -> None:
         for name in CONTROL_PLANE:
@@ -203,7 +222,7 @@ class ByHand:
 
     def etcdctl(self, *words: str, host: str = "m1") -> str:
         """What etcdctl says on a host, asking its own member."""
-        return sh(self.lab, host, '"$@"', *ETCDCTL, OWN, *words)
+        return sh(self.lab, host, '"$@"', *ETCDCTL, OWN, *PATIENT, *words)
 
     def put(self, value: str) -> None:
         """Write the one key."""
@@ -216,6 +235,10 @@ class ByHand:
         said = sh(self.lab, "m1", script, *ETCDCTL, f"--endpoints={','.join(ends.values())}")
         health = {one["endpoint"]: bool(one["health"]) for one in json.loads(said)}
         return {name: health[end] for name, end in ends.items()}
+
+    def all_healthy(self) -> None:
+        """Fail unless etcd calls all members healthy; a single question may be too slow on a busy machine."""
+        eventually("all are healthy", lambda: all(self.healthy().values()))
 
     def keep(self, snapshot: Path, name: str) -> None:
         """Put a snapshot on every host, as /root/NAME.db."""

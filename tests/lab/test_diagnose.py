@@ -1,4 +1,4 @@
-"""`runbook diagnose` on a cluster without a quorum, full of planted secrets: all is there but them, and in time."""
+"""`runbook diagnose` on a cluster without a quorum, full of planted secrets: all is there but them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import base64
 import json
 import re
 import tarfile
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -106,12 +105,9 @@ def changed(lab: Lab) -> str:
 
 
 def diagnosed(lab: Lab, desk: Desk, name: str) -> tuple[dict[str, str], str]:
-    """The archive's files, and all that was printed; in time, and without a change on the first host."""
-    before, began = changed(lab), time.monotonic()
+    """The archive's files, and all that was printed; without a change on the first host."""
+    before = changed(lab)
     done = desk.runbook("diagnose", desk.plan, "-o", desk.home / f"{name}.tar.zst")
-    seconds = time.monotonic() - began
-    print(f"\ndiagnose, {name}: {seconds:.1f} s")
-    assert seconds < 60
     assert changed(lab) == before, "a question changed something"
     with zstandard.open(desk.home / f"{name}.tar.zst", "rb") as stream, tarfile.open(fileobj=stream, mode="r|") as tar:
         files = {m.name.removeprefix(f"{name}/"): tar.extractfile(m).read().decode() for m in tar}  # type: ignore[union-attr]

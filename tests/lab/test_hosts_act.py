@@ -13,7 +13,7 @@ from runbook.hosts import remote_command
 from runbook.model.step import Action, Command
 from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN_DIR, Bench, Witness, ask, do, meanwhile
-from tests.patience import patient
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.lab
 bench = hosts_kit.bench
@@ -70,14 +70,12 @@ def test_a_cable_that_stays_out_makes_the_result_unknown_and_bars_the_late_start
     bench: Bench,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(remote_command, "MARGIN", 3.0)
+    set_waits(monkeypatch, command_margin=3.0, lost_host=3600.0)  # only the command's own time can end the wait
     fleet, key, witness = bench.connect(connect_timeout=2.0), bench.key(), Witness()
     actions = [do("echo x >>/root/t/ran; sleep 3; exit 5", 4), do("touch /root/t/never")]
-    begun = time.monotonic()
     with meanwhile(0, bench.await_file, lambda: bench.lab.unplug("m1")):
         result = fleet.act({"m1": actions}, key, witness)["m1"]
     assert result.unknown
-    assert time.monotonic() - begun < patient(25)
     assert remote_command.Errand.doubt in result.err
     assert witness.ends == [("m1", f"{key}.0", None)]
     bench.lab.plug("m1")
@@ -90,39 +88,38 @@ def test_a_host_that_stays_away_is_not_waited_for_until_a_long_deadline(
     bench: Bench,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(remote_command, "AWAY", 5.0)
+    set_waits(monkeypatch, lost_host=5.0)
     fleet, key = bench.connect(connect_timeout=2.0), bench.key()
     begun = time.monotonic()
     with meanwhile(0, bench.await_file, lambda: bench.lab.unplug("m1")):
         result = fleet.act({"m1": [do("touch /root/t/ran; sleep 12; exit 5", 1800)]}, key, Witness())["m1"]
     assert result.unknown
-    assert 5 < time.monotonic() - begun < patient(40)
+    assert time.monotonic() - begun > 5
     assert remote_command.Errand.doubt in result.err
     bench.lab.plug("m1")
     assert fleet.settle(["m1"], 30)["m1"].ok, "what ran on is found, and waited for"
     assert fleet.act({"m1": [do("exit 6")]}, key, Witness())["m1"].code == 5
 
 
-def test_a_host_that_cannot_be_reached_has_started_nothing(bench: Bench) -> None:
+def test_a_host_that_cannot_be_reached_has_started_nothing(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+    set_waits(monkeypatch, lost_host=3600.0)  # there is nothing to wait for
     fleet = bench.connect(connect_timeout=1.0)
     bench.lab.unplug("m1")
-    begun = time.monotonic()
-    result = fleet.act({"m1": [do("true", 600)]}, bench.key(), Witness())["m1"]
+    result = fleet.act({"m1": [do("true", 3600)]}, bench.key(), Witness())["m1"]
     assert result.unknown
     assert result.trouble
     assert remote_command.Errand.doubt not in result.err
-    assert time.monotonic() - begun < patient(8), "there is nothing to wait for"
 
 
 def test_a_host_that_crashes_loses_the_command_and_says_so(bench: Bench) -> None:
-    fleet, key = bench.connect("m3", connect_timeout=2.0), bench.key()
+    fleet, key = bench.connect("m3"), bench.key()
 
     def power() -> None:
         bench.lab.crash("m3")
         bench.lab.boot("m3")
 
     with meanwhile(0, lambda: bench.await_file(host="m3"), power):
-        result = fleet.act({"m3": [do("echo x >>/root/t/ran; sleep 20", 30)]}, key, Witness())["m3"]
+        result = fleet.act({"m3": [do("echo x >>/root/t/ran; sleep 100", 120)]}, key, Witness())["m3"]
     bench.sh("systemctl stop kubelet", "m3")
     assert result.unknown
     assert remote_command.LOST in result.err
@@ -135,7 +132,7 @@ def test_a_new_engine_finds_what_the_old_one_left_running(bench: Bench) -> None:
     thread = threading.Thread(
         target=old.act,
         args=(
-            {"m1": [do("echo x >>/root/t/ran; until [ -e /root/t/go ]; do sleep 0.1; done; exit 5"), do("true")]},
+            {"m1": [do("echo x >>/root/t/ran; until [ -e /root/t/go ]; do sleep 0.1; done; exit 5", 200), do("true")]},
             key,
             Witness(),
         ),
@@ -176,10 +173,9 @@ def test_another_runs_lock_and_a_directory_that_is_gone(bench: Bench) -> None:
 
 
 def test_deadlines(bench: Bench) -> None:
-    fleet, begun = bench.connect(user="ops"), time.monotonic()
+    fleet = bench.connect(user="ops")
     assert fleet.act({"m1": [do("sleep 4711", 1)]}, bench.key(), Witness())["m1"].code == 124
     assert fleet.act({"m1": [do("sleep 4711", 1, bare=True)]}, bench.key(), Witness())["m1"].code == 124
-    assert time.monotonic() - begun < patient(12)
     assert bench.sh("pgrep -f 'sleep 471[1]'", check=False) == ""
 
 

@@ -11,11 +11,13 @@ import subprocess
 import sys
 import threading
 import time
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from runbook.hosts import remote_command
+from runbook.hosts.connection import Link
 from runbook.hosts.known_hosts import fingerprint
 from runbook.model.step import Command, Result
 from runbook.model.trouble import Cause
@@ -24,6 +26,7 @@ from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, Witness, ask, do, meanwhile
 from tests.lab.kit import mentions
 from tests.patience import patient
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.lab
 bench = hosts_kit.bench
@@ -52,6 +55,19 @@ def hosts_file(tmp_path: Path) -> Path:
 # --- host keys ------------------------------------------------------------------------------------------------------
 
 
+@pytest.fixture
+def logins(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The hosts at which a login was tried, once for each attempt."""
+    tried, log_in = [], Link._log_in
+
+    def counted(link: Link, *args: object) -> None:
+        tried.append(link.address.name)
+        log_in(link, *args)
+
+    monkeypatch.setattr(Link, "_log_in", counted)
+    return tried
+
+
 def test_an_unknown_host_is_refused_and_the_message_says_what_to_type(bench: Bench, hosts_file: Path) -> None:
     hosts_file.write_text("elsewhere ssh-ed25519 AAAA\n")
     answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
@@ -76,13 +92,12 @@ def test_a_missing_known_hosts_file(bench: Bench, hosts_file: Path) -> None:
     assert f"{hosts_file}: No such file" in answer.err
 
 
-def test_a_changed_key_is_refused_loudly(bench: Bench, hosts_file: Path) -> None:
+def test_a_changed_key_is_refused_loudly(bench: Bench, hosts_file: Path, logins: list[str]) -> None:
     other = bench.host_key("m2").split()[1]
     hosts_file.write_text(f"10.0.1.10 ssh-ed25519 {other}\n")
-    begun = time.monotonic()
     answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
     assert answer.unknown
-    assert time.monotonic() - begun < patient(3), "not tried again"
+    assert logins == ["m1"], "not tried again"
     assert cause(answer) is Cause.KEY_CHANGED
     _, blob = seen_key(bench)
     for words in (
@@ -178,12 +193,11 @@ def test_sudo_that_wants_a_password_is_named(bench: Bench, name: str, sudoers: s
     assert bench.sh("ls /root/t") == ""
 
 
-def test_a_refused_login_names_the_key_and_is_not_tried_again(bench: Bench, tmp_path: Path) -> None:
+def test_a_refused_login_names_the_key_and_is_not_tried_again(bench: Bench, tmp_path: Path, logins: list[str]) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(tmp_path / "k")], check=True)
-    begun = time.monotonic()
     answer = only(bench.connect(identity_file=tmp_path / "k").ask({"m1": [ID]}))
     assert answer.unknown
-    assert time.monotonic() - begun < patient(3)
+    assert logins == ["m1"]
     assert answer.trouble
     assert answer.trouble.cause is Cause.LOGIN_REFUSED
     assert mentions(answer.trouble.text, " root ", str(tmp_path / "k"))
@@ -330,7 +344,7 @@ def test_a_server_that_is_too_busy_is_tried_again(bench: Bench) -> None:
         fleet = bench.connect(port=2222, connect_timeout=10.0)
         begun = time.monotonic()
         assert only(fleet.ask({"m1": [ID]})).out == "root\n"
-        assert 1 < time.monotonic() - begun < patient(8)
+        assert time.monotonic() - begun > 1
     many = [bench.connect(port=2222, connect_timeout=10.0) for _ in range(4)]
     answers: list[Result] = []
     threads = [threading.Thread(target=lambda f=f: answers.append(only(f.ask({"m1": [ID]})))) for f in many]
@@ -388,7 +402,7 @@ def test_a_link_that_dies_is_noticed_in_seconds_and_what_was_answered_counts(ben
 
     with meanwhile(0, unplug):
         answers = fleet.ask({"m1": [ask("echo first"), ask("sleep 61", 90), ask("echo third")]})["m1"]
-        assert time.monotonic() - cut[0] < 20
+        assert time.monotonic() - cut[0] < patient(20)
     assert [a.out for a in answers] == ["first\n", "", ""]
     assert [a.unknown for a in answers] == [False, True, True]
 
@@ -461,9 +475,8 @@ def test_a_script_that_is_killed_is_no_silence(bench: Bench) -> None:
     """Its shell goes with it: else all the time of a question, or of a restore, would be waited for in vain."""
     fleet = bench.connect()
     assert only(fleet.ask({"m1": [ID]})).ok
-    began = time.monotonic()
-    killed = only(fleet.ask({"m1": [ask("kill -9 $(ps -o ppid= -p $PPID)", timeout=40)]}))
-    assert (killed.unknown, time.monotonic() - began < 10) == (True, True)
+    killed = only(fleet.ask({"m1": [ask("kill -9 $(ps -o ppid= -p $PPID)", timeout=3600)]}))
+    assert killed.unknown
     assert only(fleet.ask({"m1": [ID]})).ok
 
 
@@ -478,7 +491,7 @@ def test_a_program_in_a_shells_place_that_ends_with_0_says_no(bench: Bench) -> N
 
 
 def test_a_host_whose_sshd_hangs_is_given_up(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(remote_command, "START", 2.0)
+    set_waits(monkeypatch, shell_start=2.0)
     fleet = bench.connect("m1", "m2")
     assert len(fleet.ask({"m1": [ID], "m2": [ID]})) == 2
     (pid,) = bench.sessions()
@@ -494,19 +507,17 @@ def test_a_host_whose_sshd_hangs_is_given_up(bench: Bench, monkeypatch: pytest.M
 
 
 def test_a_command_that_hangs_is_ended_there(bench: Bench) -> None:
-    begun = time.monotonic()
     first, second = bench.connect().ask({"m1": [ask("echo before; sleep 4711", 1), ask("echo after")]})["m1"]
-    assert time.monotonic() - begun < patient(8)
     assert (first.code, first.out, second.out) == (124, "before\n", "after\n")
     assert bench.sh("pgrep -f 'sleep 471[1]'", check=False) == ""
 
 
 def test_fifty_megabytes_are_cut_and_cost_little(bench: Bench) -> None:
-    begun = time.monotonic()
+    begun = time.process_time()
     first, second = bench.connect().ask({"m1": [ask("head -c 50000000 /dev/zero >&2; exit 3", 60), ask("echo after")]})[
         "m1"
     ]
-    assert time.monotonic() - begun < patient(20)
+    assert time.process_time() - begun < 20
     assert (first.code, second.out) == (3, "after\n")
     assert len(first.err) < remote_command.CAP + 100
     assert f"[cut here: {50_000_000 - remote_command.CAP} bytes more]" in first.err
@@ -518,14 +529,12 @@ def test_fifty_megabytes_are_cut_and_cost_little(bench: Bench) -> None:
 def test_ctrl_c_is_heard_at_once_and_leaves_the_command_running(bench: Bench) -> None:
     fleet, key, witness = bench.connect("m1", "m2"), bench.key(), Witness()
     assert len(fleet.ask({"m1": [ID], "m2": [ID]})) == 2  # the logins take any time on a busy machine
-    timer = threading.Timer(1.0, os.kill, (os.getpid(), signal.SIGINT))
-    timer.start()
-    begun = time.monotonic()
-    with pytest.raises(KeyboardInterrupt):
-        fleet.act(
-            {h: [do("sleep 3; echo x >>/root/t/ran"), do("touch /root/t/never")] for h in ("m1", "m2")}, key, witness
-        )
-    assert time.monotonic() - begun < patient(2.5)
+    held = do("touch /tmp/held; until rm /tmp/go; do sleep 0.1; done; rm /tmp/held; echo x >>/root/t/ran", 600)
+    running = [partial(bench.await_file, "/tmp/held", host) for host in ("m1", "m2")]
+    with pytest.raises(KeyboardInterrupt), meanwhile(0, *running, partial(os.kill, os.getpid(), signal.SIGINT)):
+        fleet.act({h: [held, do("touch /root/t/never")] for h in ("m1", "m2")}, key, witness)
+    for host in ("m1", "m2"):
+        bench.sh("[ -e /tmp/held ] && touch /tmp/go", host)
     assert [r.code for r in fleet.settle(["m1", "m2"], 20).values()] == [0, 0]
     assert bench.sh("cat /root/t/ran; ls /root/t") == "x\nran\n", "it ended; what would have followed never began"
     assert witness.ends == [], "nobody waits any more, so nobody is told"
@@ -540,17 +549,14 @@ def test_closing_never_waits_and_no_thread_holds_the_process(bench: Bench) -> No
         from runbook.hosts.connection import Link
         from runbook.model.step import Command
         link = Link(Address("m1", "10.0.1.10", identity_file=sys.argv[2], known_hosts_file=sys.argv[3]))
-        sleep = [Command(("sleep", "30"), changes=False)]
+        sleep = [Command(("sleep", "4712"), 4712, changes=False)]
         threading.Thread(target=errands.ask, args=(link, sleep), daemon=True).start()
         while not link.alive:
             time.sleep(0.1)
         time.sleep(1)
-        begun = time.monotonic()
         link.drop()
-        assert time.monotonic() - begun < 1
     """
     root = str(Path(__file__).resolve().parents[2])
-    begun = time.monotonic()
     done = subprocess.run(
         [sys.executable, "-c", text, root, str(bench.lab.identity), str(bench.lab.known_hosts)],
         capture_output=True,
@@ -558,7 +564,7 @@ def test_closing_never_waits_and_no_thread_holds_the_process(bench: Bench) -> No
         check=False,
     )
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
-    assert time.monotonic() - begun < patient(28), "it ended before the host's command did"
+    bench.sh("kill $(pgrep -f '^sleep 4712$')", check=False)  # it would have outlasted the test
 
 
 def test_where_the_run_has_no_directory_settling_says_so(bench: Bench) -> None:

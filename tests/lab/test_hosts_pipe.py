@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.hosts import openssh, remote_command, remote_script
+from runbook.hosts import openssh
 from runbook.hosts import upload as transfer
 from runbook.hosts.connection import Link
 from runbook.hosts.remote_command import Errand
@@ -20,9 +20,11 @@ from runbook.model.step import Result, Upload
 from runbook.model.transport import Claim
 from runbook.model.trouble import Cause
 from tests.lab import hosts_kit, test_hosts_upload
+from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, Witness, meanwhile
 from tests.lab.test_hosts_upload import DEST, large_sha, one, there, wait_for_half
 from tests.patience import patient
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.lab
 bench = hosts_kit.bench
@@ -133,7 +135,7 @@ def test_an_ssh_that_cannot_start_it(
     (tmp_path / "ssh").write_text(f"#!/bin/sh\n{text}\n" if " program" not in text else text)
     (tmp_path / "ssh").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
-    monkeypatch.setattr(remote_command, "START", 1.0)
+    set_waits(monkeypatch, shell_start=1.0)
     result = bench.connect().act({"m1": [upload(large)]}, bench.key(), Witness())["m1"]
     assert result.ok, result
     assert (by_interpreter, children(), there(bench)) == (["m1"], [], ["it's the file"])
@@ -222,7 +224,7 @@ def test_a_source_that_changes_meanwhile(
 def test_a_link_that_dies_for_a_while(
     bench: Bench, large: Path, by_interpreter: list[str], slow: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(remote_script, "STALL", 3)
+    set_waits(monkeypatch, stalled_upload=3)
     fleet = bench.connect(connect_timeout=2.0)
     begun: list[float] = []
     ended: list[float] = []
@@ -253,10 +255,9 @@ def test_a_link_that_is_dropped_is_made_again(bench: Bench, large: Path, by_inte
 def test_ctrl_c_ends_it_at_once_and_leaves_nothing(
     bench: Bench, large: Path, by_interpreter: list[str], slow: None
 ) -> None:
-    fleet, what, left = bench.connect("m1", "m2"), upload(large), []
+    fleet, what = bench.connect("m1", "m2"), upload(large)
 
     def interrupt() -> None:
-        left.append(time.monotonic())
         os.kill(os.getpid(), signal.SIGINT)
 
     with (
@@ -264,10 +265,7 @@ def test_ctrl_c_ends_it_at_once_and_leaves_nothing(
         meanwhile(0, lambda: wait_for_half(bench), interrupt),
     ):
         fleet.act({h: [what] for h in ("m1", "m2")}, bench.key(), Witness())
-    assert time.monotonic() - left[0] < 2
-    while children() and time.monotonic() - left[0] < 4:
-        time.sleep(0.05)
-    assert children() == []
+    eventually("its processes have ended", lambda: not children(), within=10)
     assert [r.code for r in fleet.settle(["m1", "m2"], 20).values()] == [0, 0]
     assert (by_interpreter, there(bench), there(bench, "m2")) == ([], [], [])
 

@@ -10,12 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from runbook.hosts import openssh, remote_script
+from runbook.hosts import openssh
 from runbook.hosts import upload as transfer
 from runbook.model.step import Command, Result, Upload
 from runbook.model.transport import Claim
 from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN_DIR, Bench, Witness, do, meanwhile
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.lab
 bench = hosts_kit.bench
@@ -176,12 +177,12 @@ def test_a_pulled_cable_leaves_nothing_once_the_host_notices(
     large: Path,
     limit: int,
 ) -> None:
-    monkeypatch.setattr(remote_script, "STALL", 2)
+    set_waits(monkeypatch, stalled_upload=2)
     monkeypatch.setattr(transfer, "LARGE", limit)  # both ways are of this process, where the patch holds
     fleet = bench.connect(connect_timeout=2.0)
     upload = Upload(DEST, large_sha(large), source=str(large), timeout=5)
     with meanwhile(0, lambda: wait_for_half(bench), lambda: bench.lab.unplug("m1")):
-        monkeypatch.setattr("runbook.hosts.remote_command.MARGIN", 1.0)
+        set_waits(monkeypatch, command_margin=1.0)
         result = fleet.act({"m1": [upload]}, bench.key(), Witness())["m1"]
     assert result.unknown
     until = time.monotonic() + 15

@@ -4,19 +4,18 @@ from __future__ import annotations
 
 import subprocess
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from runbook.base.waits import WAITS
 from runbook.cluster import crictl
 from runbook.lab import Lab
 from runbook.model.plan import Timeouts
 from runbook.model.reason import BUMP_TOO_SMALL
-from runbook.model.step import Command
 from runbook.procedures.kubeadm import pods
-from runbook.procedures.kubeadm.scripts import LEADER_LAST
 from runbook.procedures.kubeadm.steps.outage import StartEtcd, StopApiServers, StopEtcd, SwapData
 from runbook.procedures.kubeadm.steps.prepare import LockHosts
 from runbook.procedures.kubeadm.steps.verify import RestartKubelets
@@ -24,7 +23,6 @@ from tests.lab.conftest import NAME, eventually
 from tests.lab.kit import etcd_ids
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, on_all, said, sh, succeeded
 from tests.lab.walkkit import FORWARD, Walk, a_walk, all_object, index_of, key, keys_of, objected, single
-from tests.patience import patient
 
 pytestmark = pytest.mark.lab
 
@@ -134,29 +132,22 @@ def test_an_api_servers_manifest_that_someone_put_back(walk: Walk) -> None:
 # --- figures ---
 
 
-def seconds(walk: Walk, actions: Mapping[str, Sequence[Command]]) -> float:
-    """How long all hosts need for these."""
-    began = time.monotonic()
-    succeeded(walk.rig.act(actions, "timed"))
-    return time.monotonic() - began
+KEEP_LOG = 'ln -f "$(ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | head -n 1)" /var/log/etcd-kept.log'
 
 
-def test_the_leader_stops_last(walk: Walk, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_leader_stops_last(walk: Walk) -> None:
     """A leader that stops with its followers waits seven seconds for one of them to take over."""
     step = walk.to(StopEtcd)
-    took = {}
-    for what in ("leader last", "at once"):
-        actions = {n.name: [a for a in step.do(n) if isinstance(a, Command)] for n in walk.rig.nodes}
-        if what == "at once":
-            actions = {h: [a for a in every if LEADER_LAST not in a.words()] for h, every in actions.items()}
-        took[what] = seconds(walk, actions)
-        said(walk.rig.wait(walk.probes(step.done, step)))
-        walk.undo(step)
-        said(walk.rig.wait(walk.probes(step.undone, step)))
-        assert keys_of(walk.lab, "m1"), "a leader is elected"
-    with capsys.disabled():
-        print(f"\n  etcd stopped: leader last {took['leader last']:.1f} s, at once {took['at once']:.1f} s")
-    assert took["leader last"] < 6
+    names = [n.name for n in walk.rig.nodes]
+    on_all(names, lambda host: sh(walk.lab, host, KEEP_LOG))  # the kubelet deletes it
+    walk.do(step)
+    said(walk.rig.wait(walk.probes(step.done, step)))
+    logs = "".join(on_all(names, lambda host: sh(walk.lab, host, "cat /var/log/etcd-kept.log")).values())
+    walk.undo(step)
+    said(walk.rig.wait(walk.probes(step.undone, step)))
+    assert keys_of(walk.lab, "m1"), "a leader is elected"
+    assert logs.count("received signal; shutting down") == 3
+    assert "leadership transfer starting" not in logs, "no follower was left to hand over to"
 
 
 def test_members_start_in_turn(walk: Walk, capsys: pytest.CaptureFixture[str]) -> None:
@@ -205,7 +196,7 @@ def test_a_kubelet_that_refuses_to_stop_a_container(walk: Walk) -> None:
     took = time.monotonic() - began
     succeeded(results)
     assert [bool(results[host].err) for host in ("m1", "m2", "m3")] == [False, True, False]
-    assert pods.RELIST - 2 <= took < patient(40), took
+    assert took >= WAITS.kubelet_relist - 2
     said(walk.rig.wait(walk.probes(step.done, step)))
     assert "skipping delete" in sh(walk.lab, "m2", "cat /var/log/kubelet.log /var/log/*/kubelet.log 2> /dev/null || :")
     walk.undo(step)

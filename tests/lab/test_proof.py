@@ -88,6 +88,7 @@ def reconfigure(hand: ByHand, *words: str) -> None:
     """Change the members; for five seconds after its start etcd refuses to, as not all peers are known to be well."""
     argv = [*ETCDCTL, OWN, "member", *words]
     eventually(f"member {words[0]}", lambda: hand.lab.exec("m1", argv).returncode == 0, every=0.3)
+    on_all(hand.names, lambda host: hand.etcdctl("get", "applied", host=host))  # a read waits for the change
 
 
 def id_of(hand: ByHand, text: str) -> str:
@@ -113,11 +114,12 @@ def alarm(lab: Lab, action: str, kind: str = "NOSPACE") -> None:
 
 
 def settled(hand: ByHand, count: int = 3) -> None:
-    """Every member has said where it serves, and knows the leader."""
+    """Every member has said where it serves, follows the same leader, and has applied the same entries."""
 
     def seen() -> bool:
         status = json.loads(hand.etcdctl("endpoint", "status", "--cluster", "-w", "json"))
-        return [bool(s["Status"].get("leader")) for s in status] == [True] * count
+        views = {(s["Status"].get("leader"), s["Status"]["raftAppliedIndex"]) for s in status}
+        return len(status) == count and len(views) == 1 and all(views.pop())
 
     eventually(f"{count} members are settled", seen)
 
@@ -155,7 +157,7 @@ def other_members(rig: Rig, saw: str) -> bool:
 
 def test_yes_on_every_host_of_a_restored_cluster(hand: ByHand, rig: Rig) -> None:
     hand.build(GOOD, RUN)
-    views = rig.wait({host: probe.within(30) for host, probe in proof(rig).items()})
+    views = rig.wait({host: probe.within(120) for host, probe in proof(rig).items()})
     assert {host: (v.verdict, v.saw) for host, v in views.items()} == dict.fromkeys(views, (Verdict.YES, ""))
     assert set(rig.objections(proof(rig))["m1"]) == set()
     assert {clause_of(q) for q in proof(rig)["m1"].questions} == ALL
@@ -180,7 +182,7 @@ def test_a_member_more_than_planned(hand: ByHand, rig: Rig) -> None:
     reconfigure(hand, "add", "m4", "--peer-urls=https://10.0.1.99:2380")
     said = on_every_host(rig.objections(proof(rig)), {MEMBERS})[MEMBERS]
     assert all("(unstarted)=https://10.0.1.99:2380" in s for s in said)
-    assert hand.healthy() == HEALTHY
+    hand.all_healthy()
     reconfigure(hand, "remove", id_of(hand, "10.0.1.99"))
     assert rig.objections(proof(rig)) == {"m1": {}, "m2": {}, "m3": {}}
 
@@ -192,7 +194,7 @@ def test_other_peer_urls_than_planned(hand: ByHand, rig: Rig) -> None:
     reconfigure(hand, "update", id_, "--peer-urls=https://10.0.1.12:2380,https://10.0.1.12:2390")
     said = on_every_host(rig.objections(proof(rig)), {MEMBERS})[MEMBERS]
     assert all("m3=https://10.0.1.12:2380/https://10.0.1.12:2390" in s for s in said)
-    assert hand.healthy() == HEALTHY
+    hand.all_healthy()
     reconfigure(hand, "update", id_, "--peer-urls=https://10.0.1.12:2380")
     assert rig.objections(proof(rig)) == {"m1": {}, "m2": {}, "m3": {}}
 
@@ -231,7 +233,7 @@ def test_the_planned_members_in_another_cluster(hand: ByHand, rig: Rig) -> None:
     assert all(rig.cluster_id in s for s in said[ANSWERS])
     (hashes,) = said[HASHES]
     assert re.search(NO_FIGURE, hashes)
-    assert hand.healthy() == HEALTHY
+    hand.all_healthy()
 
 
 def test_restored_with_another_token(hand: ByHand, rig: Rig) -> None:
@@ -248,7 +250,7 @@ def test_restored_with_another_token(hand: ByHand, rig: Rig) -> None:
 def test_healthy_singletons(hand: ByHand, rig: Rig) -> None:
     """A restore without --initial-cluster of all: as many clusters as hosts, each healthy, each with all the data."""
     hand.build(replace(GOOD, alone=True), RUN)
-    eventually("all are healthy", lambda: hand.healthy() == HEALTHY)
+    hand.all_healthy()
     said = on_every_host(rig.objections(proof(rig)), {MEMBERS, HASHES, ANSWERS})
     assert all(rig.cluster_id in s for s in said[MEMBERS])
     assert len({id_ for s in said[MEMBERS] for id_ in etcd_ids(s)} - {rig.cluster_id}) == 3, "three cluster ids"
@@ -262,7 +264,7 @@ def test_an_empty_cluster_after_a_wrong_host_path(hand: ByHand, rig: Rig) -> Non
     settled(hand)
     hand.stop("m1")
     hand.start("m1", edit="s|path: /var/lib/etcd$|path: /var/lib/etcd-typo|")
-    eventually("m1 is healthy", lambda: hand.healthy() == HEALTHY)
+    hand.all_healthy()
     found = rig.objections(proof(rig))
     assert rig.cluster_id in found["m1"][MEMBERS]
     assert "future revision" in found["m1"][HASHES]
@@ -301,9 +303,17 @@ def test_a_member_that_answers_and_has_no_leader(hand: ByHand, rig: Rig) -> None
     hand.build(GOOD, RUN)
     hand.spoil()
     settled(hand)
+
+    def only_m3_is_alone() -> bool:
+        """If m3 was the leader, the other two first have an election."""
+        every = f"--endpoints={','.join(f'https://{h.ip}:2379' for h in rig.lab.nodes)}"
+        status = json.loads(sh(rig.lab, "m1", '"$@"', *ETCDCTL, every, "endpoint", "status", "-w", "json"))
+        first, second, third = (s["Status"].get("leader") for s in status)
+        return not third and first == second and first in {s["Status"]["header"]["member_id"] for s in status[:2]}
+
     sh(rig.lab, "m3", CUT)
     try:
-        eventually("m3 knows that it is alone", lambda: "no leader" in hand.etcdctl("endpoint", "status", "--cluster"))
+        eventually("m3 knows that it is alone", only_m3_is_alone)
         probes = proof(rig)
         own = rig.ask({"m3": probes.pop("m3")})["m3"]
         found = rig.objections(probes)
@@ -331,7 +341,7 @@ def test_different_data_at_the_same_revision(hand: ByHand, rig: Rig) -> None:
     assert values == {"m1": "one", "m2": "one", "m3": "two"}
     said = on_every_host(rig.objections(proof(rig)), {HASHES})[HASHES]
     assert all(re.search(EACH_HASH, s) for s in said)
-    assert hand.healthy() == HEALTHY
+    hand.all_healthy()
     assert set(rig.objections(proof(rig, brief=True))["m1"]) == {HASHES}
 
 
@@ -343,7 +353,7 @@ def test_another_snapshot_of_the_lineage_on_one_host(hand: ByHand, rig: Rig) -> 
     assert values == {"m1": "one", "m2": "one", "m3": "two"}
     said = on_every_host(rig.objections(proof(rig)), {HASHES})[HASHES]
     assert all(s.startswith(objection(proof(rig)["m1"], HASHES)) for s in said)
-    assert hand.healthy() == HEALTHY
+    hand.all_healthy()
 
 
 def test_a_revision_below_the_restored_one(hand: ByHand, rig: Rig) -> None:
@@ -379,6 +389,7 @@ def test_history_compacted_one_revision_short(hand: ByHand, rig: Rig) -> None:
     hand.spoil()
     settled(hand)
     hand.put("later")
+    settled(hand)
     on_every_host(rig.objections(proof(rig)), {COMPACTED})
 
 
@@ -395,9 +406,11 @@ def test_an_alarm(hand: ByHand, rig: Rig, raised: str) -> None:
         settled(hand)
         if raised == "since":
             alarm(rig.lab, "ACTIVATE")
+            settled(hand)
         said = on_every_host(rig.objections(proof(rig)), {ALARMS, ANSWERS})
         read = told(rig)
         hand.etcdctl("alarm", "disarm")
+        settled(hand)
         assert rig.objections(proof(rig)) == {"m1": {}, "m2": {}, "m3": {}}
     finally:
         figures_of(rig, "one")

@@ -24,12 +24,14 @@ def test_a_whole_run_and_its_finish(desk: Desk) -> None:
     desk.write_plan()
     revision = desk.take_snapshot()
     digest = desk.runbook("preview", desk.plan).stdout.splitlines()[-1].removeprefix("digest: ")
+    began = time.monotonic()
     done = desk.runbook("run", desk.plan, "--approve", digest)
+    took = time.monotonic() - began
     assert "complete" in done.stdout
     desk.assert_restored(revision + BUMP)
     status = desk.status()
     assert status["state"] == "complete"
-    assert 0 < status["outage_seconds"] < 120
+    assert 0 < status["outage_seconds"] < took
     assert set(status["hosts"]) == {"m1", "m2", "m3"}
     assert any("finish" in command for command in status["next"])
     again = desk.runbook("resume", status["run"])

@@ -81,8 +81,9 @@ class Keeper(Desk):
         return found
 
     def nothing_left(self) -> None:
-        eventually("nothing is left", lambda: not any(self.left_on_hosts().values()), within=5)
-        assert all(not self.lab.exec(h.name, ["pgrep", "-f", "snapshot save"]).stdout.strip() for h in self.lab.nodes)
+        eventually("nothing is left", lambda: not any(self.left_on_hosts().values()), within=20)
+        saving = ["pgrep", "-f", "snapshot save"]
+        eventually("nothing saves", lambda: not any(self.lab.exec(h.name, saving).stdout for h in self.lab.nodes), 20)
 
 
 @pytest.fixture

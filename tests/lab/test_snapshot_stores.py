@@ -35,7 +35,7 @@ class Shipper(Keeper):
     def popen(self, *args: str | Path, cwd: Path | None = None) -> subprocess.Popen[str]:
         own = {"RUNBOOK_STATE_DIR": str(self.home / "state"), "NO_COLOR": "1", "TMPDIR": str(self.home)}
         bare = {k: v for k, v in os.environ.items() if not k.startswith(("AWS_", "AZURE_", "GOOGLE_"))}
-        argv = [sys.executable, "-m", "runbook", *map(str, args)]
+        argv = self.argv(*args)
         options: dict[str, Any] = {"text": True, "stdin": subprocess.DEVNULL}
         options |= {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "cwd": cwd}
         return self.lab.popen_operator(argv, env={**bare, **own, **self.env}, **options)  # type: ignore[return-value]

@@ -18,7 +18,7 @@ from runbook.snapshots.wal.remote_reader import LogPlace, read_logs
 from runbook.snapshots.wal.source import Source, source_of
 from runbook.snapshots.wal.summary import Log, Tail
 from tests.lab.conftest import NAME, eventually
-from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, plan_of, said, sh, succeeded
+from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, plan_of, said, sh, succeeded
 
 pytestmark = pytest.mark.lab
 RUN = "source-20260409t140000z-00aa"
@@ -48,6 +48,7 @@ def kill_and_put_aside(rig: Rig) -> tuple[set[str], int]:
         sh(lab, name, f"mkdir -p /root/parked && mv {MANIFESTS}/kube-*.yaml /root/parked/")
     for name in (n.name for n in rig.nodes):
         eventually("no API server", lambda name=name: not sh(lab, name, "crictl ps -q --name kube-"))  # type: ignore[misc]
+    end_leases(lab)
     written, revision = set(), 0
     text = 'i=0; while :; do "$@" put /w/$i v -w json || exit; echo " $i"; i=$(( i + 1 )); done'
     words = ["sh", "-c", text, "sh", *ETCDCTL, OWN]

@@ -130,7 +130,7 @@ def test_data_that_was_not_stored_is_never_run(laptop: Laptop, transport: str, t
         session.push(data, 30)
         assert session.next(30).code == "1"
         with pytest.raises(Ended):
-            session.next(patient(5))
+            session.next(60)
     assert not (tmp_path / "ran").exists()
 
 

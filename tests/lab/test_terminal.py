@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from runbook.base.waits import WAITS
 from runbook.hosts.connecting import targets
 from runbook.hosts.fleet import connect
 from runbook.lab import Lab
@@ -103,7 +104,7 @@ def test_a_write_during_the_question_is_asked_about(fresh_lab: Callable[..., Lab
         first, terminal.silence = terminal.silence, 0
         terminal.until(QUESTION)
         print(f"longest silence before the question: {terminal.silence:.2f} s; first output after {first:.2f} s")
-        assert terminal.silence < patient(1) + waiting.REDRAWN
+        assert terminal.silence < patient(1) + WAITS.redrawn_notice
         desk.put(LATE, "written during the question")
         os.write(terminal.fd, b"test\n")
         terminal.answer()

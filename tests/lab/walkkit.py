@@ -13,15 +13,15 @@ from pathlib import Path
 from typing import Any
 
 from runbook.lab import Lab
-from runbook.lab.errors import LabError
 from runbook.model.plan import Plan, Timeouts
 from runbook.model.states import Verdict
 from runbook.model.step import Action, Probe, Scope, Step, Target
 from runbook.procedures.kubeadm.steps import STEPS
-from runbook.procedures.kubeadm.steps.outage import SwapData
+from runbook.procedures.kubeadm.steps.outage import StopEtcd, SwapData
 from runbook.procedures.kubeadm.steps.prepare import RestoreAside
 from tests.lab.conftest import NAME, eventually
-from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, on_all, plan_of, said, sh, succeeded
+from tests.lab.kit import PATIENT
+from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, on_all, plan_of, said, sh, succeeded
 
 FORWARD = tuple(step for step in STEPS if not step.checks)
 """The steps that act; the checks have tests of their own."""
@@ -54,8 +54,7 @@ def keys_of(lab: Lab, host: str) -> dict[str, Any]:
     told: list[str] = []
 
     def answers() -> bool:
-        with contextlib.suppress(LabError):  # it may only just have been started again
-            told.append(sh(lab, host, '"$@"', *ETCDCTL, OWN, "get", "", "--from-key", "-w", "json"))
+        told.append(sh(lab, host, '"$@"', *ETCDCTL, OWN, "get", "", "--from-key", "-w", "json"))
         return bool(told)
 
     eventually(f"etcd of {host} serves", answers)
@@ -110,6 +109,8 @@ class Walk:
 
     def carry_out(self, step: Step) -> None:
         """Do it on all its hosts, as the engine does, until all say that it is done."""
+        if isinstance(step, StopEtcd):
+            end_leases(self.lab)
         self.scenes[self.at] = self.scene(step)
         self.do(step)
         said(self.rig.wait(self.probes(step.done, step)))
@@ -190,12 +191,12 @@ def single(lab: Lab, tmp: Path, **changes: object) -> Walk:
 
 def put(lab: Lab, key: str, value: str) -> None:
     """Write a key, past the API server."""
-    sh(lab, "m1", '"$@"', *ETCDCTL, OWN, "put", key, value)
+    sh(lab, "m1", '"$@"', *ETCDCTL, OWN, *PATIENT, "put", key, value)
 
 
 def key(lab: Lab, host: str) -> str:
     """The key that the snapshot and the living data disagree on."""
-    return sh(lab, host, '"$@"', *ETCDCTL, OWN, "get", "/test/key", "--print-value-only").strip()
+    return sh(lab, host, '"$@"', *ETCDCTL, OWN, *PATIENT, "get", "/test/key", "--print-value-only").strip()
 
 
 def objected(walk: Walk, step: Step, what: str = "ready") -> dict[str, str]:

@@ -70,6 +70,11 @@ def parse(manifest: bytes) -> Any:
     return yaml.load(manifest, Loader=yaml.SafeLoader)
 
 
+def static_uid(node: str, path: str, manifest: bytes) -> str:
+    """Return a static pod's uid. Like the real one, it is a hash of the host, the file's path and the content."""
+    return hashlib.md5(f"host:{node}file:{path}".encode() + manifest, usedforsecurity=False).hexdigest()
+
+
 def read_manifests(node: str) -> dict[str, Json]:
     """Return the pods of all manifests by uid; log and skip files that are no pod."""
     pods: dict[str, Json] = {}
@@ -82,8 +87,7 @@ def read_manifests(node: str) -> dict[str, Json]:
                 data = file.read()
             pod = copy.deepcopy(parse(data))
             meta = pod["metadata"]
-            # Like the real one: the uid is a hash of the host, the file's path and the content.
-            uid = hashlib.md5(f"host:{node}file:{path}".encode() + data, usedforsecurity=False).hexdigest()
+            uid = static_uid(node, path, data)
             meta.update(uid=uid, namespace=meta.get("namespace") or "default", name=f"{meta['name']}-{node}")
             meta["annotations"] = {**(meta.get("annotations") or {}), SOURCE: "file"}
             if not pod["spec"]["containers"]:

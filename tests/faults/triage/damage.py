@@ -34,12 +34,9 @@ def do(desk: Desk, *lines: str) -> None:
 
 
 def takes_writes(desk: Desk, host: str) -> None:
-    def written() -> bool:
-        with contextlib.suppress(LabError):
-            return bool(desk.etcdctl(host, "put", "probe", host))
-        return False
-
-    eventually(f"{host} takes writes", written, every=1)
+    eventually(
+        f"{host} takes writes", lambda: desk.etcdctl(host, "--command-timeout=5s", "put", "probe", host), every=1
+    )
 
 
 def kill_leader(desk: Desk, host: str) -> None:
