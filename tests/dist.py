@@ -19,6 +19,7 @@ import sys
 import tarfile
 import tempfile
 import time
+import zipfile
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -32,6 +33,9 @@ GLIBC = range(28, 16, -1)
 """The minor versions of glibc 2 that those modules may be built for, newest first: 2.28 is that of RHEL 8."""
 PEX = ("--from", "pex>=2.105,<3", "pex")
 SBOM = ("--from", "cyclonedx-bom>=7,<8", "cyclonedx-py")
+SPLITS = b'venv_python, _, extra_python_args = shebang[2:].strip().partition(" ")'
+WHOLE = b'venv_python, extra_python_args = os.path.join(venv_root_dir, "bin", "python"), "-I"'
+"""A line of pex's ``__main__.py``, and what takes its place: the command that pex's own shell script uses."""
 PLAN = "share/doc/etcd-runbook/plans/ha.yaml"
 TRIED = (("--version",), ("validate", PLAN), ("preview", PLAN), ("schema", "restore"), ("init", "--help"))
 
@@ -103,6 +107,17 @@ def download(room: Path, locked: Path, machine: str) -> Path:
     return wheels
 
 
+def allow_spaces(program: Path) -> None:
+    """Let the program start again from a cache with a space in its path: pex cuts its Python's path at the first."""
+    data = program.read_bytes()
+    with zipfile.ZipFile(io.BytesIO(data)) as old:
+        program.write_bytes(data[: min(entry.header_offset for entry in old.infolist())])  # the shell script
+        with zipfile.ZipFile(program, "a") as new:
+            for entry in old.infolist():
+                content = old.read(entry)
+                new.writestr(entry, content.replace(SPLITS, WHOLE) if entry.filename == "__main__.py" else content)
+
+
 def one_file(room: Path, locked: Path, wheel: Path) -> Path:
     """Make the program with all its dependencies, for Linux on this kind of machine."""
     machine = platform.machine()
@@ -115,6 +130,7 @@ def one_file(room: Path, locked: Path, wheel: Path) -> Path:
     made = DIST / "runbook.pyz"
     start = ("--console-script=runbook", "--venv", "--sh-boot", "--include-tools")
     uv("tool", "run", *PEX, "etcd-runbook", "--pre-resolved-dists", wheels, *targets, "--no-build", *start, "-o", made)
+    allow_spaces(made)
     return made
 
 
@@ -130,7 +146,7 @@ def install(room: Path, locked: Path, wheel: Path) -> Path:
 
 def attempt(program: Path, room: Path, venv: Path) -> None:
     """Start the program as on a machine that has nothing else of ours. Prints how long the starts took."""
-    home = room / f"home-of-{program.name}"  # pex cannot start again from a path with a space: docs/install.md
+    home = room / f"home of {program.name}"
     home.mkdir()
     env = {"HOME": str(home), "PATH": f"{sys.base_prefix}/bin:{os.defpath}", "LC_ALL": "C.UTF-8"}
     took = []
