@@ -1,7 +1,8 @@
 """etcd's configuration file, translated to the names of its flags.
 
 etcd converts the YAML to JSON and decodes it with Go's package, so the case of a key does not matter, and unknown keys
-are ignored (etcd: ``configFromFile`` in ``server/embed/config.go``).
+are ignored (etcd: ``configFromFile`` in ``server/embed/config.go``). That JSON has its keys sorted. So of keys that
+differ only in case, the last in that order counts, wherever it is in the file, unless it is null.
 """
 
 from __future__ import annotations
@@ -40,20 +41,26 @@ BOOLEANS = {**dict.fromkeys(("y", "yes", "on"), "true"), **dict.fromkeys(("n", "
 
 def flags(text: str) -> Iterator[tuple[str, str, str]]:
     """Yield each setting as its flag's name, its key in the file, and its value. Raises ParseError."""
+    last = {flag: (flag, key, _text(value)) for flag, key, value in _settings(text)}
+    yield from (setting for setting in last.values() if setting[2])
+
+
+def _settings(text: str) -> Iterator[tuple[str, str, Any]]:
     for key, value in _mapping(from_yaml(text), "the file").items():
         name = key.lower()
         if name in SECTIONS:
             for inner, own in _mapping(value, key).items():
-                if (flag := SECTIONS[name].get(inner.lower())) and (written := _text(own)):
-                    yield flag, f"{key}.{inner}", written
-        elif name not in (*_ONLY_IN_SECTIONS, "config-file") and (written := _text(value)):
-            yield name, key, written
+                if flag := SECTIONS[name].get(inner.lower()):
+                    yield flag, f"{key}.{inner}", own
+        elif name not in (*_ONLY_IN_SECTIONS, "config-file"):
+            yield name, key, value
 
 
 def _mapping(value: Any, what: str) -> Mapping[str, Any]:
     if value is not None and not isinstance(value, dict):
         raise ParseError(f"{what} is not a mapping")
-    return {key: inner for key, inner in (value or {}).items() if isinstance(key, str)}
+    given = {key: inner for key, inner in (value or {}).items() if isinstance(key, str) and inner is not None}
+    return dict(sorted(given.items()))
 
 
 def _text(value: Any) -> str:

@@ -77,13 +77,14 @@ fitting() {
 }
 # Arguments: etcdctl or etcdutl, and the plan's name or path for it. Sets ``tool``, ``origin`` and ``version``.
 # Kubernetes' images of etcd 3.5 have no etcdutl, but etcdctl 3.5 has the same commands for snapshots. A tool of the
-# host that does not fit is the last choice: the checks then say what is wrong with it.
+# host that does not fit is the last choice, and sets ``unfit``: the checks then say what is wrong with it.
 choose() {
+  unfit=
   if fitting "$1" "$2" || in_image "$1"; then return 0; fi
   if [ "$1" = etcdutl ] && { in_image etcdctl || fitting etcdctl etcdctl; }; then
     case $version in 3.5.*) return 0 ;; esac
   fi
-  origin=host
+  origin=host unfit=yes
   path=$(command -v -- "$2") || return 1
   runs "$1" "$path" || :
 }

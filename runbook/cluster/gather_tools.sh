@@ -1,9 +1,9 @@
 # Arguments: the run's directory for tools, the kubelet's directory, then pairs of a tool and the plan's name or path
 # for it. Links each tool of the host there, and copies each one of etcd's image: a run removes etcd's containers, and
 # their layers are then out of reach. An image without a container is mounted for the copy.
-# shellcheck disable=SC2154,SC2034 # find_tool.sh sets `tool`, `origin` and `image`, and reads the others
+# shellcheck disable=SC2154,SC2034 # find_tool.sh sets `tool`, `origin`, `unfit` and `image`, and reads the others
 
-to=$1 manifests=$2
+to=$1 manifests=$2 unjudged=
 shift 2
 unmount() {
   [ -d "$to/image" ] || return 0
@@ -17,12 +17,13 @@ read_image
 while [ $# -gt 1 ]; do
   if [ ! -x "$to/$1" ]; then
     if ! fitting "$1" "$2" && unopened && mkdir -m 700 -- "$to/image"; then
+      unjudged=yes # the checks have counted on the image, and left the host's tools out
       containerd images mount "$image" "$to/image" > /dev/null && directories=$(printf '%s\n' "$to/image" | in_layers)
     fi
-    choose "$1" "$2" || {
-      echo "$1 was found neither on this host nor in etcd's image: set spec.tools.upload to a directory that has it" >&2
+    if ! choose "$1" "$2" || { [ -n "$unfit" ] && [ -n "$unjudged" ]; }; then
+      echo "neither this host nor etcd's image has a fitting $1: set spec.tools.upload to a directory that has it" >&2
       exit 1
-    }
+    fi
     rm -f -- "$to/$1.part" || exit 1
     if [ "$origin" = host ]; then
       ln -s -- "$tool" "$to/$1.part" || exit 1

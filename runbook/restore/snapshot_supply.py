@@ -229,7 +229,11 @@ def _from_store(plan: Plan, source: Snapshot, how: Recovery, held: contextlib.Ex
             failures.append(error)
             if error.reference not in restoring.TOO_NEW:
                 break
-    raise _Amiss("; ".join(error.saw for error in failures), failures[0].do, failures[0].next, failures[0].reference)
+    saw, do = [error.saw for error in failures], failures[0].do
+    if bases[0].faulty:
+        warning = restoring.not_good(bases[0].faulty)
+        saw, do = [*saw, warning.saw], f"{do.removesuffix('.')}; also {warning.do}"
+    raise _Amiss("; ".join(saw), do, failures[0].next, failures[0].reference)
 
 
 def _built(

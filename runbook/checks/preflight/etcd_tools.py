@@ -137,13 +137,14 @@ class EtcdTools(Check):
     order = 11
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The help texts of both tools. Etcdctl is called with all flags that the steps use."""
+        """Where the tools are, and their help texts. Etcdctl is called with all flags that the steps use."""
         own = tools.of_hosts(n.plan, n.bound) if is_node(n) else ()
-        return [
+        asked = [
             clients.etcdctl(n, *words, early=True) if name == "etcdctl" else ask(*tools.early(n, name), *words)
             for name, *words in OPTION_QUESTIONS
             if name in own
         ]
+        return [tools.where(n), *asked] if asked else ()
 
     def local(self, plan: Plan, bound: Binding) -> Sequence[Command]:
         """The same for tools that will be uploaded, if they run on this machine."""
@@ -176,9 +177,13 @@ class EtcdTools(Check):
                 yield self.warns("", saw, do)
             elif asked:
                 yield self._one(plan, "", uploads, asked)
-        for node, results in heard(answers, plan.nodes):
-            if results[0].code != 127:  # not found, which the check of all tools reports
-                yield self._one(plan, node.name, own, results)
+        questions = [name for name, *_ in OPTION_QUESTIONS if name in own]
+        for node, (where, *results) in heard(answers, plan.nodes):
+            # The check of all tools reports a missing one. In place of an unopened image, another tool has answered.
+            usable = [name for name, it in tools.found(where).items() if name in own and it.origin != "unopened"]
+            if usable:
+                said = [result for name, result in zip(questions, results, strict=True) if name in usable]
+                yield self._one(plan, node.name, usable, said)
 
     def _one(self, plan: Plan, host: str, names: Collection[str], results: Sequence[Result]) -> Finding:
         """Judge the answers of these tools to :data:`OPTION_QUESTIONS`."""

@@ -296,10 +296,10 @@ class Rbac(_Objects):
 
     def named(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``clusterrole/name`` or ``role/namespace/name``, and the same for bindings."""
-        return {text: rbac_path(text) for text in plan.verify.rbac}
+        return {text: api_path(text) for text in plan.verify.rbac}
 
 
-def rbac_path(text: str) -> str:
+def api_path(text: str) -> str:
     """Return the API path of one entry in ``spec.verify.rbac``."""
     kind, *rest = text.split("/")
     plural = _KINDS[kind.lower()]

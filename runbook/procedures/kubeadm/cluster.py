@@ -24,7 +24,7 @@ def note_api(n: Target) -> Command:
     """Note whether this API server is ready, for the commands that stop it and start it again."""
     ask = kubectl(n, "get", "--raw", "/readyz", timeout=5, early=True).words()
     words = (in_generation(n, "api-answered"), in_run(n, "api-unready"), str(n.node.api_server.secure_port), *ask)
-    return script(scripts.NOTE_API, *words, timeout=n.plan.timeouts.command, optional=True)
+    return script(scripts.ANSWERED, *words, timeout=n.plan.timeouts.command, optional=True)
 
 
 def await_api(n: Target) -> Command:
@@ -52,7 +52,8 @@ def keep_discarded(n: Target) -> Sequence[Command]:
         return []
     mark, wait = in_generation(n, "to-discard"), n.plan.timeouts.restore
     ask = etcdctl(n, "endpoint", "status", timeout=5).words()
-    asked = script(scripts.ANSWERED, mark, str(client_port(n)), *ask, timeout=n.plan.timeouts.command, optional=True)
+    words = (mark, "", str(client_port(n)), *ask)
+    asked = script(scripts.ANSWERED, *words, timeout=n.plan.timeouts.command, optional=True)
     client = etcdctl(n, "snapshot", "save", timeout=max(5.0, wait - 15)).words()
     save = ("sh", "-c", scripts.WHILE_OPEN, "runbook", str(client_port(n)), *client)
     return [asked, script(scripts.KEEP_DISCARDED, mark, _discarded_db(n), *save, timeout=wait, optional=True)]

@@ -42,7 +42,7 @@ class Base:
     """A snapshot, and the names of its log's segments in the store; none if it was not followed.
 
     ``unread``: the cluster's newer snapshots that a later release has written. ``faulty``: its newer snapshots that
-    are not good, if the newest data was asked for.
+    are not good, up to the time that was asked for.
     """
 
     store: Store
@@ -81,8 +81,8 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
     listed = catalogue.read(store, now)
     good = usable(store, listed, None, now, cluster)
     every = [Base(store, one, listed.segments(one.name), listed.unread(one.cluster, one.taken)) for one in good]
-    if not until:
-        every = [replace(base, faulty=listed.faulty(base.sidecar.cluster, base.sidecar.taken)) for base in every]
+    latest = _time(until)
+    every = [replace(base, faulty=listed.faulty(base.sidecar.cluster, base.sidecar.taken, latest)) for base in every]
     if followed and not (every := [base for base in every if base.segments]):
         raise Refused(f"no snapshot in {store.url} has a followed log", reference="followed-log-missing")
     early = [base for base in every if (base.sidecar.name == name if name else _is_before(base.sidecar, until))]
@@ -108,7 +108,11 @@ def _latest_base(until: str, too_new: Sequence[Base]) -> datetime | None:
     """Return the time after which no snapshot can be a base for the moment; None if any can."""
     if until.isdecimal():
         return too_new[-1].sidecar.taken if too_new else None
-    return parse_time(until) if until and not until.startswith(BEFORE_DELETE) else None
+    return _time(until)
+
+
+def _time(until: str) -> datetime | None:
+    return None if not until or until.isdecimal() or until.startswith(BEFORE_DELETE) else parse_time(until)
 
 
 def _is_before(sidecar: Sidecar, until: str) -> bool:
@@ -158,7 +162,7 @@ class StoredLog:
         with contextlib.closing(Entries()) as entries:
             try:
                 fault = self._load(opened(snapshot).applied(), entries)
-                self._note(account, fault)
+                self._note(account, fault, until)
                 rebuild(snapshot, Replay(entries, entries.last), Recovery(base=name, until=until), out, account)
             except NotBolt as error:
                 raise Refused(f"{name} {error}", reference="snapshot-invalid") from error
@@ -203,7 +207,7 @@ class StoredLog:
             reads = [beside(partial(segment.read, store, name)) for name in names[start : start + AT_ONCE]]
             yield from (read.result() for read in reads)
 
-    def _note(self, account: Account, fault: str) -> None:
+    def _note(self, account: Account, fault: str, until: str) -> None:
         name, end = self.base.sidecar.name, rfc3339(self.end)
         if self.base.segments:
             saw = f"applies the followed log to {name}; the log has the writes up to {end}"
@@ -213,7 +217,8 @@ class StoredLog:
             account.note("not-followed", saw, "if a member's disk is left, member://freshest has newer data", end=end)
         if self.base.unread:
             account.note(LATER, not_read(self.base.unread), formats.UPGRADE)
-        if faulty := [one for one in self.base.faulty if (at := named_time(one.name)) and at.timestamp() > self.end]:
+        faulty = [one for one in self.base.faulty if (at := named_time(one.name)) and at.timestamp() > self.end]
+        if faulty and (not until or until.startswith(BEFORE_DELETE)):  # a time or a revision is in this log, or refused
             warning = not_good(faulty)
             account.note(warning.id, warning.saw, warning.do)
         if fault:

@@ -87,6 +87,24 @@ def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: S
     assert failure(lambda: site.build(f"until={last + 1}")) == (3, "moment-outside-window")
 
 
+def test_a_faulty_snapshot_after_the_end_of_the_log_is_named_where_it_may_have_the_moment(site: Site) -> None:
+    follower = site.follow()
+    deleted = site.members[0].delete(KEY)
+    follower.round()
+    faulty = site.shelf.put(hours=0, now=datetime.now(UTC) + timedelta(minutes=1), revision=deleted + 9).name
+    (site.shelf.path / f"{faulty}.json").unlink()
+
+    def warned(query: str) -> bool:
+        return any(note["id"] == "newer-faulty" and faulty in note["saw"] for note in site.build(query)["notes"])
+
+    assert warned("latest")
+    assert warned("until=before-delete:configmap/shop/a"), "a later deletion may be the one that is meant"
+    assert not warned(f"until={deleted}")
+    for until in (deleted + 10, "before-delete:configmap/shop/b"):
+        with pytest.raises(RunbookError, match=faulty):
+            site.build(f"until={until}")
+
+
 def test_an_archived_log_is_replaced_by_a_new_one(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     site.follow()
     archived, read = [file.name for file in site.files(".log")], Files.read

@@ -11,7 +11,7 @@ import pytest
 
 from runbook.checks.registry import all_checks
 from runbook.checks.verify import etcd, workloads
-from runbook.checks.verify.workloads import rbac_path
+from runbook.checks.verify.workloads import api_path
 from runbook.model.finding import Severity
 from runbook.model.plan import OwnCheck, Plan, Verify
 from runbook.model.step import Command, Result, Target
@@ -205,7 +205,7 @@ def test_no_secret_leaves_its_host() -> None:
     ],
 )
 def test_rbac_paths(text: str, path: str) -> None:
-    assert rbac_path(text) == f"/apis/rbac.authorization.k8s.io/v1/{path}"
+    assert api_path(text) == f"/apis/rbac.authorization.k8s.io/v1/{path}"
 
 
 def test_an_api_server_that_still_forbids_everything_is_asked_again() -> None:

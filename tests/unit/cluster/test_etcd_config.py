@@ -99,6 +99,16 @@ def test_a_value_from_the_pods_fields_is_read_from_its_newest_container(tmp_path
         ("force-new-cluster: Off\nproxy: 'off'", {"force-new-cluster": "false", "proxy": "off"}),
         ("cert-file: /ignored\npeer-transport-security: {cert-file: /p}", {"peer-cert-file": "/p"}),
         ("client-transport-security: {allowed-hostname: [a, b]}", {"client-cert-allowed-hostname": "a,b"}),
+        ("name: a\nName: b", {"name": "a"}),
+        ("Name: b\nNAME: a", {"name": "b"}),
+        ("name: a\nname: b", {"name": "b"}),
+        ("name:\nName: b", {"name": "b"}),
+        ("wal-dir: ''\nWal-Dir: /b", {}),
+        (
+            "peer-transport-security: {key-file: /a, Key-File: /b}\n"
+            "Peer-Transport-Security: {key-file: /c, cert-file: /d}",
+            {"peer-key-file": "/a", "peer-cert-file": "/d"},
+        ),
         ("- a list", None),
         ("client-transport-security: 3", None),
         ("name: [", None),

@@ -138,13 +138,25 @@ def test_an_image_that_is_named_by_its_digest_comes_before_the_hosts_tools(host:
     assert host.found() == both("image", "3.6.5")
 
 
-def test_an_image_without_a_container_is_mounted_only_by_a_run(host: Host) -> None:
+@pytest.mark.parametrize("own", ["", "3.4.30", "3.5.9", "3.6.5"])
+def test_an_image_without_a_container_is_mounted_only_by_a_run(host: Host, own: str) -> None:
     host.program("bin/ctr", CTR)
+    if own:
+        host.etcd_tools("bin", own)
     host.etcd_tools("packed/usr/local/bin", "3.5.24")
     assert host.found() == both("unopened", "")
     assert host.gather().ok
     assert sorted(os.listdir(tools.directory(host.target))) == ["etcdctl", "etcdutl"]
     assert host.staged("etcdutl") == "etcdutl version: 3.5.24"
+
+
+def test_a_tool_that_no_check_has_judged_does_not_replace_those_that_the_image_lacks(host: Host) -> None:
+    host.program("bin/ctr", CTR)
+    (host.root / "packed").mkdir()
+    host.etcd_tools("bin", "3.6.5")
+    assert host.found() == both("unopened", "")
+    assert "spec.tools.upload" in host.gather().err
+    assert os.listdir(tools.directory(host.target)) == []
 
 
 def test_the_layers_of_an_exited_container_of_crio(host: Host) -> None:

@@ -111,10 +111,29 @@ def test_a_profile_s_keys_region_endpoint_and_ca(secure, profile, installed, tmp
     assert signer(secure) == ("base", "eu-central-1")
 
 
-def test_the_endpoint_of_a_profile_s_services(mock, profile):
+def test_the_endpoint_of_a_profile_s_services(mock, profile, installed):
     profile(f"{KEYS}services = own\n[services own]\ns3 =\n  endpoint_url = {mock.endpoint}\n")
     list_at_the_profile_s_endpoint(mock)
     assert signer(mock) == ("base", "us-east-1")
+
+
+@pytest.mark.parametrize(
+    ("text", "endpoint"),
+    [
+        ("[services own]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n  other = 1\n", "http://127.0.0.1:2"),
+        ("[services own]\nsqs =\n  endpoint_url = http://127.0.0.1:2\n", "http://127.0.0.1:1"),
+        ("ignore_configured_endpoint_urls = True\n[services own]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n", None),
+        ("[services other]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n", StoreTrouble),
+    ],
+)
+def test_services_beside_keys_in_the_environment(mock, installed, tmp_path, text, endpoint):
+    """Nothing is sent."""
+    (tmp_path / "aws-config").write_text(f"[default]\nendpoint_url = http://127.0.0.1:1\nservices = own\n{text}")
+    if endpoint is StoreTrouble:
+        with pytest.raises(StoreTrouble, match="own"):
+            aws.access(Place("s3://bucket/p"), os.environ)
+    else:
+        assert aws.access(Place("s3://bucket/p"), os.environ).options.get("endpoint") == endpoint
 
 
 def test_keys_in_the_environment_win_and_leave_the_profile_s_region(mock, installed, tmp_path):

@@ -136,4 +136,6 @@ def test_a_newer_snapshot_without_a_valid_sidecar_is_named(mock, sidecar):
 
     assert warnings() == [("newer-faulty", True)]
     assert warnings("2026-04-09T12:30:00Z") == []
-    assert [item.name for item in bases(store, "prod", "")[0].faulty] == [new]
+    for until in ("", "2026-04-09T13:30:00Z", "95", "before-delete:namespace/shop"):
+        assert [item.name for item in bases(store, "prod", until)[0].faulty] == [new]
+    assert not bases(store, "prod", "2026-04-09T12:30:00Z")[0].faulty

@@ -1,12 +1,16 @@
-# Arguments: marker file, port, command that asks this host's member. Skipped if the port is closed.
+# Arguments: marker file for a server that answers, marker file or "" for one that listens but has never answered, port,
+# command that asks it. Skipped if the port is closed.
 
 set -eu
 mark=$1
-port=$2
-shift 2
+unready=$2
+port=$3
+shift 3
 open=$(ss -Hltn sport = ":$port")
 if [ -n "$open" ]; then
   if "$@"; then
     touch -- "$mark"
+  elif [ -n "$unready" ] && [ ! -e "$mark" ]; then
+    touch -- "$unready"
   fi
 fi

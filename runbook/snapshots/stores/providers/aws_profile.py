@@ -1,7 +1,7 @@
 """A profile of the aws command, read by botocore, which is the optional extra ``aws``.
 
-Without botocore, a profile with plain keys still works. One that needs more is refused, so that no request goes to
-another server or is made as another identity than with the aws command.
+Without botocore, a profile with plain keys and endpoints still works. One that needs more is refused, so that no
+request goes to another server or is made as another identity than with the aws command.
 """
 
 from __future__ import annotations
@@ -28,8 +28,10 @@ _VALID = timedelta(minutes=6)
 class Profile:
     """A profile's settings, as far as they can be used without botocore."""
 
-    def __init__(self, url: str, name: str, settings: Mapping[str, Any]) -> None:
-        self.name, self._url, self._settings = name, url, settings
+    def __init__(
+        self, url: str, name: str, settings: Mapping[str, Any], services: Mapping[str, str] | None = None
+    ) -> None:
+        self.name, self._url, self._settings, self._services = name, url, settings, services or {}
 
     def get(self, key: str) -> str:
         """Return a setting, or ""."""
@@ -41,19 +43,22 @@ class Profile:
 
     def endpoint(self) -> str:
         """Return the endpoint for S3, or "". Raises StoreTrouble."""
-        if self.get("services"):
-            raise self._needs_botocore("services", "give the endpoint: --endpoint, or endpoint in the plan")
-        return self.get("endpoint_url")
+        if self.get("ignore_configured_endpoint_urls").lower() == "true":
+            return ""
+        if (section := self.get("services")) and not self._services:
+            what = f"cannot use {self._url}: the profile {self.name} needs a section [services {section}]"
+            raise StoreTrouble(what, "correct the profile")
+        nested = (line.partition("=") for line in self._services.get("s3", "").splitlines())
+        own = {key.strip(): value.strip() for key, _, value in nested}
+        return own.get("endpoint_url") or self.get("endpoint_url")
 
     def login(self, region: str) -> dict[str, Any]:
         """Return the credentials; a role is assumed in ``region``. Raises StoreTrouble."""
         if key := next(filter(self.get, _INDIRECT), ""):
-            raise self._needs_botocore(key, 'first run eval "$(aws configure export-credentials --format env)"')
+            what = f"cannot use {self._url}: the profile {self.name} has {key}, which needs botocore"
+            do = f'{INSTALL}; or first run eval "$(aws configure export-credentials --format env)"'
+            raise StoreTrouble(what, do, "no-credentials")
         return _keys(*map(self.get, ("aws_access_key_id", "aws_secret_access_key", "aws_session_token")))
-
-    def _needs_botocore(self, key: str, otherwise: str) -> StoreTrouble:
-        what = f"cannot use {self._url}: the profile {self.name} has {key}, which needs botocore"
-        return StoreTrouble(what, f"{INSTALL}; or {otherwise}", "no-credentials")
 
 
 class _BotocoreProfile(Profile):
@@ -123,7 +128,7 @@ def _by_botocore(url: str, name: str, config: Path, credentials: Path) -> Profil
 
 def _plain(url: str, name: str, config: Path, credentials: Path) -> Profile | None:
     """Raises ValueError with the name of an invalid file."""
-    sections = []
+    sections, parsers = [], []
     for file, names in ((config, (f"profile {name}", *[name] * (name == "default"))), (credentials, (name,))):
         parser = configparser.RawConfigParser()
         try:
@@ -131,7 +136,11 @@ def _plain(url: str, name: str, config: Path, credentials: Path) -> Profile | No
         except (configparser.Error, UnicodeDecodeError):  # the message quotes the line, which may be a secret
             raise ValueError(file) from None
         sections += [parser.items(section) for section in names if parser.has_section(section)]
-    return Profile(url, name, {key: value for items in sections for key, value in items}) if sections else None
+        parsers.append(parser)
+    settings = {key: value for items in sections for key, value in items}
+    section = f"services {settings.get('services')}"
+    services = dict(parsers[0].items(section)) if parsers[0].has_section(section) else {}
+    return Profile(url, name, settings, services) if sections else None
 
 
 def _keys(key: str, secret: str, token: str | None) -> dict[str, Any]:
