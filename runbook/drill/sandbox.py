@@ -141,9 +141,15 @@ def environment() -> dict[str, str]:
 
 
 def free_ports(count: int) -> list[int]:
-    """Return different loopback ports that are free now."""
-    with contextlib.ExitStack() as held:
-        return [held.enter_context(socket.create_server((LOOPBACK, 0))).getsockname()[1] for _ in range(count)]
+    """Return different loopback ports that are free now. Raises Unavailable if loopback does not work."""
+    try:
+        with contextlib.ExitStack() as held:
+            addresses = [held.enter_context(socket.create_server((LOOPBACK, 0))).getsockname() for _ in range(count)]
+            socket.create_connection(addresses[0], 30).close()  # Linux lets a server listen on a loopback that is down
+    except OSError as error:
+        said = f"this machine cannot connect to itself at {LOOPBACK} ({error.strerror or error}): check its loopback"
+        raise Unavailable(f"{said} interface and its firewall", reference="drill-machine-failed") from error
+    return [port for _, port in addresses]
 
 
 @contextlib.contextmanager

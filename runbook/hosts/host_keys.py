@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 
-from runbook.hosts.known_hosts import AUTHORITY, fingerprint, known_hosts_option
+from runbook.hosts.known_hosts import AUTHORITY, fingerprint, known_hosts_option, misencoded
 from runbook.hosts.route import Hop
 from runbook.model.trouble import Cause, Trouble
 
@@ -25,6 +25,11 @@ def by_hand(hop: Hop, command: str = "true", *options: str) -> str:
 def untrusted(hop: Hop, text: str, cause: Cause = Cause.KEY_UNKNOWN) -> Trouble:
     """Return the trouble with a host key. A changed key is removed before the new one is trusted."""
     settings, known = hop.settings, hop.known
+    for one in hop.known_hosts if cause is Cause.KEY_UNKNOWN else ():
+        if encoding := misencoded(one, known.name):
+            saved = "a byte order mark" if encoding == "UTF-8" else encoding
+            said = f"{one} has an entry for {known.name}, but SSH does not read {saved}"
+            return Trouble(said, Cause.SETTINGS, "that the file is saved as UTF-8 without a byte order mark")
     file = shlex.quote(str(known.file))
     forget = f"ssh-keygen -R '{known.name}' -f {file} && " if cause is Cause.KEY_CHANGED and known.keys else ""
     if not (hop.behind or hop.proxy_command or settings.get("hostkeyalias")):

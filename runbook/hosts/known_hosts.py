@@ -16,6 +16,8 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 
+from runbook.base.encoding import decoded, encoding_of
+
 AUTHORITY, REVOKED = "@cert-authority", "@revoked"
 _PRIVATE = re.compile(rb"^-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----\s*$", re.MULTILINE)
 ALGORITHMS = {"ssh-rsa": ("rsa-sha2-512", "rsa-sha2-256")}
@@ -90,9 +92,22 @@ def known_keys(files: Sequence[Path], host: str, port: int) -> KnownKeys:
     )
 
 
+def misencoded(file: Path, name: str) -> str:
+    """Return the file's encoding if that hides an entry for this name from ``ssh``, and so from us; otherwise ""."""
+    with contextlib.suppress(OSError):
+        data = file.expanduser().read_bytes()
+        if any(_parsed(decoded(data, "replace"), name)) and not any(_entries(file, name)):
+            return encoding_of(data)
+    return ""
+
+
 def _entries(file: Path, name: str) -> Iterator[tuple[str, str, bytes]]:
     """Yield marker, type and blob of each line for this name."""
-    for line in file.expanduser().read_text(encoding="utf-8", errors="replace").splitlines():
+    return _parsed(file.expanduser().read_text(encoding="utf-8", errors="replace"), name)
+
+
+def _parsed(text: str, name: str) -> Iterator[tuple[str, str, bytes]]:
+    for line in text.splitlines():
         words = line.split()
         if not words or words[0].startswith("#"):
             continue

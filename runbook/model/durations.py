@@ -30,7 +30,7 @@ def parse_duration(text: str, longest: float = LONGEST) -> float:
     if len(text) > 64:
         raise ValueError("is too long for a duration")
     if re.fullmatch(r"[0-9]+(\.[0-9]*)?|\.[0-9]+", text):
-        raise ValueError(f"has no unit; write {text}s for seconds")
+        raise ValueError(f"has no unit; write {text}s for seconds" if float(text) else "is zero")
     total, end = 0, 0
     while end < len(text):
         part = _PART.match(text, end)

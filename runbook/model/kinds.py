@@ -69,6 +69,11 @@ CLUSTER_WIDE: dict[str, tuple[str, ...]] = {
     "volumeattachments": (),
     "volumeattributesclasses": ("vac",),
 }
+FREELY_NAMED = (
+    *("roles", "rolebindings", "clusterroles", "clusterrolebindings", "certificatesigningrequests", "events"),
+    *("poddisruptionbudgets", "csidrivers", "clustertrustbundles", "leasecandidates", "volumeattachments"),
+)
+"""The kinds whose names need not be DNS names in lower case."""
 _ALL = NAMESPACED | CLUSTER_WIDE
 
 

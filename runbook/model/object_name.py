@@ -75,6 +75,10 @@ class ObjectName:
             return f"has a namespace, but {self.built_in} have none; write {replace(self, namespace='')}"
         if self.namespace and not _NAMESPACE.fullmatch(self.namespace):
             return "has an invalid namespace; allowed are a-z, 0-9 and -"
+        if self.built_in and "*" in self.name and self.built_in not in kinds.FREELY_NAMED:
+            return "has a wildcard; name one object, or the whole kind"
+        if self.built_in and self.name != self.name.lower() and self.built_in not in kinds.FREELY_NAMED:
+            return f"has capital letters; write {replace(self, name=self.name.lower())}"
         return ""
 
 

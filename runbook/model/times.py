@@ -12,6 +12,8 @@ _RFC3339 = re.compile(r"\d{4}-\d\d-\d\d[Tt]\d\d:\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:
 _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec")
 _MONTH = f"(?P<month>{'|'.join(_MONTHS)})"
 _CLOCK = r"(?P<hour>\d\d?):(?P<minute>\d\d)(?::(?P<second>\d\d)(?:[.,](?P<fraction>\d+))?)?"
+_TWELVE_HOURS = re.compile(r"(?<![\d:])(0?[1-9]|1[0-2])(:\d\d(?::\d\d)?)[ +]?([ap])m\b", re.ASCII)
+"""As date(1) prints it in an American locale."""
 _ZONE = r"(?P<zone>[-+ a-z].*?)?"
 _FORMS = tuple(
     re.compile(rf"(?:(?:mon|tue|wed|thu|fri|sat|sun),?[ +])?{form}", re.ASCII)
@@ -74,6 +76,7 @@ def _written(moment: datetime) -> str:
 def _parsed(text: str, now: datetime, in_utc: bool) -> tuple[datetime, bool]:
     """Return the time, and whether it depends on ``now``."""
     now = now.replace(microsecond=0)
+    text = _TWELVE_HOURS.sub(lambda m: f"{int(m[1]) % 12 + 12 * (m[3] == 'p')}{m[2]}", text).replace("\u2212", "-")
     if text == "now":
         return now, True
     if age := re.fullmatch(r"(.+?)[ +]?ago|-(\d.*)", text):

@@ -189,6 +189,14 @@ def test_no_room(drills: Drills) -> None:
     assert drills.run(code=8)["reference"] == "drill-machine-failed"
 
 
+@pytest.mark.skipif(sys.platform != "linux" or os.geteuid() != 0, reason="a network namespace needs root on Linux")
+def test_a_loopback_that_is_down_is_no_fault_of_the_snapshot(drills: Drills) -> None:
+    drills.put()
+    argv = ["unshare", "--net", sys.executable, "-m", "runbook", "drill", drills.plan(), "--output", "json"]
+    done = subprocess.run(argv, capture_output=True, text=True, timeout=120, check=False)
+    assert (done.returncode, json.loads(done.stdout.splitlines()[-1])["reference"]) == (8, "drill-machine-failed")
+
+
 def test_a_port_is_taken(drills: Drills, monkeypatch: pytest.MonkeyPatch) -> None:
     drills.put()
     with socket.create_server(("127.0.0.1", 0)) as taken:

@@ -10,9 +10,13 @@ from pathlib import Path
 
 import pytest
 
+from runbook.hosts import host_keys
 from runbook.hosts.address import Address
 from runbook.hosts.known_hosts import fingerprint, is_private_key, known_keys
+from runbook.hosts.route import Hop
+from runbook.hosts.settings import Settings
 from runbook.model.plan import Ssh
+from runbook.model.trouble import Cause
 
 ED = base64.b64encode(b"ed25519 key").decode()
 RSA = base64.b64encode(b"rsa key").decode()
@@ -123,3 +127,19 @@ def test_importing_the_package_does_not_import_fabric() -> None:
 def test_what_a_private_key_looks_like(tmp_path: Path, text: str, is_one: bool) -> None:
     (tmp_path / "key").write_bytes(text.encode())
     assert is_private_key(tmp_path / "key") is is_one
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-be", "utf-8-sig"])
+def test_a_file_that_ssh_cannot_read_is_named_as_the_cause(tmp_path: Path, encoding: str) -> None:
+    file = tmp_path / "known hosts"
+    file.write_text(f"m1 ssh-ed25519 {ED}\r\n", encoding=encoding)
+
+    def hop() -> Hop:
+        return Hop(Address.to("m1", "m1", Ssh(known_hosts_file=file)), Settings("m1", {}, frozenset(), tmp_path))
+
+    assert not hop().known.keys, "both clients must trust the same keys"
+    trouble = host_keys.bad_key(hop(), "ssh-ed25519", b"ed25519 key")
+    assert (trouble.cause, trouble.compare) == (Cause.SETTINGS, "")
+    assert str(file) in trouble.text
+    file.write_text(f"m1 ssh-ed25519 {ED}\r\n")
+    assert hop().known.accepts(b"ed25519 key")

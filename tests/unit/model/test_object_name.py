@@ -74,8 +74,12 @@ def test_what_is_no_name(typed: str) -> None:
 
 
 def test_what_no_built_in_object_is_called() -> None:
-    faults = [parse_object(one).fault for one in ("deploy/web", "secrets/db", "ns/a/b", "pod/Shop/a")]
+    faults = [
+        parse_object(one).fault
+        for one in ("deploy/web", "secrets/db", "ns/a/b", "pod/Shop/a", "pod/a/web-*", "ns/Shop")
+    ]
     assert all(faults)
+    assert not any(parse_object(one).fault for one in ("csr/node-csr-Ab_c", "clusterrole/A:*", "ip/fd00::1", "cert/A"))
     assert not any(parse_object(one).fault for one in ("deploy", "ns/a", "cert/a", "roles.iam.aws.io/a", "/a"))
     golden(*faults)
 

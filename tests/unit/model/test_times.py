@@ -30,6 +30,8 @@ ABSOLUTE = [
     *("2026-12-25 9:05 -0500", "2026-12-25T19:35:00+05:30", "2026-12-26T13:05:00+23:00", "2026-12-25T16:05:00 02:00"),
     *("20261225t140500z", "20261225T160500+0200", "@1798207500", "2026-12-25 15:05:00 +0100 CET"),
     *("Fri 2026-12-25 14:05:00 UTC", "Fri, 25 Dec 2026 15:05:00 +0100", "Fri Dec 25 14:05:00 UTC 2026"),
+    *("Fri Dec 25 02:05:00 PM UTC 2026", "Fri 25 Dec 2026 02:05:00 PM UTC", "2026-12-25 9:05am \u22120500"),
+    *("2026-12-25 12:05 PM -0200", "2026-12-26 12:05 AM +1000"),
 ]
 RELATIVE = [
     *("10m ago", "10 min ago", "10 minutes ago", "9 min 60 s ago", "600s AGO", "-10m"),
@@ -107,7 +109,7 @@ def test_a_url_in_rfc_3339_or_with_a_revision_keeps_its_text(url: str) -> None:
     "typed",
     [
         *("", "soon", "10m", "10 ago", "3 months ago", "25.12.2026 14:05Z", "12/25/2026", "2026-13-01T00:00Z"),
-        *("2026-12-25 25:00Z", "2026-12-25 14:05 CET", "2026-12-25 2:05 pm", "2026-12-25 14:05 07"),
+        *("2026-12-25 25:00Z", "2026-12-25 14:05 CET", "2026-12-25 14:05 pm", "2026-12-25 14:05 07"),
         *("2026-12-25 14:05 +2026", "0001-01-01T00:00:00+02:00"),
     ],
 )
@@ -163,3 +165,8 @@ def test_months_are_never_read_as_minutes() -> None:
 def test_a_range_is_never_read_as_a_time_with_an_offset(typed: str) -> None:
     with pytest.raises(ValueError, match="two times"):
         parse_time(typed, NOW)
+
+
+def test_no_duration_is_advised_that_would_be_refused() -> None:
+    with pytest.raises(ValueError, match="is zero"):
+        parse_duration("0")
