@@ -32,7 +32,7 @@ test-more: setup tools ## the rest of CI: slow tests, S3, more labs, a real clus
 
 test-long: setup tools stores etcd-3.6 etcd-3.7 kube-apiserver ## every test that CI leaves out (hours)
 	@sh tests/packages.sh $(PACKAGES) chromium:chromium chromedriver:chromium-driver \
-		zsh:zsh fish:fish ksh:ksh tcsh:tcsh csh:csh
+		strace:strace zsh:zsh fish:fish ksh:ksh tcsh:tcsh csh:csh
 	$(BIN)/python -m tests.real build
 	@sh tests/run.sh test-long
 

@@ -132,6 +132,28 @@ CASES = {
     ),
     "keyword of another system": Case("IgnoreUnknown UseKeychain\n" + NODE + " UseKeychain yes\n" + KEY),
     "user of a directory service": Case(NODE + " User ann@example.org\n" + KEY, word="cp1", user="ann@example.org"),
+    "carriage returns and tabs": Case((NODE + KEY).replace("\n ", "\n\t").replace("\n", "\r\n")),
+    "alias in upper case": Case(NODE.replace("cp1", "CP1") + KEY, word="ops@CP1"),
+    "match on the host name": Case("Host cp1\n HostName 127.0.0.1\nMatch host 127.0.0.?\n Port {node}\n" + KEY),
+    "second pass": Case(
+        "CanonicalizeHostname yes\nHost cp1\n HostName 127.0.0.1\nHost 127.0.0.1\n Port {node}\n" + KEY, alone=False
+    ),
+    "include in a block": Case("Host cp1\n Include {home}/.ssh/one\n" + KEY, files={"one": NODE[9:]}),
+    "jump with user and port": Case(NODE + " ProxyJump root@gate:{bastion}\nHost gate\n HostName 127.0.0.1\n" + KEY),
+    "bastion with its own user and key": Case(
+        key("good", " ProxyJump bastion\n") + BASTION + " User root\n IdentityFile {keys}/rsa\n IdentitiesOnly yes\n"
+    ),
+    "ssh as the proxy command": Case(
+        NODE + " ProxyCommand ssh -F {home}/.ssh/all -W [%h]:%p bastion\n" + BASTION + KEY, alone=False
+    ),
+    "proxy command with a pipe": Case(INNER + " ProxyCommand sh -c 'cat | {keys}/relay {node} %p 22'\n" + KEY),
+    "tokens in the known hosts file": Case(
+        NODE + " UserKnownHostsFile {home}/.ssh/%n.%r\n" + KEY, files={"known_hosts": "", "cp1.ops": KNOWN}
+    ),
+    "only some algorithms for keys": Case(key("rsa", " PubkeyAcceptedAlgorithms rsa-sha2-256\n"), "ssh"),
+    "lists that add and remove": Case(
+        NODE + " HostKeyAlgorithms +ssh-rsa\n KexAlgorithms -curve*\n MACs ^hmac-sha2-512\n" + KEY
+    ),
     "password": Case(NODE.replace("node", "password") + KEY, "ssh", alone=False, asked=1),
     "bastion with a second factor": Case(
         NODE + " ProxyJump bastion\n" + SECOND_FACTOR + KEY, "ssh", alone=False, asked=1

@@ -66,12 +66,17 @@ def minio() -> Path:
 
 def ceph() -> Path:
     """The tree with Debian 13's Ceph 18 and all that it depends on; Debian 12's Ceph is too old. Raises Missing."""
-    return _made("ceph", " ".join(CEPH).encode(), _ceph)
+    return debian("ceph", "trixie", CEPH)
 
 
-def _ceph(to: Path) -> None:
+def debian(name: str, suite: str, packages: list[str]) -> Path:
+    """The tree with packages of another release of Debian, and all that they depend on. Raises Missing."""
+    return _made(name, " ".join(packages).encode(), partial(_unpack, name, suite, packages))
+
+
+def _unpack(name: str, suite: str, packages: list[str], to: Path) -> None:
     with tempfile.TemporaryDirectory(dir=to) as work:
-        for deb in Apt(Path(work), "trixie", "Ceph").download(CEPH, alone=False):
+        for deb in Apt(Path(work), suite, name).download(packages, alone=False):
             _run(["dpkg-deb", "-x", str(deb), str(to)], to, dict(os.environ))
 
 
