@@ -146,7 +146,9 @@ CASES = {
     "ssh as the proxy command": Case(
         NODE + " ProxyCommand ssh -F {home}/.ssh/all -W [%h]:%p bastion\n" + BASTION + KEY, alone=False
     ),
-    "proxy command with a pipe": Case(INNER + " ProxyCommand sh -c 'cat | {keys}/relay {node} %p 22'\n" + KEY),
+    "proxy command with a pipe": Case(
+        INNER + " ProxyCommand /bin/sh -c '/bin/cat | {keys}/relay {node} %p 22'\n" + KEY
+    ),
     "tokens in the known hosts file": Case(
         NODE + " UserKnownHostsFile {home}/.ssh/%n.%r\n" + KEY, files={"known_hosts": "", "cp1.ops": KNOWN}
     ),

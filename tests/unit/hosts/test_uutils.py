@@ -50,6 +50,7 @@ def test_sync_with_an_option_touches_only_its_files_and_reports_a_failure(tmp_pa
 
 @pytest.mark.long
 @as_root
+@pytest.mark.timeout(3600)
 @pytest.mark.parametrize("name", SCRIPT_TESTS)
 def test_the_scripts_pass_their_tests(tmp_path: Path, name: str) -> None:
     file = Path(__file__).parents[1] / f"{name}.py"
