@@ -144,6 +144,8 @@ def _broken(text: str, error: yaml.MarkedYAMLError) -> Unreadable:
     at = _within(_spot(mark) if mark else Spot(), _end(text))
     if tab := blanks.tabs(_BREAK.split(text), at.line, at.column):
         return Unreadable(Spot(at.line, tab.column), tab.message)
+    if _BREAK.split(text)[at.line - 1].lstrip().startswith("```"):
+        return Unreadable(at, "found ```, which frames code in Markdown; remove such lines before and after the plan")
     context = error.context or ""
     if context and begun and mark and _spot(begun) != _spot(mark):
         context += f" that starts at {_spot(begun)}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fcntl
+import functools
 import hashlib
 import json
 import os
@@ -135,9 +136,15 @@ words = st.text(st.characters(blacklist_characters="\0", blacklist_categories=()
 argvs = st.lists(words.filter(lambda w: _encodable(w)), max_size=6)
 
 
+@functools.cache
+def _has_uutils() -> bool:
+    return b"uutils" in subprocess.run(["timeout", "--version"], capture_output=True, check=False).stdout
+
+
 def _encodable(word: str) -> bool:
+    """The timeout of uutils refuses words that are not UTF-8. Words from a plan or from a host's answer are."""
     try:
-        os.fsencode(word)
+        word.encode(errors="strict" if _has_uutils() else "surrogateescape")
     except UnicodeEncodeError:
         return False
     return True

@@ -71,6 +71,13 @@ def test_a_blank_that_is_no_space_is_one_error(old: str, new: str, line: int, co
     golden(problem)
 
 
+@pytest.mark.parametrize("form", ["```yaml\n{}```\n", "{}```"])
+def test_a_fence_from_a_wiki_is_named(form: str) -> None:
+    (problem,) = problems(form.format(GOOD))
+    assert "Markdown" in problem.message
+    assert form.format(GOOD).splitlines()[problem.line - 1].startswith("```")
+
+
 def test_such_blanks_are_allowed_in_comments_and_hide_no_other_error() -> None:
     check = "  verify:\n    checks:\n      - name: a\n        run: |\n          if true; then\n          \ttrue; fi\n"
     commented = f"# a\xa0b\tc\n{GOOD}{check}"
