@@ -26,9 +26,11 @@ def command(room: Path) -> list[str]:
     """The words to put before a command. ``room`` is an empty directory. Raises Missing."""
     tree = building.debian("uutils", "forky", ["rust-coreutils"])
     loader = next(tree.glob("usr/lib/*/ld-linux*"))
-    start = [str(loader), "--library-path", str(loader.parent), str(tree / "usr/bin/coreutils")]
-    for name in subprocess.run([*start, "--list"], capture_output=True, text=True, check=True).stdout.split():
-        (room / name).write_text(f'#!/bin/sh\nexec {shlex.join([*start, name])} "$@"\n')
+    words = ["--library-path", str(loader.parent), str(tree / "usr/bin/coreutils")]
+    (links := room / ".loader").mkdir()
+    for name in subprocess.run([loader, *words, "--list"], capture_output=True, text=True, check=True).stdout.split():
+        (links / name).symlink_to(loader)  # so that the process has the program's name, as on Ubuntu
+        (room / name).write_text(f'#!/bin/sh\nexec {shlex.join([str(links / name), *words, name])} "$@"\n')
         (room / name).chmod(0o755)
     return ["unshare", "--mount", "--propagation", "private", "sh", "-c", REPLACE, str(room)]
 
