@@ -44,7 +44,8 @@ def _directory_back(n: Target) -> Sequence[str]:
     names = {text: f"undo{number}" for number, text in enumerate(dict.fromkeys(words[2] for words in commands))}
     lines = [line for text, name in names.items() for line in f"{name}={shlex.quote(text)}".splitlines()]
     calls = [f'  sh -c "${names[words[2]]}" {shlex.join(words[3:])} &&' for words in commands]
-    return [*lines, f"[ -e {shlex.quote(n.generation_dir)}/moving ] &&", *calls, "  sync"]
+    run_dir = shlex.quote(n.generation_dir)
+    return [*lines, f"[ -e {run_dir}/moving ] &&", *calls, f"  sync -f {run_dir}"]
 
 
 def _data_back(n: Target) -> Sequence[str]:
@@ -54,6 +55,7 @@ def _data_back(n: Target) -> Sequence[str]:
     old, away = f"{data}/.{run}.old", f"{data}/.{run}.discarded"
     there = [f"[ -e {old}/member ] || [ ! -e {run_dir}/had-member ]"]
     out, back = [f"[ ! -e {data}/member ] || mv -T {data}/member {away}/member"], []
+    sync = shlex.join(["sync", "-f", *filter(None, (paths.data_dir, paths.wal_dir, n.generation_dir))])
     if paths.wal_dir:
         wal = shlex.quote(paths.wal_dir)
         old_wal, away_wal = f"{wal}/.{run}.old", f"{wal}/.{run}.discarded"
@@ -67,9 +69,9 @@ def _data_back(n: Target) -> Sequence[str]:
         *(f"  {{ {line}; }} || {{ echo 'the old data is missing: STOP'; exit 1; }}" for line in there),
         f"  mkdir -p -m 700 {away}",
         *(f"  {line}" for line in out),
-        f"  sync; touch {run_dir}/new-away; fi",
+        f"  {sync}; touch {run_dir}/new-away; fi",
         *(f"  {line}" for line in back),
-        "sync)",
+        f"{sync})",
     ]
 
 

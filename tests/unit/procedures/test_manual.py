@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 from dataclasses import replace
@@ -53,7 +54,9 @@ def tree(root: Path, n: Target) -> None:
 def before_manifests(n: Target) -> str:
     """The card up to the old data's return."""
     lines = list(by_hand(n))
-    return "\n".join(lines[: lines.index("sync)") + 1])
+    end = next(number for number, line in enumerate(lines) if line.startswith("sync"))
+    assert not re.search(r"\bsync(?! -[df] )", "\n".join(lines)), "one hung mount would stall the card"
+    return "\n".join(lines[: end + 1])
 
 
 def moments(text: str) -> list[str]:
