@@ -50,6 +50,8 @@ GROUPS = {
     "preflight": "Before the restore: in `preview --check`, and at the start of every `run`",
     "prepared": "After the preparations, before the outage",
     "verify": "After the restore: repeated until they pass or time out",
+    "repair": "Before a repair",
+    "repaired": "After a repair: repeated until they pass or time out",
 }
 SAYS = {Severity.BLOCKS: "may block", Severity.WARNS: "only warns", Severity.HELD: "ends with exit code 6"}
 PARAGRAPH = "\n\n"

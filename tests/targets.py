@@ -48,6 +48,7 @@ SECOND: Named = {
     "lab/test_procedure_hosts": ("data_never_moves", "a_wal_directory", "the_leader_stops_last"),
     "lab/test_proof": (ALL,),
     "lab/test_refusals": ("a_damaged_snapshot_on_a_host", "another_run_holds", "a_terminal_is_asked", "nobody_to"),
+    "lab/test_repair": ("a_member_is_replaced", "certificates_are_renewed", "an_alarm_is_cleared"),
     "lab/test_restore": ("as_a_user_with_sudo", "a_host_that_restarts"),
     "lab/test_restore_from_store": ("the_latest_one",),
     "lab/test_schedule_alerts": (ALL,),

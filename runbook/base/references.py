@@ -206,6 +206,14 @@ ERRORS: Mapping[str, tuple[str, str]] = {
         "The snapshot is on a node that `--without` leaves out.",
         "Set `spec.snapshot.from` to a copy of the snapshot in another place.",
     ),
+    "no-undo": (
+        "The repair has removed or promoted a member, or compacted etcd's history. No rollback can take that back.",
+        "Type `runbook resume RUN`. If the repair cannot be finished, end it with `runbook rollback RUN --give-up`.",
+    ),
+    "node-needed": (
+        "`--without` names a node on which the repair has steps, or the last member through which it can talk to etcd.",
+        "Bring the node back. Otherwise roll the repair back, and type `runbook triage`.",
+    ),
     "node-unknown": (
         "The plan has no node of that name.",
         "Use a name from `spec.nodes`.",

@@ -1,4 +1,4 @@
-"""The base class of read-only checks; all classes in ``preflight`` and ``verify`` are found automatically.
+"""The base class of read-only checks; all classes in ``preflight``, ``verify`` and ``repair`` are found automatically.
 
 A check returns read-only commands for each host, and judges the answers of all hosts together, without I/O.
 ``runbook.checks.runner`` runs the commands of all checks on all hosts at once. To add a check, add a class.
@@ -16,6 +16,8 @@ from runbook.model.step import Binding, Command, Result, Target
 
 RETURN = "return"
 """The group of checks that run before a rollback that restores."""
+REPAIR, REPAIRED = "repair", "repaired"
+"""The groups of checks that run before and after a repair."""
 Place = TypeVar("Place", Node, Worker, Node | Worker)
 """A node or a worker of the plan."""
 
@@ -41,6 +43,8 @@ class Check(ABC):
     """``look`` takes seconds, so it runs in a thread while the hosts are queried."""
     returns: ClassVar[bool] = False
     """Also runs before a rollback that restores (group ``return``): disk space, keys, connections, running members."""
+    repairs: ClassVar[bool] = False
+    """Also runs for a repair: a check of the group ``preflight`` before it, one of ``verify`` after it."""
     tells: ClassVar[bool] = False
     """Its result is shown even if all is well, such as the restored snapshot and its age."""
     fetches: ClassVar[bool] = False
@@ -125,6 +129,11 @@ class Check(ABC):
     def held(self, host: str, saw: str, do: str) -> Finding:
         """Return a finding that another run has locked the host."""
         return Finding(self.id(), host, Severity.HELD, saw, do)
+
+
+def first_group(plan: Plan) -> str:
+    """Return the group of checks that runs before anything is changed."""
+    return REPAIR if plan.repair else "preflight"
 
 
 def places(plan: Plan) -> tuple[Node | Worker, ...]:

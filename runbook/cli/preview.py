@@ -29,12 +29,12 @@ from runbook.view.preview import estimate, summary, text
 @OUTPUT
 @logged
 def preview(plan: Path, commands: bool, scripts: bool, check: bool, without: tuple[str, ...], output: str) -> None:
-    """Show every step of a restore with its hosts and its undo. Nothing is changed.
+    """Show every step of a plan with its hosts and its undo. Nothing is changed.
 
     The last line is a digest of everything that the run would do, the same in each form. `runbook run --approve DIGEST`
     runs exactly that.
     """
-    loaded, warnings = planfile.load_with_warnings(plan)
+    loaded, warnings = planfile.load_with_warnings(plan, repairs=True)
     for warning in warnings:
         click.echo(visible(str(warning)), err=True)
     restore = for_preview(loaded, without, check=check)

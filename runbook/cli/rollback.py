@@ -36,6 +36,7 @@ from runbook.restore import rollback as use_case
 )
 @click.option("--accept-older", is_flag=True, help="Allow old data that is older than the restored snapshot.")
 @click.option("--from", "source", metavar="NODE", help="Take the data of this node, whatever the election says.")
+@click.option("--give-up", is_flag=True, help="End a repair half-way, although a step without an undo has run.")
 @WITHOUT
 @ACCEPT_MANIFEST
 @YES
@@ -49,6 +50,7 @@ def rollback(
     above: int | None,
     accept_older: bool,
     source: str | None,
+    give_up: bool,
     without: tuple[str, ...],
     accepting: tuple[str, ...],
     yes: bool,
@@ -57,11 +59,11 @@ def rollback(
     """Return to the data from before the restore. Works from any point of a run.
 
     Once a restored API server was started, clients may have written new data. Then --discard-writes is required, and
-    you are asked first.
+    you are asked first. A repair is undone only until it has removed or promoted a member, or compacted.
     """
     found = run_selection.find(run, "rollback")
     options = Options(keep_uncertain, above or 0, accept_older, source or "")
-    back = use_case.GoBack(RESTORED if to_restored else OLD, discard_writes, without, accepting, options)
+    back = use_case.GoBack(RESTORED if to_restored else OLD, discard_writes, without, accepting, options, give_up)
     # Without a terminal, --discard-writes itself is the consent.
     agreed = None if yes or not sys.stdin.isatty() else confirm(False, back.typed(found.id))
     process.hurry()

@@ -26,9 +26,9 @@ from runbook.restore.run import start
 @OUTPUT
 @logged
 def run(plan: Path, yes: bool, approve: str | None, without: tuple[str, ...], output: str) -> None:
-    """Restore a cluster: prepare, stop all, swap all, start all, verify.
+    """Carry out a plan: restore a cluster, or repair its members.
 
-    Checks all hosts, shows what you would lose, and asks you before anything is changed. The outage begins only when
+    Checks all hosts, shows what you would lose, and asks you before anything is changed. Nothing is stopped before
     every host is prepared. The old data is kept until `runbook finish`.
     """
     process.hurry()
@@ -37,7 +37,7 @@ def run(plan: Path, yes: bool, approve: str | None, without: tuple[str, ...], ou
 
 
 def _run(plan: Path, yes: bool, approve: str | None, without: tuple[str, ...], output: str) -> None:
-    loaded, warnings = planfile.load_with_warnings(plan)
+    loaded, warnings = planfile.load_with_warnings(plan, repairs=True)
     for warning in warnings:
         click.echo(visible(str(warning)), err=True)
     restore = prepare(loaded, without, approve, agreed=yes and approve is None)

@@ -5,10 +5,11 @@ from __future__ import annotations
 import click
 
 from runbook.cli.options import OUTPUT
-from runbook.planfile.schema import BACKUP, DRILL, FLEET, KINDS, RESTORE, path_of
+from runbook.planfile.schema import BACKUP, DRILL, FLEET, KINDS, REPAIR, RESTORE, path_of
 
 FILES = {
     "restore": KINDS[RESTORE],
+    "repair": KINDS[REPAIR],
     "backup": KINDS[BACKUP],
     "drill": KINDS[DRILL],
     "fleet": KINDS[FLEET],

@@ -11,6 +11,9 @@ from runbook.base.untrusted import ParseError, brief
 if TYPE_CHECKING:
     from cryptography import x509
 
+BACKDATED = 300
+"""Seconds by which kubeadm dates a new certificate back. A clock that is further off makes a useless one."""
+
 
 @dataclass(frozen=True)
 class Certificate:

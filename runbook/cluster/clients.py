@@ -22,6 +22,7 @@ FORBIDDEN = 5.0
 """Maximum seconds for these retries; never more than a part of the command's own time."""
 
 
+HASHES = load(__file__, "hashes_of_members", "etcd.HASHES")
 WITHOUT_ETCD = load(__file__, "without_etcd", "kube.WITHOUT_ETCD")
 
 

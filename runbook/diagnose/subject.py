@@ -65,7 +65,7 @@ def find(what: str | None) -> Subject:
 
 def _of_plan(file: Path) -> Subject:
     """Return a plan with its open run. If there are several, choose the newest that stopped part-way."""
-    plan = planfile.load(file)
+    plan = planfile.load(file, repairs=True)
     mine = [k for k in run_selection.known() if not k.closed and _name(k.run, k.past) == plan.name]
     subject = Subject(plan.name, plan)
     if mine:

@@ -36,8 +36,8 @@ if TYPE_CHECKING:
 def declare(plan: Plan, journal: Journal, names: Sequence[str]) -> None:
     """Journal that the run continues without these nodes. Raises UsageError if one is unknown, or if too many."""
     past = replay(journal.lines)
-    most_absent(plan, [*past.absent, *names])
-    if new := [name for name in dict.fromkeys(names) if name not in past.absent]:
+    most_absent(plan, [*past.away, *names])
+    if new := [name for name in dict.fromkeys(names) if name not in past.away]:
         journal.append("absent", {"hosts": new})
 
 
@@ -47,12 +47,13 @@ class CatchUp:
     def __init__(self, live: LiveRun, name: str) -> None:
         self.live, self.name = live, name
         past = live.past
-        others = tuple(n for n in past.absent if n != name)
+        others = tuple(n for n in past.away if n != name)
         bound = replace(live.bound, absent=others, joining=name)
         live.copies.names = tuple({*live.copies.names, name})
         self.executor = Executor(live.context, live.plan, bound)
         states = past.absent[name]
-        steps = [s for s in live.kinds if s.on is Scope.ALL and not s.checks]
+        own = (s for s in live.kinds if s.on in (Scope.ALL, Scope.NAMED) and not s.checks)
+        steps = [s for s in own if self.executor.targets(s)]
         self.steps = [StepRun(step, self.executor, _own(step, states)) for step in steps]
         self.lock = RunLock(next(s for s in self.steps if s.step is live.procedure.lock), self.executor)
 
@@ -118,7 +119,7 @@ class CatchUp:
         The other hosts are also asked, read-only, for comparison. A node that was present when the run began was
         checked then. It may be half-way through the steps now, so the same checks would give other results.
         """
-        if self.live.past.holds(self.name):
+        if self.live.past.holds(self.name) or self.live.plan.repair:
             return
         everyone = [n for n in self._everyone() if n.name not in self.executor.bound.absent]
         found = self.executor.look("preflight", everyone)
@@ -128,6 +129,8 @@ class CatchUp:
 
     def _is_well(self) -> None:
         """Run the final checks; the node stays absent until they pass. Raises Halted."""
+        if self.live.plan.repair:  # it has only released its lock
+            return
         found = self.executor.look("verify", self.executor.nodes)
         self._journal_findings(found, f"{self.name} ran its pending steps and joined the cluster, but checks failed")
 
@@ -145,7 +148,8 @@ class CatchUp:
 
     def undo(self) -> None:
         """Undo the steps that were started on the node. Raises Refused, HostLocked, Halted."""
-        begun = [s for s in self.steps if s.state != "PENDING"]
+        past = self.live.past
+        begun = [s for s in self.steps if s.state != "PENDING" and not past.leaves(s.step.until)]
         if any(s.step.phase is Phase.OUTAGE and s.state != "UNDONE" for s in begun):
             changed_manifests.settle(self.live, self.executor, back=True)
             may_roll_back(self.live, self.executor.nodes)

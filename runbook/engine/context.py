@@ -53,7 +53,7 @@ class RunContext:
     """The hosts' copies of the journal."""
 
     def __post_init__(self) -> None:
-        absent = self.past.absent
+        absent = self.past.away
         names = [n.name for n in self.plan.nodes if n.name not in absent]
         object.__setattr__(self, "copies", Copies(self.hosts, names, self.journal, self.files))
 

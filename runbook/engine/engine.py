@@ -84,7 +84,7 @@ class Engine(LiveRun):
             done = (
                 f"the {self.back.data[0]} data is in place and verified"
                 if self.back.number
-                else "restored and verified"
+                else f"{self.procedure.achieved} and verified"
             )
             raise Halted(f"{done}, but {kept}", reference="locks-not-released", **self.situation())
         self.run.go("returned" if self.back.number else "complete")
@@ -130,15 +130,15 @@ class Engine(LiveRun):
                 reference="hosts-not-prepared",
                 **self.situation(),
             )
-        if phase is Phase.OUTAGE and self.run.state == "preparing":
-            self.run.go("cut")
-            if self.run.state != "outage":
+        if phase.changes_cluster and self.run.state == "preparing":
+            self.run.go("cut" if phase is Phase.OUTAGE else "repair")
+            if self.run.state == "halted":
                 raise Halted(
-                    "the outage cannot begin, because not all hosts are prepared",
+                    f"the {phase} cannot begin, because not all hosts are prepared",
                     reference="hosts-not-prepared",
                     **self.situation(),
                 )
-        if phase is Phase.VERIFY and self.run.state == "outage":
+        if phase is Phase.VERIFY and self.run.state in ("outage", "repairing"):
             self.run.go("verify")
 
     def _stopped_at(self, current: StepRun) -> None:
@@ -177,7 +177,8 @@ class Engine(LiveRun):
     def _doubt(self, why: str, shown: str, kept: str) -> None:
         self.run.go("doubt", f"{why}; {kept}" if kept else why, CHECK)
         kept = f"\n{kept}" if kept else ""
-        raise Unverified(f"restored, but not verified: {shown}{kept}", reference="not-verified", **self.situation())
+        said = f"{self.procedure.achieved}, but not verified: {shown}{kept}"
+        raise Unverified(said, reference="not-verified", **self.situation())
 
     def _undo_preparing(self, why: str, message: str) -> NoReturn:
         found = self.executor.findings
@@ -263,7 +264,8 @@ class Engine(LiveRun):
             self._tidy()
             return
         self.lock.not_anothers()
-        begun = [s for s in self.steps if s.state not in NOT_BEGUN]
+        past = self.past
+        begun = [s for s in self.steps if s.state not in NOT_BEGUN and not past.leaves(s.step.until)]
         may_undo(self, begun)
         self.not_over(self.lock.claim())
         self._unseen()
@@ -282,7 +284,7 @@ class Engine(LiveRun):
         journal.
         """
         past = self.past
-        served = any(s.step.phase is Phase.OUTAGE and s.state == "UNDONE" for s in self.steps)
+        served = any(s.step.phase.changes_cluster and s.state == "UNDONE" for s in self.steps)
         if not (served or past.closed or any(past.holds(name) for name in past.absent)):
             finishing.sweep(self)
 

@@ -25,7 +25,7 @@ from runbook.model.plan import Plan
 from runbook.model.reason import CHECK, IRREVERSIBLE, Reason
 from runbook.model.recorded_words import words
 from runbook.model.states import READY, Verdict, View, Views, cause, failure, output
-from runbook.model.step import Action, Binding, Command, Irreversible, Phase, Probe, Result, Scope, Step, Target
+from runbook.model.step import Action, Binding, Command, Irreversible, Phase, Probe, Result, Step, Target
 from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED
 from runbook.runs import evidence
 from runbook.runs.journal import Journal
@@ -71,8 +71,7 @@ class Executor:
 
     def targets(self, step: Step) -> tuple[Target, ...]:
         """The hosts on which a step acts."""
-        by_scope = {Scope.ALL: self.nodes, Scope.FIRST: self.nodes[:1], Scope.WORKERS: self.workers}
-        return by_scope[step.on]
+        return step.hosts(self.nodes, self.workers)
 
     def observe(self, step: Step, state: str) -> Views:
         """Return each host's current view; wait as long as the step's probes allow."""
@@ -141,17 +140,17 @@ class Executor:
         self.record_findings(step, [f for f in self.findings if f.check in changed])
 
     def _check(self, step: Step) -> list[Finding]:
-        found = inspect(step.checks, self.plan, self.bound, self.hosts, (*self.nodes, *self.workers), self.clock)
+        found = inspect(step.checks, self.plan, self.bound, self.hosts, self.targets(step), self.clock)
         return decisive(found)
 
     def _inspect(self, step: Step) -> Views:
-        targets = (*self.nodes, *self.workers)
+        targets = self.targets(step)
         self.findings = self._check(step)
         self.record_findings(step, self.findings)
         views: dict[str, View] = {n.name: View(Verdict.YES) for n in targets}
         # Once hosts are prepared, a silent host only halts the run (UNKNOWN). The responder waits for it or excludes
         # it; the preparation is not undone.
-        waits = step.phase is Phase.PREPARE and self.bound.known and not self.bound.back.number
+        waits = step.phase is Phase.PREPARE and self.bound.known and not (self.bound.back.number or self.plan.repair)
         for f in self.findings:
             if f.severity in (Severity.BLOCKS, Severity.HELD):
                 before = views.get(f.host, View(Verdict.YES)).reasons

@@ -45,7 +45,7 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
 
 def _to_sweep(live: LiveRun, past: Replay) -> dict[str, Target]:
     """The hosts that took part, including nodes that came back. For a closed run, only those it was closed without."""
-    names = past.left if past.closed else [n.name for n in live.plan.nodes if n.name not in past.absent]
+    names = past.left if past.closed else [n.name for n in live.plan.nodes if n.name not in past.away]
     nodes = [Target(live.plan, live.bound, n) for n in live.plan.nodes if n.name in names]
     return {n.name: n for n in (*nodes, *(() if past.closed else _touched_workers(live)))}
 

@@ -14,7 +14,7 @@ from runbook.engine.probing import ask_once, ask_until
 from runbook.guidance import next_steps, run_commands
 from runbook.model.plan import Node
 from runbook.model.states import Verdict, View
-from runbook.model.step import Phase, Target
+from runbook.model.step import Target
 from runbook.runs.run_state import Replay
 
 NOT_BEGUN = ("PENDING", "BLOCKED")
@@ -47,7 +47,7 @@ def _to_ask(live: LiveRun, past: Replay, targets: Mapping[str, Target]) -> Seque
 
     A host on which an earlier `finish` was interrupted is asked again while it has a copy: the answer may have changed.
     """
-    stopped = any(s.step.phase is Phase.OUTAGE and s.state not in NOT_BEGUN for s in live.steps)
+    stopped = any(s.step.phase.changes_cluster and s.state not in NOT_BEGUN for s in live.steps)
     if not stopped:
         return ()
     begun = {line.get("host") for line in past.lines if ".sweep." in line.get("key", "")}
@@ -84,13 +84,15 @@ def _refused(past: Replay, run: str, views: Mapping[str, View], *, old: bool) ->
     new, aside = past.back.data
     kept = discarded if old else f"the {aside} data"
     cluster = "the old cluster" if old else f"the {new} cluster"
+    if past.repairs:
+        kept, cluster = "what the repair has set aside", "the cluster"
     again = f"runbook finish {run}"
     commands = [NextStep(again, f"after repairing {', '.join(views)}"), f"runbook status {run}"]
     if len(silent) == len(views):
         commands[0] = NextStep(again, f"once {', '.join(silent)} answers again")
         commands.append(next_steps.closing_without(run, silent))
     else:
-        commands += [] if old or past.closed or past.finishing else [run_commands.back(past, run)]
+        commands += [] if old or past.closed or past.finishing or past.repairs else [run_commands.back(past, run)]
         commands.append(
             NextStep(f"{again} --accept", f"removes {kept}, even if the cluster does not serve on {', '.join(views)}")
         )

@@ -14,7 +14,7 @@ from typing import Any, Protocol
 from transitions import EventData, Machine
 
 from runbook.model.generation import RESTORED, Generation
-from runbook.model.states import RUN_STATES, STEP_STATES, Verdict, Views
+from runbook.model.states import RUN_STATES, STEP_STATES, UNDER_WAY, Verdict, Views
 from runbook.model.step import Step
 
 logging.getLogger("transitions").setLevel(logging.ERROR)
@@ -55,19 +55,19 @@ STEP_TRANSITIONS: list[Row] = [
 ]
 """The step: one state for the whole cluster. The first row with a passing guard wins."""
 
-_ACTIVE = ("planned", "preparing", "outage", "verifying")
-
 RUN_TRANSITIONS: list[Row] = [
     *_rows("prepare", ("planned", "preparing", "")),
     *_rows("cut", ("preparing", "outage", "prepared_everywhere"), ("preparing", "halted", "")),
-    *_rows("verify", ("outage", "verifying", "")),
+    *_rows("repair", ("preparing", "repairing", "prepared_everywhere"), ("preparing", "halted", "")),
+    *_rows("verify", (("outage", "repairing"), "verifying", "")),
     *_rows("complete", ("verifying", "complete", "")),
     *_rows("doubt", (("verifying", "rolling-back"), "unverified", "")),
-    *_rows("halt", (_ACTIVE, "halted", "")),
+    *_rows("halt", (UNDER_WAY, "halted", "")),
     *_rows(
         "resume",
         ("halted", "preparing", "halted_while_preparing"),
         ("halted", "outage", "halted_in_outage"),
+        ("halted", "repairing", "halted_while_repairing"),
         ("halted", "verifying", ""),
         ("unverified", "rolling-back", "in_a_generation"),
         ("unverified", "verifying", ""),
@@ -75,11 +75,11 @@ RUN_TRANSITIONS: list[Row] = [
     ),
     *_rows(
         "rollback",
-        ((*_ACTIVE, "complete", "unverified", "halted", "stuck", "rolling-back"), "rolling-back", ""),
+        ((*UNDER_WAY, "complete", "unverified", "halted", "stuck", "rolling-back"), "rolling-back", ""),
     ),
     *_rows(
         "return",
-        ((*_ACTIVE, "complete", "unverified", "halted", "stuck", "rolling-back", "rolled-back"), "rolling-back", ""),
+        ((*UNDER_WAY, "complete", "unverified", "halted", "stuck", "rolling-back", "rolled-back"), "rolling-back", ""),
     ),
     *_rows("returned", ("rolling-back", "complete", "brings_restored_data"), ("rolling-back", "rolled-back", "")),
     *_rows(
@@ -272,3 +272,7 @@ class RunState:
     def halted_in_outage(self, _: EventData) -> bool:
         """The run was halted during the outage."""
         return self.halted_from == "outage"
+
+    def halted_while_repairing(self, _: EventData) -> bool:
+        """A repair was halted after it had begun to change the cluster."""
+        return self.halted_from == "repairing"

@@ -59,7 +59,7 @@ class LiveRun:
 
     def _bind_to(self, back: Generation) -> None:
         """Set the plan and the binding for the steps of this generation."""
-        self.back, absent = back, tuple(self.past.absent)
+        self.back, absent = back, self.past.away
         self.plan = back.applied(self.approved, self.first.run)
         sha256 = (back.sha256 or Binding.sha256) if back.number else self.first.sha256
         self.bound = replace(self.first, sha256=sha256, absent=absent, back=back)

@@ -12,7 +12,7 @@ from runbook.engine.live_run import NOT_BEGUN, LiveRun
 from runbook.engine.probing import ask_once
 from runbook.guidance import next_steps
 from runbook.model.states import Verdict
-from runbook.model.step import Phase, Target
+from runbook.model.step import Phase, Scope, Target
 
 
 def may_undo(live: LiveRun, steps: Sequence[StepRun]) -> None:
@@ -56,7 +56,8 @@ def undo(live: LiveRun, begun: Sequence[StepRun]) -> None:
         else:
             current.rollback()
         current.proceed()
-        if current.state != "UNDONE":
+        # Without a quorum, etcd's member list cannot change. The restore that is then needed must find no lock.
+        if current.state != "UNDONE" and not (current.step.on is Scope.WITNESS and live.past.given_up):
             stuck(live, f"cannot undo {current.step.title()!r}: {next_steps.objections(current.views)}", current)
 
 

@@ -18,7 +18,7 @@ from runbook.planfile import load as planfile
 from runbook.runs import directory as runs
 from runbook.runs import local_checks, regular_files
 from runbook.runs.journal import Journal, damaged
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import LEFT_OUT, Replay
 
 
 class PlanMissing(Halted):
@@ -60,8 +60,9 @@ def bound_plan(run: runs.Run, past: Replay, typed: str, *, settings: bool = True
         plan = local_checks.held_back(_with_settings(plan, newer), past)
     # "" if the last engine ended before its first checks did. Nothing was changed then, and the next engine determines
     # it.
-    sha256 = _required(run, header, "snapshot_sha256") or Binding.sha256
-    return plan, tools.as_journalled(Binding(run.id, sha256, runs.holder()), header)
+    sha256 = _required(run, header, "snapshot_sha256") or ("" if plan.repair else Binding.sha256)
+    bound = Binding(run.id, sha256, runs.holder(), absent=tuple(header.get(LEFT_OUT, ())))
+    return plan, tools.as_journalled(bound, header)
 
 
 def _as_journalled(run: runs.Run, past: Replay) -> None:

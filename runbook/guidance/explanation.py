@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from runbook.guidance import repairs
 from runbook.guidance.outage import last_seen, serving, stopped
 from runbook.guidance.run_commands import awaited, owing
 from runbook.model.states import FINISHED
@@ -57,7 +58,7 @@ def _pending(past: Replay) -> list[str]:
 
 def owed(past: Replay) -> list[str]:
     """Return notes on the absent nodes, one sentence each."""
-    pending = _pending(past)
+    pending = [] if past.repairs else _pending(past)
     if not pending or _only_checks_pending(past):
         return pending
     names = ", ".join(past.absent)
@@ -101,6 +102,8 @@ def statements(past: Replay) -> list[str]:
         return [*TAKEN_OVER]
     if past.never_began:
         return ["this run never started: no host was changed, and there is nothing to resume"]
+    if past.repairs:
+        return [*repairs.statements(past), *_unreached(past)]
     ended = _ended(past)
     if ended:
         left = [f"the run's files are still on {', '.join(past.left)}"] if past.left else []
@@ -117,6 +120,13 @@ def statements(past: Replay) -> list[str]:
     if waits:
         said.append(f"to continue or roll back, the run needs an answer from {', '.join(waits)}")
     return [*said, *_pending(past)]
+
+
+def _unreached(past: Replay) -> list[str]:
+    """The statements of a repair about hosts that do not answer."""
+    said = {"the run's files are still on": past.left, "the run needs an answer from": awaited(past)}
+    said["the run's lock may still be on"] = [] if past.closed else list(past.absent)
+    return [f"{text} {', '.join(hosts)}" for text, hosts in said.items() if hosts]
 
 
 def _ended(past: Replay) -> list[str]:

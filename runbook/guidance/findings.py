@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base.layout import Screen
 from runbook.base.text import listed, plural, printable
+from runbook.checks.base import REPAIR, REPAIRED, first_group
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.revision_bump import UNREAD, Bump
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
@@ -152,7 +153,7 @@ def _hosts(groups: Iterable[Group]) -> str:
 
 def not_asked(plan: Plan, targets: Sequence[Target], findings: Sequence[Finding]) -> dict[str, list[str]]:
     """By check, the hosts that could not be asked because they did not answer."""
-    checks = [c for c in all_checks("preflight") if c.applies(plan)]
+    checks = [c for c in all_checks(first_group(plan)) if c.applies(plan)]
     first = {c.id() for c in checks if c.round == 0}
     silent = {f.host for f in findings if f.check in first and f.host and f.severity == "blocks"}
     missed = {c.id(): _asked(c, [t for t in targets if t.name in silent]) for c in checks if c.round}
@@ -167,7 +168,7 @@ def honest(
     findings: Sequence[Finding], targets: Sequence[Target], missed: Mapping[str, Collection[str]]
 ) -> list[Finding]:
     """Remove the "ok" findings of a check if no host has answered it."""
-    checks = {c.id(): c for c in all_checks("preflight")}
+    checks = {c.id(): c for group in ("preflight", REPAIR) for c in all_checks(group)}
     blind = {check for check, hosts in missed.items() if len(_asked(checks[check], targets)) == len(hosts)}
     return [f for f in findings if not (f.severity == "ok" and f.check in blind)]
 
@@ -232,7 +233,7 @@ def _titles(ids: set[str]) -> dict[str, str]:
     """The titles of the checks, with their references; an unknown check keeps its ID."""
     titles = {
         c.id(): f"{c.title()} [{c.reference()}]"
-        for group in ("preflight", "verify")
+        for group in ("preflight", "verify", REPAIR, REPAIRED)
         for c in all_checks(group)
         if c.id() in ids
     }

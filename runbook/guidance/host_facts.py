@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from runbook.model.generation import FORWARD, Generation
 from runbook.model.states import FINISHED
 from runbook.model.step import Phase, Scope
-from runbook.procedures.registry import by_name
+from runbook.procedures.registry import of_run
 
 if TYPE_CHECKING:
     from runbook.model.procedure import Procedure
@@ -21,7 +21,7 @@ REMOVED = "no files of this run are left"
 OLD_AND_WHOLE = "data and services are as before the run"
 NOT_SERVING = "did not serve the cluster when `runbook finish` checked ({why})"
 SERVED = "served the cluster when `runbook finish` checked"
-UNSURE = "restored; no problem was found on this host, but the cluster is not verified"
+UNSURE = "{achieved}; no problem was found on this host, but the cluster is not verified"
 """For hosts that passed the last check, while that check or an earlier step failed on another host."""
 
 
@@ -69,14 +69,14 @@ class Fact:
 def gather(lines: Sequence[Line], past: Replay) -> dict[str, Fact]:
     """The facts of all hosts. Those in the journal's first line come first, in the plan's order."""
     names = [*past.header.get("nodes", ()), *past.header.get("workers", ())]
-    procedure = by_name(past.procedure)
+    procedure = of_run(past.header)
     reader = _Reader(procedure, {name: Fact() for name in names})
     for line in lines:
         reader.take(line)
     facts = reader.facts
     if not _verified(past, procedure):
         for fact in facts.values():
-            fact.true = UNSURE if fact.by == past.roles.verify else fact.true
+            fact.true = UNSURE.format(achieved=procedure.achieved) if fact.by == past.roles.verify else fact.true
     if past.closed and lines:
         swept = Fact(REMOVED, at=lines[-1]["at"])
         kept = "the run was closed without this host ({why}); the run's files are still on it"
@@ -211,6 +211,8 @@ def before(step: str, procedure: Procedure, back: Generation) -> State:
     if step not in ids:
         return "", f"{step} undone", ""
     index = ids.index(step)
+    if order[index].phase is Phase.REPAIR:
+        return "", order[index].after_undo or "the repair was taken back as far as possible", ""
     if order[index].sources:
         return "", worded("the {kept} cluster is the same as before this rollback", back), ""
     return after(ids[index - 1], procedure, back) if index else ("", OLD_AND_WHOLE, "")

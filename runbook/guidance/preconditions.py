@@ -9,10 +9,12 @@ A rollback of a run that has only prepared also removes and closes it. If that i
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from runbook import __version__
 from runbook.base import formats
 from runbook.base.errors import NextStep, UsageError
-from runbook.guidance import next_steps, run_commands
+from runbook.guidance import next_steps, repairs, run_commands
 from runbook.model.generation import OLD, RESTORED
 from runbook.runs import first_release, program_source
 from runbook.runs.run_state import Replay
@@ -55,10 +57,11 @@ def resume(past: Replay, run: str) -> str:
     return ""
 
 
-def rollback(past: Replay, run: str, *, discard: bool, to: str = OLD) -> str:
+def rollback(past: Replay, run: str, *, discard: bool, to: str = OLD, give_up: bool = False) -> str:
     """Check whether the run can go back to the data ``to`` (old or restored).
 
     ``discard``: with the consent that is needed once clients have written to the cluster that would be left.
+    ``give_up``: a repair may end half-way.
     """
     if past.elsewhere:
         return ELSEWHERE
@@ -72,7 +75,30 @@ def rollback(past: Replay, run: str, *, discard: bool, to: str = OLD) -> str:
     known_version(past, run, "rollback")
     if not discard and needs_consent(past, to):
         raise _no_consent(past, run)
+    if past.repairs and past.state not in ("rolling-back", "stuck", "rolled-back"):
+        _has_undo(past, run, give_up=give_up)
     return ""
+
+
+def _has_undo(past: Replay, run: str, *, give_up: bool) -> None:
+    """Raise UsageError if a rollback would not bring the cluster back to where the repair began."""
+    if (stays := repairs.what_stays(past)) and (past.state == "complete" or not give_up):
+        raise UsageError(
+            f"{run} cannot be rolled back, because this has no undo: {'; '.join(stays)}; this command changed nothing",
+            reference="no-undo",
+            **next_steps.remembered(past, run),
+        )
+
+
+def may_do_without(past: Replay, run: str, names: Sequence[str]) -> None:
+    """Raise UsageError if a repair that goes on still has a step on one of these nodes."""
+    forward = past.repairs and past.state not in ("rolling-back", "stuck", "rolled-back")
+    if forward and repairs.needs(past, names):
+        raise UsageError(
+            f"--without {', '.join(names)}: the repair has steps left that need this; this command changed nothing",
+            reference="node-needed",
+            **next_steps.remembered(past, run),
+        )
 
 
 def needs_consent(past: Replay, to: str) -> bool:

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep
-from runbook.guidance import host_facts
+from runbook.guidance import host_facts, repairs
 from runbook.model.generation import OLD, RESTORED
 from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
 from runbook.runs import first_release
@@ -65,13 +65,17 @@ def _advice(past: Replay, run: str) -> tuple[NextStep, ...]:
     if past.refused and (past.closed or not past.begun(past.roles.lock)):
         return _anew(past)
     if past.closed:
-        steps = (NextStep(f"runbook report {run}"),) if past.begun(past.roles.stop_api) else _anew(past)
+        steps = (NextStep(f"runbook report {run}"),) if _has_acted(past) else _anew(past)
         later = NextStep(f"runbook finish {run}", f"once {answering(list(past.left))}: removes the run's files there")
         return (*steps, later) if past.left else steps
     if past.finishing and past.state != "rolling-back":  # an unfinished rollback does the removal itself
         return (NextStep(f"runbook finish {run}", "continues to remove the run's files"),)
-    steps = _open(past, run)
+    steps = (repairs.advice(past, run) if past.repairs else ()) or _open(past, run)
     return without_finish(steps) if past.only_copy else steps
+
+
+def _has_acted(past: Replay) -> bool:
+    return repairs.changed(past) if past.repairs else past.begun(past.roles.stop_api)
 
 
 def without_finish(steps: Iterable[str]) -> tuple[NextStep, ...]:
@@ -158,7 +162,8 @@ def _forward(past: Replay, run: str) -> tuple[NextStep, ...]:
                 past, run, "if a host's address changed: write the new address into that file before you type this"
             ),
         )
-        other = (*other, *without(past, f"runbook resume {run}", silent))
+        if not (past.repairs and repairs.needs(past, silent)):
+            other = (*other, *without(past, f"runbook resume {run}", silent))
     elif past.current == past.roles.start_controllers and past.steps[past.current] in ("BLOCKED", "FAILED"):
         on = "checks the Secrets again"
         other = (
@@ -169,8 +174,9 @@ def _forward(past: Replay, run: str) -> tuple[NextStep, ...]:
         return first, NextStep(f"runbook resume {run}")
     backs = [back(past, run)]
     if silent:
-        backs = [NextStep(backs[0], "back to the old data, once all hosts answer")]
-        backs += without(past, backs[0].command, silent, "back to the old data on the other hosts now")
+        does = "ends the repair" if past.repairs else "back to the old data"
+        backs = [NextStep(backs[0], f"{does}, once all hosts answer")]
+        backs += without(past, backs[0].command, silent, f"{does} on the other hosts now")
     return NextStep(f"runbook resume {run}", on), *other, *backs, *_approval(past, run)
 
 
@@ -187,7 +193,8 @@ def without(
     why: str = "does not wait; once the host is back, repeat the command without this option",
 ) -> list[NextStep]:
     """The same command without these hosts, if they are a minority."""
-    if len({*silent, *past.absent}) > (len(past.header.get("nodes", ())) - 1) // 2:
+    others = len(past.header.get("nodes", ())) - 1
+    if len({*silent, *past.absent}) > (others if past.repairs else others // 2):
         return []
     names = " ".join(f"--without {name}" for name in silent)
     return [NextStep(f"{command} {names}", why)]
@@ -200,6 +207,8 @@ def _with_plan(past: Replay, run: str, when: str) -> NextStep:
 
 def back(past: Replay, run: str) -> NextStep:
     """The rollback command, with the consent that it needs if the restored cluster has taken writes."""
+    if past.repairs:
+        return repairs.back(past, run)
     if past.back.to == OLD:
         thrown = "back to the restored data: discards writes since the rollback"
         return NextStep(f"runbook rollback {run} --to-restored --discard-writes", thrown)

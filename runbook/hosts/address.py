@@ -34,7 +34,7 @@ class Address:
         """Return the address of a run's target."""
         place, ssh = target.place, target.place.ssh
         address = cls.to(place.name, place.host, ssh)
-        return address if target.plan.snapshot.source else replace(address, named_by=COMMAND_LINE)
+        return address if target.plan.snapshot.source or target.plan.repair else replace(address, named_by=COMMAND_LINE)
 
     @classmethod
     def to(cls, name: str, host: str, ssh: Ssh) -> Address:

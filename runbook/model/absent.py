@@ -28,7 +28,7 @@ def most_absent(
             next=(f"the same command with one of {', '.join(known)}",),
         )
     absent = list(dict.fromkeys(names))
-    most = (len(known) - 1) // 2
+    most = len(known) - 1 if plan.repair else (len(known) - 1) // 2  # a repair forms no new cluster
     if len(absent) > most:
         rest = [node for node in plan.nodes if node.name not in absent]
         raise UsageError(

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Literal
 from urllib.parse import urlsplit
 
+from runbook.model.repair import Repair
 from runbook.model.webhook import Webhook
 
 Sudo = Literal["auto", "always", "never"]
@@ -232,6 +233,8 @@ BY_TRIAGE = "`runbook triage` chose this source after reading the disks."
 """A comment in the plans that triage writes."""
 NOWHERE = Path("/dev/null/not-fetched")
 """The path of a snapshot that is still in its store. No file can exist there."""
+NO_SNAPSHOT = Snapshot("", NOWHERE)
+"""The snapshot of a repair plan."""
 
 
 @dataclass(frozen=True)
@@ -282,6 +285,8 @@ class Plan:
     file: Path = field(default=Path("plan.yaml"), compare=False)
     text: bytes = field(default=b"", compare=False, repr=False)
     strategy: Literal["swap", "new-directory"] = "swap"
+    repair: tuple[Repair, ...] = ()
+    """The repairs of an ``EtcdRepair``, in order; empty for a restore."""
 
     @property
     def moves(self) -> bool:
@@ -337,8 +342,9 @@ class Plan:
         plain = json.loads(json.dumps(asdict(self.as_written()), default=str))
         del plain["file"], plain["text"]
         # Stored runs pin this digest and must still open, so these keys count only where they are set.
-        if not self.notify:
-            del plain["notify"]
+        for key in ("notify", "repair"):
+            if not plain[key]:
+                del plain[key]
         for webhook in plain.get("notify", ()):
             for key in ("headers_from", "routing_key_from"):
                 if not any(webhook[key].values()):

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from runbook.model.generation import Generation
 from runbook.model.plan import Plan
+from runbook.model.repair import Repair
 from runbook.model.step import NOTHING, Command, Probe, Step, Target
 
 
@@ -14,31 +15,32 @@ from runbook.model.step import NOTHING, Command, Probe, Step, Target
 class Roles:
     """The ids of steps that other parts of the program need to know, by role. One step may have several roles.
 
-    The journal's readers, the preview and the reports look up a role, never a step by its name.
+    The journal's readers, the preview and the reports look up a role, never a step by its name. "" means that no step
+    has the role: a repair neither swaps data nor stops the whole control plane.
     """
 
     lock: str
     """Locks the hosts: the first step that leaves anything on them."""
     save: str
     """Saves the manifests and stages the plan."""
-    stage: str
-    """Gives every host the snapshot."""
-    restore: str
-    """Restores the snapshot next to the current data."""
-    stop_api: str
-    """Stops the API servers: the outage begins. Once it is undone, the old cluster serves again."""
-    stop_etcd: str
-    swap: str
-    """Puts the data in place."""
-    start_etcd: str
-    """Starts etcd and waits until all members are verified to hold the same data."""
-    start_api: str
-    """Starts the API servers: the outage ends, and clients may write to the data in place."""
-    start_controllers: str
-    last_change: str
-    """The last step that changes a control-plane host; only checks follow there."""
     verify: str
     """Verifies the serving cluster."""
+    stage: str = ""
+    """Gives every host the snapshot."""
+    restore: str = ""
+    """Restores the snapshot next to the current data."""
+    stop_api: str = ""
+    """Stops the API servers: the outage begins. Once it is undone, the old cluster serves again."""
+    stop_etcd: str = ""
+    swap: str = ""
+    """Puts the data in place."""
+    start_etcd: str = ""
+    """Starts etcd and waits until all members are verified to hold the same data."""
+    start_api: str = ""
+    """Starts the API servers: the outage ends, and clients may write to the data in place."""
+    start_controllers: str = ""
+    last_change: str = ""
+    """The last step that changes a control-plane host; only checks follow there."""
 
 
 @dataclass(frozen=True)
@@ -86,6 +88,10 @@ class Procedure:
     """Asks the host that made a generation's snapshot for its SHA-256, its size and its status."""
     mine: Callable[[Target], Probe] = lambda _: NOTHING
     """No later run has put other data in place."""
+    repairing: Callable[[Sequence[Repair], Sequence[str]], Procedure] | None = None
+    """Returns the procedure of these repairs on the same distribution, given the nodes that take part."""
+    achieved: str = "restored"
+    """What a complete run has done to the cluster, for messages."""
 
     def steps_of(self, generation: Generation) -> tuple[Step, ...]:
         """Return the steps that put this generation's data in place."""

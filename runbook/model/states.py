@@ -63,6 +63,7 @@ RUN_STATES = (
     "planned",
     "preparing",
     "outage",
+    "repairing",
     "verifying",
     "complete",
     "unverified",
@@ -71,6 +72,8 @@ RUN_STATES = (
     "rolled-back",
     "stuck",
 )
+UNDER_WAY = ("planned", "preparing", "outage", "repairing", "verifying")
+"""The states of a run that goes forward, and has not stopped."""
 
 
 def first_code(views: Views) -> str:

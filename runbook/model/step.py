@@ -24,11 +24,20 @@ from runbook.model.trouble import Trouble
 
 
 class Phase(StrEnum):
-    """PREPARE leaves the cluster untouched, OUTAGE stops it and swaps the data, VERIFY checks the serving cluster."""
+    """PREPARE leaves the cluster untouched, OUTAGE stops it and swaps the data, VERIFY checks the serving cluster.
+
+    A repair has REPAIR instead of OUTAGE: it changes single hosts while the others serve.
+    """
 
     PREPARE = "prepare"
     OUTAGE = "outage"
+    REPAIR = "repair"
     VERIFY = "verify"
+
+    @property
+    def changes_cluster(self) -> bool:
+        """True if steps of this phase stop services or move data."""
+        return self in (Phase.OUTAGE, Phase.REPAIR)
 
 
 class Scope(StrEnum):
@@ -37,6 +46,10 @@ class Scope(StrEnum):
     ALL = "all"
     FIRST = "first"
     WORKERS = "workers"
+    NAMED = "named"
+    """The nodes that a repair concerns."""
+    WITNESS = "witness"
+    """A serving member, through which a repair talks to etcd. Any other one would do as well."""
 
 
 SECOND_CHANCE = 3
@@ -207,7 +220,7 @@ class Irreversible:
 class Binding:
     """Facts about a run that are not in its plan. In a preview, they are the placeholders below.
 
-    ``sha256`` is the snapshot's. ``holder`` is the person and machine that run it (``user@machine``). The tools'
+    ``sha256`` is the snapshot's, "" for a repair. ``holder`` is who runs it, as ``user@machine``. The tools'
     checksums are those of the files in ``tools.upload``, "" if nothing is uploaded. ``absent`` lists the absent nodes,
     a minority; ``joining`` is the one that is catching up, usually "". ``back`` is the generation: which data the steps
     put in place.
@@ -286,7 +299,7 @@ class Target:
 class Step(ABC):
     """One step of the procedure. The first line of a subclass's docstring is its title everywhere."""
 
-    short: ClassVar[str] = ""
+    short: str = ""
     """A short title for tables and messages: at most 38 characters, without the hosts; "" for the whole title."""
     changes_short: ClassVar[str] = ""
     """What the step changes on a host, for the preview: at most 24 characters."""
@@ -298,12 +311,22 @@ class Step(ABC):
     """True for a step of the restore that a plan asks for."""
     in_rollback: ClassVar[bool] = True
     """True for a step of a rollback that restores the old data."""
-    after: ClassVar[str]
+    after: str
     """The state of a host once the step is done there. Once the step is undone, the previous step's text applies again.
 
     ``{new}`` is the data that the steps put in place, ``{kept}`` the data from before. The text describes finished
     actions, never that something serves now: that is only known for the time of the host's last answer.
     """
+    after_undo: ClassVar[str] = ""
+    """The state of a host once the step is undone there, if that is not the previous step's."""
+    at: int = 0
+    """For a step of a repair: the index of its entry in ``spec.repair``."""
+    nodes: tuple[str, ...] = ()
+    """The nodes that a step of a repair concerns."""
+    stays: str = ""
+    """For a step without an undo: what remains of it after a rollback, which then needs ``--give-up``."""
+    until: str = ""
+    """The ID of a later step. Once that has begun, undoing this step would do harm, so a rollback leaves it."""
     keeps: ClassVar[str] = ""
     """What the host still has from before, once the step is done there; "" if ``after`` says it."""
     doing: ClassVar[str] = ""
@@ -335,25 +358,27 @@ class Step(ABC):
         if cls.undo is Step.undo and cls.undo_short:
             raise TypeError(f"step {cls.__name__} has `undo_short`, but no undo(); add undo()")
 
-    @classmethod
-    def id(cls) -> str:
+    def id(self) -> str:
         """Return the step's name in the journal."""
-        return cls.__name__
+        return type(self).__name__
 
-    @classmethod
-    def title(cls) -> str:
+    def title(self) -> str:
         """Return the first line of the docstring, without its full stop."""
-        return (inspect.getdoc(cls) or cls.__name__).splitlines()[0].rstrip(".")
+        return (inspect.getdoc(type(self)) or self.id()).splitlines()[0].rstrip(".")
 
-    @classmethod
-    def name(cls) -> str:
+    def name(self) -> str:
         """Return the short title."""
-        return cls.short or cls.title()
+        return self.short or self.title()
 
-    @classmethod
-    def effect(cls) -> str:
+    def effect(self) -> str:
         """Return what the step changes, in a few words."""
-        return cls.changes_short or ("nothing" if cls.checks else "see --commands")
+        return self.changes_short or ("nothing" if self.checks else "see --commands")
+
+    def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
+        """Return those of the hosts that take part on which the step acts, or which its checks ask."""
+        if self.checks:
+            return (*nodes, *workers)
+        return tuple({Scope.ALL: nodes, Scope.FIRST: nodes[:1], Scope.WORKERS: workers}[self.on])
 
     def ready(self, n: Target) -> Probe:
         """Return the precondition: may the step start on this host?"""

@@ -12,6 +12,7 @@ from runbook.model.durations import parse_duration
 from runbook.model.network_address import url_address
 from runbook.model.object_name import rbac_path, secret_path
 from runbook.model.plan import (
+    NO_SNAPSHOT,
     NOWHERE,
     ApiServer,
     Cluster,
@@ -29,6 +30,7 @@ from runbook.model.plan import (
     default_client_urls,
 )
 from runbook.model.recovery_url import parse_recovery
+from runbook.model.repair import Repair, Verb
 from runbook.model.snapshot_url import is_reference, parse_reference
 from runbook.model.webhook import EVENTS, SECRET_KEYS, SecretFrom, Webhook
 
@@ -54,6 +56,10 @@ FIELDS = {
     "from": "source",
     "allowMissingTrailer": "allow_missing_trailer",
     "signedBy": "signed_by",
+    "manifestFrom": "manifest_from",
+    "configFile": "config_file",
+    "compactTo": "compact_to",
+    "thenStart": "then_start",
     "urlFrom": "url_from",
     "headersFrom": "headers_from",
     "routingKeyFrom": "routing_key_from",
@@ -69,7 +75,8 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     return Plan(
         name=data["metadata"]["name"],
         ticket=data["metadata"].get("ticket", ""),
-        snapshot=snapshot_of(spec["snapshot"], base),
+        snapshot=snapshot_of(spec["snapshot"], base) if "snapshot" in spec else NO_SNAPSHOT,
+        repair=tuple(map(built_repair, spec.get("repair", []))),
         cluster=Cluster(**_fields(spec.get("cluster", {}))),
         nodes=tuple(built_node(node, ssh, paths, base) for node in spec["nodes"]),
         workers=tuple(_worker(worker, ssh, paths, base) for worker in spec.get("workers", [])),
@@ -122,6 +129,13 @@ def snapshot_of(values: Values, base: Path) -> Snapshot:
         identity_file=local(identity, base) if identity else None,
         **fields,
     )
+
+
+def built_repair(values: Values) -> Repair:
+    """Build one entry of ``spec.repair``, which has exactly one verb."""
+    (verb,) = (verb for verb in Verb if values.get(verb))
+    options = _fields({key: value for key, value in values.items() if key not in tuple(Verb)})
+    return Repair(verb, values[verb], **{**options, "then_start": tuple(options.get("then_start", ()))})
 
 
 def _ssh(values: Values, base: Path) -> Ssh:

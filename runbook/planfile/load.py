@@ -16,13 +16,13 @@ from runbook.model.drill_plan import Drill
 from runbook.model.durations import format_duration, parse_duration
 from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import Plan
-from runbook.planfile import backup, blanks, drill, fleet, moments, signers, webhooks
+from runbook.planfile import backup, blanks, drill, fleet, moments, repair, signers, webhooks
 from runbook.planfile.builder import build
 from runbook.planfile.kind import kind_of
 from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.problems import PlanErrors, Problem, file_name, in_order, written
 from runbook.planfile.rules import View, errors, warnings
-from runbook.planfile.schema import BACKUP, DRILL, FLEET, RESTORE, faults
+from runbook.planfile.schema import BACKUP, DRILL, FLEET, REPAIR, RESTORE, faults
 from runbook.planfile.yaml_tree import MAX_BYTES, Fault, Spot, Unreadable, odd_spaces, parse, position
 
 __all__ = [
@@ -43,7 +43,7 @@ __all__ = [
 ]
 
 
-def load(path: Path, *, base: Path | None = None) -> Plan:
+def load(path: Path, *, base: Path | None = None, repairs: bool = False) -> Plan:
     """Load the restore plan in a file; warnings are dropped.
 
     Args:
@@ -51,16 +51,19 @@ def load(path: Path, *, base: Path | None = None) -> Plan:
         base: the directory for relative paths in the plan, by default that of the plan file. Only the plan of a run
             that has started has it: its copy needs the directory of the original file. Such a plan is not refused for
             what depends on this machine, such as its time zone.
+        repairs: the plan may be a repair too, as that of a run that has started always may.
 
     Raises:
         PlanErrors: the plan is invalid or cannot be read; has all errors.
     """
-    return load_with_warnings(path, base=base)[0]
+    return load_with_warnings(path, base=base, repairs=repairs)[0]
 
 
-def load_with_warnings(path: Path, *, base: Path | None = None) -> tuple[Plan, tuple[Problem, ...]]:
+def load_with_warnings(
+    path: Path, *, base: Path | None = None, repairs: bool = False
+) -> tuple[Plan, tuple[Problem, ...]]:
     """Load a restore plan like ``load``, and return its warnings too, in file order."""
-    return read(_bytes(path), path, base=base)
+    return read(_bytes(path), path, base=base, repairs=repairs)
 
 
 def load_backup(path: Path) -> tuple[Backup, tuple[Problem, ...]]:
@@ -75,13 +78,13 @@ def read_backup(data: bytes, file: Path) -> tuple[Backup, tuple[Problem, ...]]:
 
 
 def load_hosts(path: Path) -> Plan:
-    """Load the hosts of a restore plan or a backup plan. Raises PlanErrors like ``load``."""
-    return load_backup(path)[0].hosts if is_backup(path) else load(path)
+    """Load the hosts of a restore, repair or backup plan. Raises PlanErrors like ``load``."""
+    return load_backup(path)[0].hosts if is_backup(path) else load(path, repairs=True)
 
 
 def is_backup(path: Path) -> bool:
     """Return True if the file has a backup plan. Raises PlanErrors like ``load``."""
-    return bool(_checked(_bytes(path), path, "")[0]["kind"] == BACKUP)
+    return bool(_checked(_bytes(path), path)[0]["kind"] == BACKUP)
 
 
 def load_drill(path: Path) -> tuple[Drill, tuple[Problem, ...]]:
@@ -105,13 +108,15 @@ def validate(path: Path, *, here: bool = False) -> tuple[Problem, ...]:
     """
     try:
         data = _bytes(path)
-        values, hints = _checked(data, path, "")
+        values, hints = _checked(data, path)
     except PlanErrors as e:
         return in_order((*e.problems, *e.warnings))
     return in_order((*hints, *(webhooks.problems(values, data, path) if here else ())))
 
 
-def read(data: bytes, file: Path, *, base: Path | None = None) -> tuple[Plan, tuple[Problem, ...]]:
+def read(
+    data: bytes, file: Path, *, base: Path | None = None, repairs: bool = False
+) -> tuple[Plan, tuple[Problem, ...]]:
     """Build a restore plan from the file's bytes, and return its warnings too.
 
     ``file`` is the name in messages; relative paths start from ``base``, by default the directory of ``file``.
@@ -119,14 +124,15 @@ def read(data: bytes, file: Path, *, base: Path | None = None) -> tuple[Plan, tu
     Raises:
         PlanErrors: as ``load``; has the ``warnings`` too.
     """
-    values, hints = _checked(data, file, RESTORE, started=base is not None)
+    wanted = (RESTORE, REPAIR) if repairs or base else (RESTORE,)
+    values, hints = _checked(data, file, *wanted, started=base is not None)
     return build(values, file, data, (base or file.parent).absolute()), hints
 
 
 def _checked(
-    data: bytes, file: Path, wanted: str, *, started: bool = False
+    data: bytes, file: Path, *wanted: str, started: bool = False
 ) -> tuple[dict[str, Any], tuple[Problem, ...]]:
-    """Return a plan's checked values and its warnings. ``wanted`` is the kind, "" for any. Raises PlanErrors."""
+    """Return a plan's checked values and its warnings. ``wanted`` are the kinds; none for any. Raises PlanErrors."""
     try:
         return _judged(data, file, wanted, started)
     except PlanErrors:
@@ -141,7 +147,9 @@ def _checked(
     raise PlanErrors(problems)
 
 
-def _judged(data: bytes, file: Path, wanted: str, started: bool) -> tuple[dict[str, Any], tuple[Problem, ...]]:
+def _judged(
+    data: bytes, file: Path, wanted: tuple[str, ...], started: bool
+) -> tuple[dict[str, Any], tuple[Problem, ...]]:
     try:
         tree, broken = parse(data)
     except Unreadable as e:
@@ -154,6 +162,7 @@ def _judged(data: bytes, file: Path, wanted: str, started: bool) -> tuple[dict[s
     found = broken + shapeless
     view = View(values, [f.where for f in found if f.where])
     others = {
+        REPAIR: (repair.errors, repair.warnings),
         BACKUP: (backup.errors, backup.warnings),
         DRILL: (drill.errors, drill.warnings),
         FLEET: (fleet.errors, fleet.warnings),

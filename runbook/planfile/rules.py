@@ -77,10 +77,15 @@ class View:
 
 def errors(view: View) -> Iterator[Complaint]:
     """Yield the errors of a restore plan that its schema cannot express."""
-    yield from host_errors(view)
-    yield from _mentions(view)
+    yield from run_errors(view)
     yield from _store(view)
     yield from _bump(view)
+
+
+def run_errors(view: View) -> Iterator[Complaint]:
+    """Yield the errors in the keys that restores and repairs share."""
+    yield from host_errors(view)
+    yield from _mentions(view)
     yield from _webhooks(view)
 
 

@@ -22,9 +22,10 @@ if TYPE_CHECKING:
 Schema = Mapping[str, Any]
 
 
-RESTORE, BACKUP, DRILL, FLEET = "EtcdRestore", "EtcdBackup", "EtcdDrill", "Fleet"
+RESTORE, REPAIR, BACKUP, DRILL, FLEET = "EtcdRestore", "EtcdRepair", "EtcdBackup", "EtcdDrill", "Fleet"
 KINDS = {
     RESTORE: "plan.schema.json",
+    REPAIR: "repair.schema.json",
     BACKUP: "backup.schema.json",
     DRILL: "drill.schema.json",
     FLEET: "fleet.schema.json",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from runbook.procedures.registry import by_name
+from runbook.procedures.registry import of_run
 from runbook.runs.replay import replay_by
 from runbook.runs.run_state import Replay
 
@@ -16,7 +16,8 @@ if TYPE_CHECKING:
 
 def replay(lines: Sequence[Line]) -> Replay:
     """Derive a run's state from its journal. A journal that names no procedure is kubeadm's."""
-    return replay_by(by_name(_name(lines)).roles, lines)
+    header = next((line for line in lines if line["event"] == "run"), {})
+    return replay_by(of_run(header).roles, lines)
 
 
 def replay_run(run: Run) -> Replay:
@@ -24,8 +25,3 @@ def replay_run(run: Run) -> Replay:
     past = replay(run.lines())
     past.run = past.run or run.id
     return past
-
-
-def _name(lines: Sequence[Line]) -> str:
-    header = next((line for line in lines if line["event"] == "run"), {})
-    return str(header.get("procedure", "kubeadm"))

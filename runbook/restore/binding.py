@@ -22,6 +22,7 @@ from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command
 from runbook.model.transport import Hosts
 from runbook.procedures.file_digest import DIGEST
+from runbook.restore.repair_hosts import require_needed
 from runbook.snapshots.format.integrity import inspect_source
 from runbook.view.progress import waiting
 
@@ -49,13 +50,15 @@ def _tool_sums(plan: Plan) -> dict[str, str]:
 
 def planned_binding(plan: Plan) -> Binding:
     """Return the values in the plan itself, and the checksums of the tools to upload. Raises Refused."""
-    bound = Binding(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True)
+    bound = Binding(sha256="") if plan.repair else Binding(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True)
     return replace(bound, **_tool_sums(plan))  # type: ignore[arg-type]  # the keys name only fields of type str
 
 
 def preview_binding(plan: Plan) -> tuple[Binding, str]:
     """Return the binding as known without a connection, and a note. Raises Refused for a damaged snapshot."""
     bound = planned_binding(plan)
+    if plan.repair:
+        return bound, ""
     if plan.snapshot.node:
         return bound, f"the snapshot is on {plan.snapshot.node}; the run will determine its SHA-256 and check it first"
     source = plan.snapshot
@@ -81,6 +84,8 @@ def leaving_out(plan: Plan, bound: Binding, names: Sequence[str]) -> Binding:
 
     Raises UsageError if a node is unknown or holds the snapshot, or if there are too many.
     """
+    if plan.repair:
+        require_needed(plan, tuple(names))
     most_absent(plan, names, save_and_restore)
     if plan.snapshot.node in names:
         raise UsageError(
@@ -137,6 +142,8 @@ def check_again(plan: Plan, bound: Binding) -> str:
 
 def binding_for_checks(plan: Plan) -> tuple[Binding, str]:
     """Return the preview's binding and start reading the snapshot. If it is damaged, the checks report that."""
+    if plan.repair:
+        return preview_binding(plan)
     begin_reading(plan)
     if not (plan.snapshot.node or plan.snapshot.supplied):
         waiting.say(sys.stderr, f"calculating the checksum of {plan.snapshot.path} on this machine")

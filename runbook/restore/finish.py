@@ -51,7 +51,9 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
 
 
 def _question(plan: Plan, past: Replay) -> str:
-    names = ", ".join(n.name for n in plan.nodes if n.name not in past.absent)
+    names = ", ".join(n.name for n in plan.nodes if n.name not in past.away)
+    if plan.repair:
+        return f"Remove what the repair has kept (old data, old files, the snapshot) from {names}?"
     kept = "the discarded restored data" if past.state == "rolled-back" else "the old data"
     said = f"Remove {kept}, the snapshot copies and the run's directory from {names}?"
     if past.only_copy:

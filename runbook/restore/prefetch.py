@@ -30,6 +30,8 @@ def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[Binding, str]:
     snapshot's SHA-256 may still be unknown: the first checks compare it with the plan's value, or compute it from the
     plan's own file (see :func:`is_late`).
     """
+    if plan.repair:
+        return preview_binding(plan)
     bound: Future[tuple[Binding, str]] = Future()
 
     def bind() -> None:

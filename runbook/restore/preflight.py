@@ -13,6 +13,7 @@ from runbook.base.clock import RealClock
 from runbook.base.errors import NextStep, Refused, RunbookError, closing
 from runbook.base.layout import Screen
 from runbook.base.text import listed, plural
+from runbook.checks.base import first_group
 from runbook.checks.preflight.connectivity import SILENT
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.checks.preflight.snapshot_integrity import summed_up
@@ -29,6 +30,7 @@ from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.restore import snapshot_supply
 from runbook.restore.binding import check_again
+from runbook.restore.repair_hosts import without_silent
 from runbook.view.progress import waiting
 
 if TYPE_CHECKING:
@@ -124,7 +126,7 @@ def check(plan: Plan, bound: Binding) -> Verdict:
     """Run all read-only checks on all participating hosts in parallel. Download a snapshot from a store first."""
     # before connecting to the hosts: from a lab's network, no store can be reached
     with snapshot_supply.for_checks(plan, sys.stderr) as here:
-        return checked(here, bound)
+        return checked(here, without_silent(plan, bound))
 
 
 def checked(plan: Plan, bound: Binding, *, measure: bool = False) -> Verdict:
@@ -142,7 +144,7 @@ def checked(plan: Plan, bound: Binding, *, measure: bool = False) -> Verdict:
     try:
         with waiting.busy(sys.stderr, "checking the hosts"):
             say = partial(waiting.say, sys.stderr)
-            found = inspect("preflight", plan, bound, hosts, there, RealClock(), tell=say)
+            found = inspect(first_group(plan), plan, bound, hosts, there, RealClock(), tell=say)
             rate = None
             if measure and isinstance(hosts, Fleet) and not finding_text.in_the_way(found):
                 rate = hosts.rate([n.name for n in plan.nodes if n.name not in bound.absent])
@@ -178,7 +180,7 @@ def way_out(plan: Plan, bound: Binding, found: Sequence[Finding]) -> Sequence[Ne
     """Return the commands that restore without the silent nodes: on the others, or on the survivors alone."""
     silent = [n.name for n in plan.nodes if any(f.host == n.name and f.code in SILENT for f in found)]
     left = [n for n in plan.nodes if n.name not in {*silent, *bound.absent}]
-    if not silent or not left:
+    if plan.repair or not silent or not left:
         return ()
     if 2 * len(left) <= len(plan.nodes):
         return save_and_restore(plan, left)

@@ -24,7 +24,7 @@ HASHING = "verifying the snapshot"
 
 @dataclass(frozen=True)
 class Restore:
-    """A restore as it would run now.
+    """A restore or a repair as it would run now.
 
     ``plan`` names the snapshot that was found in its store. ``note`` describes the snapshot. ``agreed``: the responder
     was not asked, and no digest was approved; then the first checks may still complete the binding.
@@ -43,7 +43,7 @@ class Restore:
     @property
     def procedure(self) -> Procedure:
         """The steps for the plan's distribution."""
-        return for_plan(self.plan)
+        return for_plan(self.plan, self.bound.absent)
 
     @property
     def digest(self) -> str:

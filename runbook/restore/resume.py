@@ -14,7 +14,7 @@ from runbook.guidance import next_steps, preconditions, run_commands
 from runbook.guidance.approved_plan import bound_plan, keep_settings, newer_settings
 from runbook.model.command_lines import again
 from runbook.model.reason import PREPARING_FAILED
-from runbook.procedures.registry import by_name
+from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.session import EngineSession, carry_out
@@ -55,13 +55,14 @@ def resume(
             past = replay(journal.lines)
         if word := preconditions.resume(past, run.id):
             return past, word
+        preconditions.may_do_without(past, run.id, without)
         typed_ = again("resume", run.id, without)
         plan, bound = bound_plan(run, past, typed_, settings=plan_file is None)
         changed_manifests.named(plan, accepting, typed_)
         if plan_file:
             plan, typed_ = newer_settings(plan, plan_file, past), f"{typed_} --plan {shlex.quote(str(plan_file))}"
         with supply.Supply(past, bound.sha256, typed_) as bring:
-            plan = bring.at_first(plan, by_name(past.procedure).steps, sys.stderr)
+            plan = bring.at_first(plan, of_run(past.header).steps, sys.stderr)
             return carry_out(EngineSession("resume", run, journal, plan, bound, progress, without, bring), work), ""
 
 

@@ -38,10 +38,12 @@ class GoBack:
     without: Sequence[str] = ()
     accepting: Sequence[str] = ()
     options: Options = field(default_factory=Options)
+    give_up: bool = False
 
     def typed(self, run: str) -> str:
         """Return the same command."""
         words = ["--to-restored"] * (self.to == RESTORED) + ["--discard-writes"] * self.discard
+        words += ["--give-up"] * self.give_up
         return again("rollback", run, self.without, *words, *self.options.words())
 
 
@@ -56,14 +58,17 @@ def rollback(
 
     def work(engine: Engine, journal: Journal) -> None:
         engine.accepting = frozenset(back.accepting)
-        if back.discard:
+        if engine.plan.repair:
+            if back.give_up:
+                journal.append("consent", {"text": "--give-up: the repair ends half-way"})
+        elif back.discard:
             journal.append("consent", {"text": "--discard-writes: writes to the current data are discarded"})
         engine.options = back.options
         engine.back_to(back.to, "requested by the responder")
 
     with run.locked() as journal:
         asked, past = journal.lines[-1:], replay(journal.lines)
-        if word := preconditions.rollback(past, run.id, discard=back.discard, to=back.to):
+        if word := preconditions.rollback(past, run.id, discard=back.discard, to=back.to, give_up=back.give_up):
             return past, word
         _check_source(past, back, run.id)
     if confirm and past.shown and past.back.to != back.to:

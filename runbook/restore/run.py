@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from runbook.base.errors import Refused
 from runbook.hosts.connecting import hosts_of
 from runbook.model.plan import Plan
+from runbook.model.repair import as_journalled
 from runbook.model.transport import Claim
 from runbook.restore import builds
 from runbook.restore import snapshot_supply as supply
@@ -18,10 +19,12 @@ from runbook.restore.agreed_loss import AgreedLoss
 from runbook.restore.binding import full_binding
 from runbook.restore.prefetch import is_late
 from runbook.restore.preflight import checked, require_files, way_out
+from runbook.restore.repair_hosts import without_silent
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
-from runbook.runs.run_state import FOUND, RECOVERED, Replay
+from runbook.runs.run_state import FOUND, LEFT_OUT, RECOVERED, Replay
 from runbook.view.preview import consent as consent_view
+from runbook.view.preview import repair as repair_view
 
 if TYPE_CHECKING:
     from runbook.engine.context import Review
@@ -49,6 +52,8 @@ def start(
     worse. After a worse loss, ``ask_again`` asks once more and starts a new run, which only reports a further loss: a
     busy cluster never stops changing. ``listener`` returns a view for each run, so none reads keys at a question.
     """
+    if restore.plan.repair:
+        return _repair(restore, listener, consent)
     with supply.at_hand(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
         if not consent:
             return _begin(restore, here, listener())
@@ -66,6 +71,18 @@ def start(
         return _begin(restore, here, listener(), lambda _: ())
 
 
+def _repair(repair: Restore, listener: Callable[[], Progress], consent: Callable[[str], None] | None) -> Replay:
+    """With ``consent``, the checks run before the question, and again under the lock."""
+    plan, digest = repair.plan, repair.digest
+    repair = replace(repair, bound=without_silent(plan, repair.bound))
+    if consent:
+        verdict = checked(plan, repair.bound)
+        if refusal := verdict.refusal():
+            raise refusal
+        consent(repair_view.question(plan, repair.bound, repair.procedure, verdict.findings))
+    return _begin(repair, plan, listener(), (lambda _: ()) if consent else None, digest)
+
+
 def _forward(engine: Engine) -> None:
     """Run all steps. If silent nodes are a reason for a refusal, name the commands that restore without them."""
     try:
@@ -78,10 +95,11 @@ def _forward(engine: Engine) -> None:
         raise
 
 
-def _begin(restore: Restore, plan: Plan, progress: Progress, review: Review | None = None) -> Replay:
+def _begin(restore: Restore, plan: Plan, progress: Progress, review: Review | None = None, digest: str = "") -> Replay:
     """``plan`` is the restore's, with the snapshot on this machine.
 
-    If the first checks complete the binding, the journal's first line has "" for unknown values.
+    If the first checks complete the binding, the journal's first line has "" for unknown values. ``digest`` is the
+    previewed one, if hosts were left out since.
     """
     bound = restore.bound
     connect = hosts_of(plan, Claim(0))
@@ -105,13 +123,17 @@ def _begin(restore: Restore, plan: Plan, progress: Progress, review: Review | No
         "etcdutl_sha256": bound.etcdutl_sha256,
         "crictl_sha256": bound.crictl_sha256,
         "gathers_tools": bound.gathers_tools,
-        "preview_digest": "" if late else restore.digest,
+        "preview_digest": "" if late else digest or restore.digest,
         **builds.this_build(restore.plan, restore.procedure),
         "holder": bound.holder,
         "nodes": [n.name for n in plan.nodes],
         "workers": [w.name for w in plan.workers],
     }
+    absent = bound.absent
+    if plan.repair:
+        nodes, absent = [n.name for n in plan.nodes if n.name not in absent], ()
+        header |= {"repair": as_journalled(plan.repair), "nodes": nodes, LEFT_OUT: list(bound.absent)}
     run = runs.create(bound.run, plan.text, header)
     with run.locked() as journal:
-        on = EngineSession("run", run, journal, plan, bound, progress, bound.absent, review=review)
+        on = EngineSession("run", run, journal, plan, bound, progress, absent, review=review)
         return carry_out(on, lambda engine, _: _forward(engine))

@@ -23,9 +23,10 @@ from runbook.guidance import findings, next_steps
 from runbook.hosts.connecting import hosts_of, missing_files
 from runbook.hosts.fleet import Fleet
 from runbook.model.plan import Plan
+from runbook.model.states import UNDER_WAY
 from runbook.model.step import Binding
 from runbook.model.transport import Claim
-from runbook.procedures.registry import by_name
+from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
 from runbook.restore import builds
 from runbook.restore import snapshot_supply as supply
@@ -72,7 +73,7 @@ def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Rep
     """
     progress = Relay(on.progress)  # a view may block or fail; the run must not
     run, journal = on.run, on.journal
-    procedure = by_name(replay(journal.lines).procedure)
+    procedure = of_run(replay(journal.lines).header)
     notifier = Notifier(on.plan, procedure, run.id, journal.lines)
 
     def heard(line: Line) -> None:
@@ -156,7 +157,7 @@ def _may_log_in(plan: Plan, run: runs.Run, journal: Journal) -> None:
 
 def _interrupted(run: runs.Run, journal: Journal) -> Interrupted:
     past = replay(journal.lines)
-    if past.state in ("planned", "preparing", "outage", "verifying"):
+    if past.state in UNDER_WAY:
         with contextlib.suppress(Halted):  # disk full: the run can be resumed without this line
             journal.append("state", {"from": past.state, "to": "halted", "why": "interrupted"})
         past = replay(journal.lines)

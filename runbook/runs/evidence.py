@@ -19,9 +19,9 @@ from runbook.model.states import FINISHED
 from runbook.model.step import Phase, Step
 from runbook.runs.run_state import ADOPTED, Replay
 
-KEY = re.compile(r"([A-Za-z]+)(?:@([0-9]{1,6}))?\.(do|undo)\.[0-9]{1,19}\.[0-9]{1,9}\.[0-9]{1,9}")
+KEY = re.compile(r"([A-Za-z]+(?:-[0-9]{1,3})?)(?:@([0-9]{1,6}))?\.(do|undo)\.[0-9]{1,19}\.[0-9]{1,9}\.[0-9]{1,9}")
 """Key of a command (``Executor.carry_out``, ``transport.Hosts.act``): step, generation (none for 0), do or undo."""
-STATES = {Phase.PREPARE: "preparing", Phase.OUTAGE: "outage", Phase.VERIFY: "verifying"}
+STATES = {Phase.PREPARE: "preparing", Phase.OUTAGE: "outage", Phase.REPAIR: "repairing", Phase.VERIFY: "verifying"}
 """State of a run after its engine was killed, by the phase of the current step."""
 MOST = 20
 """Maximum number of commands recorded for the current step on each host."""

@@ -12,6 +12,7 @@ from typing import Any
 
 from runbook.base.untrusted import shown
 from runbook.model.generation import OLD, RESTORED
+from runbook.model.repair import is_journalled
 from runbook.model.states import RUN_STATES, STEP_STATES
 from runbook.runs.signing import PUBLIC, is_public
 
@@ -118,6 +119,8 @@ MAY: Mapping[str, Kind] = {
     "saw": _by_host,
     "nodes": _names,
     "workers": _names,
+    "left_out": _names,
+    "repair": is_journalled,
     "generation": _number,
     "base": _base,
     "back_to": _line_of_data,

@@ -11,12 +11,15 @@ from runbook.base.clock import between
 from runbook.model.generation import FORWARD, OLD, Generation
 from runbook.model.procedure import Roles
 from runbook.model.reason import PREPARING_FAILED
+from runbook.model.repair import Repair, of_header
 from runbook.runs import first_release
 from runbook.runs.journal import Line
 
 ADOPTED = "adopt"
 """Trigger of a step's line that was written from the hosts' own records."""
 
+LEFT_OUT = "left_out"
+"""Field of the first line: the nodes that a repair does without. Unlike absent nodes, they have no pending steps."""
 RECOVERED = "recovered"
 """The field of the first line that says how the snapshot was built from a write-ahead log."""
 FOUND = "snapshot_found"
@@ -79,7 +82,7 @@ class Replay:
     passed_over: tuple[str, ...] = ()
     """The hosts whose old data has writes that the rollback's source lacks."""
     consented: bool = False
-    """The responder has agreed to discard the writes to the restored cluster."""
+    """The responder has agreed to discard the writes to the restored cluster, or to give a repair up."""
     by_hand: tuple[str, ...] = ()
     """Manual instructions for the hosts on which a rollback is stuck."""
     superseded: str = ""
@@ -113,6 +116,16 @@ class Replay:
     def procedure(self) -> str:
         """The name of the procedure; ``kubeadm`` if the journal has none."""
         return str(self.header.get("procedure", "kubeadm"))
+
+    @property
+    def repairs(self) -> tuple[Repair, ...]:
+        """The repairs of the run's plan; empty for a restore."""
+        return of_header(self.header)
+
+    @property
+    def away(self) -> tuple[str, ...]:
+        """The nodes that do not take part now: the absent ones, and those that a repair has never needed."""
+        return (*self.header.get(LEFT_OUT, ()), *self.absent)
 
     @property
     def unsigned(self) -> bool:
@@ -194,6 +207,15 @@ class Replay:
     def begun(self, step: str) -> bool:
         """Return True if the step was started, or may have been, in the newest generation."""
         return self.steps.get(step, "PENDING") not in ("PENDING", "BLOCKED")
+
+    @property
+    def given_up(self) -> bool:
+        """True if the responder has agreed to end a repair half-way."""
+        return self.consented and bool(self.repairs)
+
+    def leaves(self, until: str) -> bool:
+        """Return True if a rollback leaves a step as it is, because the undo might stop a voter; see ``Step.until``."""
+        return bool(until) and (self.begun(until) or self.given_up)
 
     @property
     def before(self) -> Replay:

@@ -13,7 +13,7 @@ from runbook.base.text import columns, duration, printable, stamp, visible
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.outage import so_far, total
 from runbook.guidance.run_selection import unreadable
-from runbook.procedures.registry import by_name
+from runbook.procedures.registry import of_run
 from runbook.runs.run_state import FOUND, shown_state
 from runbook.view.preview.follow_up import sentence
 from runbook.view.progress import sentences
@@ -63,6 +63,7 @@ def document(
         "plan": past.header.get("plan", ""),
         "ticket": past.header.get("ticket", ""),
         "snapshot": past.header.get(FOUND) or past.header.get("snapshot", ""),
+        "repair": [{str(repair.verb): repair.target} for repair in past.repairs],
         "state": past.state,
         "refused": past.refused,
         "never_began": past.never_began,
@@ -122,7 +123,8 @@ def text(document: Mapping[str, Any], past: Replay) -> str:
         ("process", _engine(document["engine"])),
         *_labelled("waiting", silent_hosts(document["engine"], past)),
         ("step", _step(document, past)),
-        ("outage", _outage(document, past)),
+        *_labelled("repair", [str(repair) for repair in past.repairs]),
+        *_labelled("outage", [] if past.repairs else [_outage(document, past)]),
         *((f"on {', '.join(hosts)}", said) for said, hosts in _by_state(document, past).items()),
         *_labelled("absent", explanation.owed(past)),
         *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),
@@ -190,7 +192,7 @@ def _outage(document: Mapping[str, Any], past: Replay) -> str:
 
 def _step(document: Mapping[str, Any], past: Replay) -> str:
     """Return the current step's title, its place among all steps, and its state."""
-    procedure = by_name(past.procedure)
+    procedure = of_run(past.header)
     if not (step := procedure.find(document["step"])):
         return document["step"] or "none started"
     numbers = [s.id() for s in procedure.steps]

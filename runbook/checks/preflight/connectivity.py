@@ -75,7 +75,7 @@ def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequen
 
 def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] = ()) -> Iterator[Finding]:
     silent, most = _silent(plan, answers), (len(plan.nodes) - 1) // 2
-    if check.group != "preflight":
+    if check.group != "preflight" or plan.repair:
         silent = []
     without: dict[str, str] = {}
     if len(silent) + len(absent) <= most:
@@ -109,6 +109,7 @@ class Reachable(Check):
 
     advice = "Fix the SSH login, the host key or sudo, as the message says."
     order, round = 0, 0
+    repairs = True
     returns = True
 
     def asks(self, n: Target) -> Sequence[Command]:
@@ -125,6 +126,7 @@ class StillReachable(Check):
 
     advice = "Fix the connection to the host, then resume the run."
     group, order, round = "verify", 0, 0
+    repairs = True
 
     def within(self, plan: Plan) -> float:
         """A host may be busy for a moment."""
@@ -144,6 +146,7 @@ class Clocks(Check):
 
     advice = "Synchronize the clocks."
     severity, order, round = Severity.WARNS, 15, 1
+    repairs = True
     limit = 1.0
 
     def asks(self, n: Target) -> Sequence[Command]:
@@ -187,6 +190,7 @@ class PeerNames(Check):
 
     advice = "Add the names to DNS or to `/etc/hosts`."
     order = 20
+    repairs = True
 
     def applies(self, plan: Plan) -> bool:
         """Only if peer URLs contain names."""

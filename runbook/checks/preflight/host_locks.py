@@ -24,6 +24,7 @@ class Locks(Check):
     advice = "Ask the holder of the other run to finish it, or adopt that run."
     severity = Severity.HELD
     order, round = 5, 1
+    repairs = True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The lock at its fixed path, regardless of the other run's workspace."""

@@ -237,7 +237,7 @@ class EtcdManifest(OnManifests):
             return  # reported by the check of the four manifests
         if list(file.pod.settings) == ["config-file"]:
             return  # the file could not be read; reported by the check of etcd's flags
-        differ = list(_differences(node, file.pod, alone=len(plan.nodes) == 1))
+        differ = list(differences(node, file.pod, alone=len(plan.nodes) == 1))
         if differ:
             yield self.blocks(
                 node.name, "; ".join(differ), f"correct the plan, or {file.pod.config_file or 'etcd.yaml'} on the host"
@@ -246,7 +246,9 @@ class EtcdManifest(OnManifests):
             yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}")
 
 
-def _differences(node: Node, pod: static_pods.StaticPod, *, alone: bool) -> Iterator[str]:
+def differences(node: Node, pod: static_pods.StaticPod, *, alone: bool) -> Iterator[str]:
+    """Yield what etcd's settings say otherwise than the plan. ``alone``: the member has no peers."""
+
     def differs(what: str, manifest: object, plan: object) -> str:
         place = pod.config_file or "etcd.yaml"
         return f"{what} is {manifest or 'not set'} in {place}, but {plan or 'not set'} in the plan"

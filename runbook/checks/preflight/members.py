@@ -62,7 +62,8 @@ def members_listing(n: Target) -> Command:
     return clients.etcdctl(n, "member", "list", "-w", "json", timeout=QUICK, early=True)
 
 
-def _all_statuses(n: Target) -> Command:
+def all_statuses(n: Target) -> Command:
+    """Return the command for the status of every listed member."""
     return clients.etcdctl(n, "endpoint", "status", "--cluster", "-w", "json", timeout=15, early=True)
 
 
@@ -86,7 +87,7 @@ class Members(Check):
         """The member list, which needs a quorum, and the status of each member, which does not."""
         if not is_node(n):
             return ()
-        return [own_status(n), members_listing(n), _all_statuses(n)]
+        return [own_status(n), members_listing(n), all_statuses(n)]
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Ask again with more time if a member outside the plan may only be slow: it would block, and not just warn."""
@@ -100,7 +101,7 @@ class Members(Check):
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The member list and the statuses, with more time."""
-        return [longer(members_listing(n)), longer(_all_statuses(n))] if is_node(n) else ()
+        return [longer(members_listing(n)), longer(all_statuses(n))] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """A listed member outside the plan blocks if it answers; otherwise it is a warning."""

@@ -19,6 +19,7 @@ class Webhooks(Check):
     advice = "Set the variable, or create the file, that `spec.notify` names. The restore works without it."
     severity = Severity.WARNS
     order = 70
+    repairs = True
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan has webhooks."""

@@ -25,6 +25,7 @@ class WorkspaceOwner(Check):
 
     advice = "Set `spec.paths.workspace` to a directory that belongs to root."
     order = 66
+    repairs = True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Owner and mode of the directory and all its parents."""

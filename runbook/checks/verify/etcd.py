@@ -10,17 +10,14 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.text import plural
 from runbook.checks.base import Answers, heard
-from runbook.checks.scripts import shell
 from runbook.checks.verify.workloads import OnCluster
 from runbook.checks.words import on, script
 from runbook.cluster import member_view
-from runbook.cluster.clients import etcdctl
+from runbook.cluster.clients import HASHES, etcdctl
 from runbook.cluster.member_view import total
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
-
-HASHES = shell("hashes_of_members", "etcd.HASHES")
 
 
 class EtcdHealthy(OnCluster):

@@ -272,6 +272,7 @@ class Secrets(_Objects):
 
     advice = "Check the encryption configuration of the API server on the host."
     order = 40
+    repairs = True
 
     def named(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``namespace/name``."""
@@ -293,6 +294,7 @@ class Rbac(_Objects):
 
     advice = "Check that the snapshot contains the object."
     order = 50
+    repairs = True
 
     def named(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``clusterrole/name`` or ``role/namespace/name``, and the same for bindings."""
@@ -314,6 +316,7 @@ class OwnChecks(OnCluster):
 
     advice = "Run the check manually; it is in `spec.verify.checks` of the plan."
     order = 60
+    repairs = True
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan has checks."""
@@ -355,6 +358,7 @@ class HeldBack(OnCluster):
 
     advice = "Read the check, then approve it with the command in the message."
     order = 61
+    repairs = True
 
     def applies(self, plan: Plan) -> bool:
         """Only after an adoption that brought in local checks."""

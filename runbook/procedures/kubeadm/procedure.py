@@ -5,6 +5,7 @@ from __future__ import annotations
 from runbook.model.procedure import Procedure, Roles
 from runbook.model.step import Probe, Target
 from runbook.procedures.kubeadm import data, manual, old_data, pods, serving
+from runbook.procedures.kubeadm.repair import sequence
 from runbook.procedures.kubeadm.steps import BACK_STEPS, STEPS
 
 
@@ -58,4 +59,5 @@ PROCEDURE = Procedure(
     etcd_status=old_data.status,
     figures=old_data.ask_figures,
     mine=data.mine,
+    repairing=sequence.procedure,
 )

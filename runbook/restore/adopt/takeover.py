@@ -22,7 +22,7 @@ from runbook.model.trouble import Trouble
 from runbook.planfile import load as planfile
 from runbook.planfile import writer
 from runbook.planfile.yaml_tree import as_text, parse
-from runbook.procedures.registry import by_name
+from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay_run
 from runbook.restore.adopt import host_copies, journal_choice
 from runbook.restore.adopt.host_copies import PLAN, SETTINGS, AdoptRequest, HostCopy, Seen
@@ -31,7 +31,7 @@ from runbook.runs import directory as runs
 from runbook.runs import evidence, local_checks, program_source, regular_files
 from runbook.runs.journal import Journal, now
 from runbook.runs.replicas import JOURNAL, Copies
-from runbook.runs.run_state import ADOPTED, Replay
+from runbook.runs.run_state import ADOPTED, LEFT_OUT, Replay
 
 LOCAL = "this machine"
 ENDED = ("DONE", "SKIPPED", "FAILED")
@@ -75,9 +75,9 @@ def take_over(typed: AdoptRequest, ssh: Ssh, connect: Connect) -> Adopted:
         copies = host_copies.fetch(hosts, {t.name: t.run_dir for t in everyone})
     choice = journal_choice.choose(copies | own, run_id, typed)
     plan, settings = _plan(run, choice, typed)
-    everyone = _targets(run, plan)
+    everyone = [t for t in _targets(run, plan) if t.name not in choice.past.header.get(LEFT_OUT, ())]
     commands = {name: h.commands for name, h in copies.items() if isinstance(h, HostCopy) and not h.here}
-    steps = by_name(choice.past.procedure).steps_of(choice.past.back)
+    steps = of_run(choice.past.header).steps_of(choice.past.back)
     unknown = evidence.gather(commands, choice.past, steps)
     found = [*evidence.lines(unknown, choice.past, steps), *_unproven(choice, steps)]
     choice = replace(choice, differs=(*choice.differs, *unknown.told()))

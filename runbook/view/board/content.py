@@ -14,9 +14,10 @@ from runbook.base.text import duration, listed, printable, stamp
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.guidance import approved_plan, run_commands
 from runbook.guidance.findings import grouped
+from runbook.guidance.repairs import NOT_MEASURED
 from runbook.guidance.run_selection import ENDED
 from runbook.model.finding import Finding, Severity
-from runbook.procedures.registry import by_name
+from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay_run
 from runbook.view.preview.follow_up import sentence
 from runbook.view.progress.rows import Mark
@@ -89,7 +90,7 @@ def follow(run: Run) -> Callable[[], Content]:
 
 def content(past: Replay, engine: AtWork | None, plan: Plan | None = None, bound: Binding | None = None) -> Content:
     """Return the text for the current state of a run. Without a plan, the hosts of a step are unknown."""
-    tracker = Tracker(plan, by_name(past.procedure), bound=bound)
+    tracker = Tracker(plan, of_run(past.header), bound=bound)
     messages = [("", html.clock(line["at"]), text) for line in past.lines for text in tracker.take(line)]
     report = document.document(past.lines, past, plan)
     over = engine is None and (past.state in ENDED or past.closed or past.outdated)
@@ -141,6 +142,8 @@ def _state(report: Mapping[str, Any], past: Replay, engine: AtWork | None) -> tu
 def _outage(report: Mapping[str, Any]) -> tuple[str, str]:
     """Return how long the API was down, to the second while it is, and the times of each outage."""
     outages = report["outages"]
+    if "repair" in report["header"]:
+        return "Not measured", NOT_MEASURED
     if not outages:
         return "None", "This run has not stopped the API."
     running = not outages[-1]["to"]
@@ -227,6 +230,8 @@ def _counts(lost: Mapping[str, Any], past: Replay) -> bool:
 
 def _lost(lost: Mapping[str, Any], past: Replay) -> tuple[str, str]:
     """Return what is lost, and since when."""
+    if lost["what"] == data_loss.REPAIR:
+        return "Nothing", "A repair keeps the data of the members that stay."
     if lost["what"] == data_loss.NOTHING:
         return "Nothing", "The cluster has its old data."
     if lost["what"] == data_loss.SINCE_RESTORE:

@@ -37,6 +37,12 @@ MEANS = {
     "rolled-back": "the run was rolled back: the cluster uses its old data",
 }
 """The message for each event."""
+OF_REPAIR = {
+    "complete": "the cluster is repaired and verified",
+    "unverified": "the steps of the repair are done, but a check failed",
+    "rolled-back": "the repair was taken back, as far as its steps have an undo",
+}
+"""The same, where a repair differs."""
 
 
 @dataclass(frozen=True)
@@ -95,5 +101,6 @@ class Events:
     def _notification(self, event: str, line: Line) -> Notification:
         seconds = self._past.outage_seconds(at(line))
         down = f"; API outage {'so far ' if self._past.in_outage else ''}{duration(seconds)}" if seconds else ""
-        message = f"{self._plan}: {MEANS[event]}{down}. Details: runbook status {self._run}"
+        means = MEANS | OF_REPAIR if self._past.repairs else MEANS
+        message = f"{self._plan}: {means[event]}{down}. Details: runbook status {self._run}"
         return Notification(event, self._plan, self._run, str(line["at"]), seconds, message)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from runbook import __version__
 from runbook.checks.registry import all_checks
 from runbook.model.plan import Plan
-from runbook.model.step import Action, Binding, Command, Irreversible, Probe, Scope, Step, Target, Upload
+from runbook.model.step import Action, Binding, Command, Irreversible, Probe, Step, Target, Upload
 
 if TYPE_CHECKING:
     from runbook.checks.base import Check
@@ -75,10 +75,9 @@ def gather(plan: Plan, bound: Binding, procedure: Procedure) -> RunOutline:
     plan, bound = plan.as_written(), placeholders(plan, bound)
     nodes = [Target(plan, bound, n) for n in plan.nodes if n.name not in bound.absent]
     workers = [Target(plan, bound, w) for w in plan.workers]
-    by_scope = {Scope.ALL: nodes, Scope.FIRST: nodes[:1], Scope.WORKERS: workers}
     steps = []
     for step in procedure.steps:
-        asked = [*nodes, *workers] if step.checks else by_scope[step.on]
+        asked = step.hosts(nodes, workers)
         checks = _checks(step.checks, plan, bound, asked) if step.checks else ()
         steps.append(StepPart(step, {n.name: _part(step, n) for n in asked}, checks))
     lock = procedure.lock

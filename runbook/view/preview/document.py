@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from runbook import __version__
 from runbook.model.step import Action, Binding, Command, Irreversible, Probe, Upload
 from runbook.view.preview import collect as outlook
+from runbook.view.preview import repair
 from runbook.view.preview.follow_up import follow_up
 from runbook.view.preview.quoting import Scripts
 
@@ -50,18 +51,19 @@ def document(plan: Plan, bound: Binding, procedure: Procedure) -> dict[str, Any]
     unlock = {host: _actions(actions, scripts) for host, actions in whole.unlock.items()}
     rollback = {host: _probe(p, scripts) for host, p in whole.may_roll_back.items()}
     finish = {host: _actions(commands, scripts) for host, commands in whole.sweep.items()}
+    covers = repair.service(plan) if plan.repair else list(OUTAGE_COVERS)
     return {
         "program": f"runbook {__version__}",
         "plan": _plan(whole),
         "absent": list(whole.bound.absent),
         "steps": steps,
-        "outage": {"from": whole.roles.stop_api, "to": whole.roles.start_api, "covers": list(OUTAGE_COVERS)},
+        "outage": {"from": whole.roles.stop_api, "to": whole.roles.start_api, "covers": covers},
         "unlock": unlock,
         "before_rollback": rollback,
         "finish": finish,
         "follow_up": follow_up(plan, whole.bound),
         "scripts": scripts.used,
-        "never_restored": list(NEVER_RESTORED),
+        "never_restored": [] if plan.repair else list(NEVER_RESTORED),
         "digest": outlook.digest(whole),
     }
 
@@ -78,8 +80,9 @@ def _plan(whole: RunOutline) -> dict[str, Any]:
         "digest": plan.digest(),
         "snapshot": {
             "from": plan.snapshot.source,
-            "sha256": None if "$" in whole.bound.sha256 else whole.bound.sha256,
+            "sha256": None if "$" in whole.bound.sha256 else whole.bound.sha256 or None,
         },
+        "repair": [{str(one.verb): one.target} for one in plan.repair],
         "cluster": {
             "token": plan.cluster.token,
             "bump_revision": plan.cluster.bump_revision,
@@ -107,6 +110,7 @@ def _step(s: StepPart, scripts: Scripts) -> dict[str, Any]:
         "on": str(step.on),
         "changes": step.effect(),
         "consent": step.consent,
+        "no_undo": step.stays,
         "checks": [
             {
                 "id": c.check.id(),

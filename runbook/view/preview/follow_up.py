@@ -21,6 +21,8 @@ _Work = Iterator[tuple[str, str, str]]
 
 def follow_up(plan: Plan, bound: Binding, found: Found | None = None) -> list[dict[str, str]]:
     """Return the work for what was found in the cluster. What nobody has looked for is listed with a condition."""
+    if plan.repair:
+        return []
     n = Target(plan, bound, Target(plan, bound, plan.nodes[0]).present[0])
     work = (item for part in (_data_directory, _network, _gitops, _addresses) for item in part(n, found or {}))
     return [{"why": why, "on": n.name, "command": command, "when": when} for when, why, command in work]

@@ -12,7 +12,7 @@ from runbook.base.layout import Screen
 from runbook.base.text import columns, listed, printable, visible
 from runbook.model import data_places
 from runbook.model.step import Phase, Target
-from runbook.view.preview import collect
+from runbook.view.preview import collect, repair
 from runbook.view.preview.document import NEVER_RESTORED, OUTAGE_COVERS
 from runbook.view.preview.estimate import UNKNOWN
 from runbook.view.preview.text import head
@@ -47,14 +47,18 @@ def render(
     whole = collect.gather(plan, bound, procedure)
     verdict = [*checked.lines(whole=False), ""] if checked else []
     screen = Screen.current()
-    notes = [
+    restores = [
         f"Time: {estimate}.",
         "During the outage:",
         *(f"  - {line}" for line in OUTAGE_COVERS),
         "A snapshot never restores:",
         *(f"  - {line}" for line in NEVER_RESTORED),
+    ]
+    kept = repair.KEPT if plan.repair else "The old data is kept until `runbook finish`."
+    notes = [
+        *(["During the repair:", *(f"  - {line}" for line in repair.service(plan))] if plan.repair else restores),
         "",
-        "The old data is kept until `runbook finish`. If a step fails, type `runbook resume` or `runbook rollback`.",
+        f"{kept} If a step fails, type `runbook resume` or `runbook rollback`.",
         "--commands shows every command. --scripts also shows every script and read-only command.",
         "",
     ]
@@ -78,9 +82,8 @@ def _hosts(whole: RunOutline) -> list[str]:
     rows = [(n.name, f"{n.ssh.user}@{n.host}", " ".join(n.peer_urls)) for n in whole.plan.nodes]
     rows += [(w.name, f"{w.ssh.user}@{w.host}", "worker") for w in whole.plan.workers]
     absent = whole.bound.absent
-    missing = (
-        [f"  without {', '.join(absent)}: once back, type `runbook resume` to run the steps there"] if absent else []
-    )
+    later = "" if whole.plan.repair else ": once back, type `runbook resume` to run the steps there"
+    missing = [f"  without {', '.join(absent)}{later}"] if absent else []
     new = listed(sorted({data_places.new_directory(Target(whole.plan, whole.bound, n)) for n in whole.plan.nodes}))
     moves = [f"  the data moves to {new}; etcd.yaml is edited; a file blocks the old path"] if whole.plan.moves else []
     return [*columns([tuple(map(printable, row)) for row in rows], "  "), *missing, *moves]
@@ -95,7 +98,7 @@ def _steps(whole: RunOutline, screen: Screen) -> Iterator[str]:
     before: Phase | None = None
     for s, line in zip(whole.steps, lines, strict=True):
         if s.step.phase is not before:
-            phase = f"  {PHASES[s.step.phase]}"
+            phase = f"  {(repair.PHASES if whole.plan.repair else PHASES)[s.step.phase]}"
             both = [f"{phase}  {BARRIER}"]
             barred = both if screen.rows(both) == 1 else [f"  {BARRIER}", phase]
             yield from ("", *heading, phase) if before is None else barred
@@ -112,4 +115,4 @@ def _on(whole: RunOutline, s: StepPart) -> str:
 
 
 def _undo(s: StepPart) -> str:
-    return s.step.undo_short or NO_UNDO
+    return "NO UNDO" if s.step.stays else s.step.undo_short or NO_UNDO

@@ -13,6 +13,7 @@ from runbook.model.step import Action, Command, Irreversible, Phase, Probe
 from runbook.model.webhook import EVENTS
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
+from runbook.view.preview import repair
 from runbook.view.preview.follow_up import follow_up, sentence
 from runbook.view.preview.quoting import Scripts, action_line, grouped, in_order
 
@@ -89,7 +90,7 @@ def render(
         "",
         f"  {NAMES}",
         *_hosts(whole.plan, whole.bound.absent),
-        *_covers(),
+        *_covers(plan),
         *_steps(whole, scripts),
         *_ends(whole, scripts),
     ]
@@ -105,14 +106,17 @@ def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
     seen = checked.sha256 if checked else ""
     bump = f"every revision raised by {cluster.bump_revision}" if cluster.bump_revision else "revisions not raised"
     marked = "older revisions marked as compacted" if cluster.mark_compacted else "older revisions not marked"
-    rows = [
-        ("plan", f"{plan.name} ({plan.file})"),
-        *([("ticket", printable(plan.ticket))] if plan.ticket else []),
+    restores = [
         ("snapshot", printable(plan.snapshot.source)),
         ("sha256", _sum(whole, seen, checked.place if checked else "")),
         *([("", printable(note))] if note and not seen else []),
         *([("", fetches(plan))] if plan.snapshot.node or plan.snapshot.supplied else []),
         ("cluster", f"token {cluster.token}; {bump}; {marked}"),
+    ]
+    rows = [
+        ("plan", f"{plan.name} ({plan.file})"),
+        *([("ticket", printable(plan.ticket))] if plan.ticket else []),
+        *(repair.rows(plan) or restores),
         *(("webhook", _webhook(webhook)) for webhook in plan.notify),
         ("program", f"runbook {__version__}"),
     ]
@@ -123,9 +127,9 @@ def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
     if checked:
         asked = "The hosts were asked, and nothing was changed" if checked.asked else asked
         asked += f": {checked.counted}"
-    screen = Screen.current()
+    screen, does = Screen.current(), "repair etcd" if plan.repair else "restore etcd from a snapshot"
     return [
-        *screen.wrapped(f"PREVIEW: restore etcd from a snapshot on {count}. {asked}."),
+        *screen.wrapped(f"PREVIEW: {does} on {count}. {asked}."),
         "",
         *(line for label, said in rows for line in screen.labelled(f"  {label}", said, 12)),
     ]
@@ -167,6 +171,7 @@ def _hosts(plan: Plan, absent: Sequence[str]) -> list[str]:
         rows.append((n.name, ssh, " ".join(n.peer_urls), " ".join(n.client_urls), n.paths.data_dir, wal))
     workers = [f"{w.ssh.user}@{w.host}:{w.ssh.port}" for w in plan.workers]
     pending = "no step runs there until a later `runbook resume`, and the digest does not cover these steps"
+    pending = "no step runs there" if plan.repair else pending
     remarks = [
         *([f"  workers: {', '.join(workers)}"] if workers else []),
         *([f"  without {', '.join(absent)}: {pending}"] if absent else []),
@@ -174,7 +179,9 @@ def _hosts(plan: Plan, absent: Sequence[str]) -> list[str]:
     return ["", "HOSTS", *columns(rows, "  "), *remarks]
 
 
-def _covers() -> list[str]:
+def _covers(plan: Plan) -> list[str]:
+    if plan.repair:
+        return ["", "DURING THE REPAIR", *(f"  - {line}" for line in repair.service(plan))]
     return [
         "",
         "DURING THE OUTAGE",
@@ -196,7 +203,7 @@ def _steps(whole: RunOutline, scripts: Scripts) -> list[str]:
         if before is not None and (phase is not before or phase is Phase.OUTAGE):
             lines += ["", BARRIER]
         if phase is not before:
-            lines += ["", f"── {PHASES[phase]} ──"]
+            lines += ["", f"── {repair.PHASES[phase] if whole.plan.repair else PHASES[phase]} ──"]
         if s.step.id() == whole.roles.stop_api:
             lines += ["", "▼▼▼ OUTAGE BEGINS when this step removes the first manifest from a kubelet's directory"]
         lines += ["", *_step(number, s, scripts)]
@@ -221,8 +228,9 @@ def _step(number: int, s: StepPart, scripts: Scripts) -> list[str]:
     undos = {host: () if isinstance(p.undo, Irreversible) else p.undo for host, p in s.hosts.items()}
     never = [(host, p.undo.why) for host, p in s.hosts.items() if isinstance(p.undo, Irreversible)]
     lines += [f"{PAD}cannot be undone on {', '.join(on)}: {why}" for on, why in grouped(never)]
+    lines += [f"{PAD}no undo: {s.step.stays}"] if s.step.stays else []
     undo = _listed("undone by", undos, scripts)
-    if not undo and not never:
+    if not (undo or never or s.step.stays):
         undo = [f"{PAD}undo: nothing to undo"]
     return [*lines, *undo, *_says("undone when", [p.undone for p in s.hosts.values()])]
 
@@ -277,7 +285,7 @@ def _ends(whole: RunOutline, scripts: Scripts) -> list[str]:
     lines.append(f"{PAD}which undoes the steps in reverse order; all hosts finish a step before the next one begins")
     lines += _says("before a rollback, runbook checks", list(whole.may_roll_back.values()))
     lines += ["", "LATER, ONLY WHEN YOU TYPE AND CONFIRM `runbook finish`", *_listed("removes", whole.sweep, scripts)]
-    lines += ["", "BY HAND, AFTER THE RUN: runbook does not run these commands"]
+    lines += [] if plan.repair else ["", "BY HAND, AFTER THE RUN: runbook does not run these commands"]
     for todo in follow_up(plan, whole.bound):
         lines += [f"{PAD}{sentence(todo)}:", f"{PAD}  {todo['command']}"]
     return lines

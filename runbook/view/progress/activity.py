@@ -11,6 +11,7 @@ from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.text import duration, size, so_far
 from runbook.guidance import explanation, run_commands
 from runbook.hosts.traffic import SILENT, Upload, silence, uploads
+from runbook.model.states import UNDER_WAY
 from runbook.model.step import Scope
 from runbook.runs.replay import replay_by
 from runbook.view.progress import sentences
@@ -106,7 +107,7 @@ def sending(files: Mapping[str, Upload]) -> str:
 
 def if_interrupted(past: Replay, run: str, screen: Screen = UNLIMITED) -> list[str]:
     """Return what Ctrl-C would do now: its effect, then the next commands, each with a note."""
-    if past.state in ("planned", "preparing", "outage", "verifying"):  # as the command itself would journal it
+    if past.state in UNDER_WAY:  # as the command itself would journal it
         now = {"seq": 0, "epoch": 0, "at": past.known_until.isoformat()}
         halted = {**now, "event": "state", "from": past.state, "to": "halted", "why": "interrupted"}
         past = replay_by(past.roles, [*past.lines, halted])

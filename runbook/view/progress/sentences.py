@@ -9,6 +9,7 @@ from runbook.base.clock import between
 from runbook.base.text import duration
 from runbook.base.waits import WAITS
 from runbook.guidance.findings import grouped, well
+from runbook.model.step import Phase
 from runbook.runs.run_state import ADOPTED
 from runbook.view.progress.rows import Row, objections
 
@@ -47,7 +48,7 @@ def of_step(row: Row, line: Line, label: str, title: str, *, with_absent: bool) 
     saw: Mapping[str, str] = line.get("saw") or {}
     seconds = between(row.began, row.ended) if row.began and row.ended else 0.0
     took, after = (f" {word} {duration(seconds)}" if seconds >= 0.05 else "" for word in ("in", "after"))
-    where = f" on {', '.join(saw) if with_absent else 'every host'}"
+    where = f" on {', '.join(saw) if with_absent or row.step.phase is Phase.REPAIR else 'every host'}"
     if "joining" in line:  # a single node catches up on the step
         label, title, where = f"{label} on {line['joining']} alone:", row.step.name(), ""
     done = [host for host, v in saw.items() if v == "yes"]

@@ -16,8 +16,8 @@ from runbook.model.generation import FORWARD, Generation
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.reason import PREPARING_FAILED
-from runbook.model.states import FINISHED, Verdict, judge
-from runbook.model.step import Binding, Command, Result, Scope, Target
+from runbook.model.states import FINISHED, UNDER_WAY, Verdict, judge
+from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.webhook import MEANINGS
 from runbook.runs.replay import update
 from runbook.runs.run_state import Replay, at
@@ -84,10 +84,10 @@ class Tracker:
         bound = replace(self.bound, back=generation, sha256=sha256)
         nodes = tuple(Target(plan, bound, n) for n in plan.nodes) if plan else ()
         workers = tuple(Target(plan, bound, w) for w in plan.workers) if plan else ()
-        by_scope = {Scope.ALL: nodes, Scope.FIRST: nodes[:1], Scope.WORKERS: workers}
+        nodes = tuple(n for n in nodes if not (n.plan.repair and n.name in bound.absent))
         rows = {}
         for number, step in enumerate(self.procedure.steps_of(generation), start=1):
-            targets = (*nodes, *workers) if step.checks else by_scope[step.on]
+            targets = step.hosts(nodes, workers)
             rows[step.id()] = Row(number, step, targets, marks={n.name: Mark.WAITING for n in targets})
         return rows
 
@@ -118,7 +118,7 @@ class Tracker:
 
     def upcoming(self) -> Row | None:
         """Return the step that starts next, if the run is between two steps and waits for the hosts."""
-        if self.past.state not in ("preparing", "outage", "verifying"):
+        if self.past.state not in UNDER_WAY[1:]:
             return None
         row = next((row for row in self.rows.values() if row.state not in FINISHED), None)
         return row if row and row.state == "PENDING" and not row.step.checks else None
@@ -325,7 +325,7 @@ class Tracker:
         host = str(line.get("host", ""))
         self.lost[host] = at(line)
         nodes = [n.name for n in self.plan.nodes] if self.plan else []
-        few = host in nodes and len({host, *self.past.absent}) <= (len(nodes) - 1) // 2
+        few = host in nodes and not self.past.repairs and len({host, *self.past.absent}) <= (len(nodes) - 1) // 2
         again = (
             f"; to continue without this host, press Ctrl-C, then type: runbook resume --without {host}" if few else ""
         )

@@ -20,7 +20,7 @@ from runbook.model.generation import tag
 from runbook.model.step import Binding
 from runbook.snapshots.changes import some
 from runbook.view.preview.follow_up import Found, follow_up, sentence
-from runbook.view.report.data_loss import NOTHING, OPEN, SINCE_RESTORE, SINCE_SNAPSHOT, lost
+from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, lost
 from runbook.view.report.newest_findings import newest
 
 if TYPE_CHECKING:
@@ -83,7 +83,7 @@ def _later(line: Mapping[str, Any]) -> bool:
 def restored(past: Replay) -> bool:
     """Return True if the run has put data in place by a restore, and is not closed."""
     returned = past.state == "rolled-back" and past.back.number > 0
-    return not past.closed and (past.state in ("complete", "unverified") or returned)
+    return not (past.closed or past.repairs) and (past.state in ("complete", "unverified") or returned)
 
 
 def warnings(past: Replay) -> list[dict[str, str]]:
@@ -161,6 +161,8 @@ def _kept(found: Mapping[str, Any], past: Replay, plan: Plan | None) -> str:
 
 def headline(found: Mapping[str, Any]) -> str:
     """Return the loss since the snapshot in a few words, above the sentence of :func:`loss`."""
+    if found["what"] == REPAIR:
+        return "Nothing"
     if found["created"] is None:
         return f"All changes since {stamp(found['taken']) if found['taken'] else 'the snapshot'}"
     if objects := found["created"] + found["changed"]:
@@ -172,6 +174,8 @@ def headline(found: Mapping[str, Any]) -> str:
 
 def loss(found: Mapping[str, Any]) -> str:
     """Return the lost changes in one sentence, from :func:`runbook.view.report.data_loss.lost`."""
+    if found["what"] == REPAIR:
+        return "nothing that the cluster had: a repair keeps the data of the members that stay"
     if found["what"] in (NOTHING, OPEN):
         return "nothing: the old data is complete"
     if found["what"] == SINCE_RESTORE:

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 SINCE_SNAPSHOT, SINCE_RESTORE, NOTHING, OPEN = "since-snapshot", "since-restore", "nothing", "open"
 """What is lost: all changes after the snapshot, all changes to the restored cluster, nothing; or not decided yet."""
+REPAIR = "repair"
+"""The run replaces no data of the cluster."""
 
 
 def lost(lines: Sequence[Line], past: Replay) -> dict[str, Any]:
@@ -93,6 +95,8 @@ def _beside(one: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _what(past: Replay) -> str:
+    if past.repairs:
+        return REPAIR
     if past.state == "rolled-back" and not past.back.number:
         return SINCE_RESTORE if past.discarded_on else NOTHING
     swapped = past.steps.get(past.roles.swap) in FINISHED

@@ -11,7 +11,7 @@ from runbook.model import data_places
 from runbook.model.generation import tag
 from runbook.model.states import FINISHED
 from runbook.model.step import Binding, Target
-from runbook.procedures.registry import by_name
+from runbook.procedures.registry import of_run
 from runbook.runs import program_source
 from runbook.runs.journal import head
 from runbook.runs.signing import MECHANICS, PUBLIC
@@ -70,7 +70,7 @@ def document(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> d
         "engines": engines(lines, past),
         "other_steps": bool(past.other_steps),
         "states": [_pick(line, "at", "epoch", "from", "to", "why") for line in _all(lines, "state")],
-        "steps": [_plain(a, by_name(past.procedure)) for a in work.attempts],
+        "steps": [_plain(a, of_run(past.header)) for a in work.attempts],
         "commands": [_command(c) for c in work.commands],
         "hosts": _hosts(lines, past),
         "findings": [_pick(line, "at", "check", "severity", "host", "saw", "do") for line in _all(lines, "finding")],
@@ -82,7 +82,7 @@ def document(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> d
         "timeline": timeline(lines, past),
         "follow_up": to_do(past, plan),
         "open_warnings": warnings(past),
-        "never_restored": list(NEVER_RESTORED),
+        "never_restored": [] if past.repairs else list(NEVER_RESTORED),
         "next": [step.command for step in run_commands.advice(past, past.run) if step.verb != "report"],
         "journal": {"lines": len(lines), "head": head(lines), "unsigned": past.unsigned},
     }
@@ -153,6 +153,9 @@ def remains(past: Replay, plan: Plan | None) -> list[str]:
     )
     staged = ", the snapshot" if past.steps.get(past.roles.stage, "PENDING") not in ("PENDING", "UNDONE") else ""
     left = [f"{of_run}: copies of {copies}{staged}, and the results of commands"]
+    if past.repairs:
+        old = f".{run}.NUMBER.old in {data_dirs}: the data that a repair has set aside, if any"
+        return [f"{of_run}: the plan, the journal, the results of commands, and any snapshot and old files", old]
     if past.back.number:
         return [*left, *_of_generations(past, data_dirs, of_run), *_absent(past)]
     swapped = past.steps.get(past.roles.swap, "PENDING")
@@ -189,7 +192,7 @@ def _of_generations(past: Replay, data_dirs: str, of_run: str) -> list[str]:
 
 def timeline(lines: Sequence[Line], past: Replay) -> list[dict[str, Any]]:
     """Return the messages for all lines."""
-    board = Tracker(None, by_name(past.procedure))
+    board = Tracker(None, of_run(past.header))
     return [{"at": line["at"], "epoch": line["epoch"], "text": s.strip()} for line in lines for s in board.take(line)]
 
 

@@ -27,6 +27,7 @@ TITLES = {
     "planned": "Not started",
     "preparing": "In progress: preparing",
     "outage": "In progress: the control plane is stopped",
+    "repairing": "In progress: repairing",
     "verifying": "In progress: verifying the restored cluster",
     "complete": "Restored and verified",
     "unverified": "Restored, but not verified",
@@ -36,9 +37,16 @@ TITLES = {
     "stuck": "The rollback is stuck",
 }
 """The result in a few words, by the run's state."""
+REPAIR_TITLES = {
+    "verifying": "In progress: verifying the repair",
+    "complete": "Repaired and verified",
+    "unverified": "Repaired, but not verified",
+    "rolled-back": "The repair was taken back",
+}
+"""The same, where a repair differs."""
 QUOTED = re.compile(r"`([^`]+)`")
 """A command or a name within a sentence."""
-GOOD, OPEN = ("complete", "rolled-back"), ("preparing", "outage", "verifying", "rolling-back", "planned")
+GOOD, OPEN = ("complete", "rolled-back"), ("preparing", "outage", "repairing", "verifying", "rolling-back", "planned")
 
 
 def environment(load: Callable[[str], str]) -> Environment:
@@ -120,7 +128,7 @@ def title(report: Mapping[str, Any]) -> str:
         return "Continued on another machine"
     if outcome["state"] == "halted" and report["outages"] and not report["outages"][-1]["to"]:
         return "Halted: the Kubernetes API is down"
-    return TITLES[outcome["state"]]
+    return (TITLES | REPAIR_TITLES if "repair" in report["header"] else TITLES)[outcome["state"]]
 
 
 def mood(report: Mapping[str, Any]) -> str:

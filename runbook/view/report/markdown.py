@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from runbook.base.text import duration, printable
+from runbook.guidance.repairs import NOT_MEASURED
 from runbook.runs.run_state import FOUND
 from runbook.view.preview.follow_up import sentence
 from runbook.view.report import aftercare
@@ -40,7 +41,13 @@ def table(heading: Sequence[str], rows: Iterable[Sequence[object]]) -> list[str]
 
 def text(report: Mapping[str, Any]) -> str:
     """Return the whole report."""
-    lines = [f"# Restore {escaped(report['run'])}", "", *_outcome(report), *_to_do(report), *_left(report)]
+    lines = [
+        f"# {'Repair' if 'repair' in report['header'] else 'Restore'} {escaped(report['run'])}",
+        "",
+        *_outcome(report),
+        *_to_do(report),
+        *_left(report),
+    ]
     lines += _section("Steps", table(("step", "", "result", "began", "took", "waited", "commands"), _steps(report)))
     lines += _section("Hosts", table(("host", "state", "commands", "failed"), _hosts(report)))
     lines += _section("Findings", table(("time", "host", "severity", "check", "seen", "do"), _findings(report)))
@@ -72,6 +79,7 @@ def _outcome(report: Mapping[str, Any]) -> list[str]:
     called = "refused" if outcome["refused"] else outcome["state"]
     state = f"**{escaped(called)}**{halted}{''.join(f', {m}' for m in marks)}{why}"
     down = [] if report["outages"] else ["This run never stopped the Kubernetes API."]
+    down = [NOT_MEASURED] if "repair" in report["header"] else down
     down += [_down(outage, superseded=outcome["superseded"]) for outage in report["outages"]]
     notes = [line for note in outcome["notes"] for line in (f"Note: {escaped(note)}.", "")]
     return [state, "", f"{escaped(outcome['means'])}.", "", *down, "", *notes]

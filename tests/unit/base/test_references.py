@@ -25,7 +25,7 @@ def test_every_reference_is_kebab_case_and_says_what_to_do() -> None:
 
 
 def test_every_check_has_a_reference_of_its_own_and_advice() -> None:
-    checks = [check for group in docs.GROUPS for check in all_checks(group)]
+    checks = {type(check): check for group in docs.GROUPS for check in all_checks(group)}.values()
     references = [check.reference() for check in checks]
     assert len(references) == len(set(references) - set(ERRORS))
     for check in checks:

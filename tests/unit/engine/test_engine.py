@@ -121,7 +121,7 @@ def test_a_check_of_the_serving_cluster_that_fails(findings: dict[str, list[Find
     error = told(life, Unverified, 7)
     assert life.state == "unverified"
     golden(error)  # must not call the cluster verified anywhere
-    assert f"m2, m3: {host_facts.UNSURE}" in error.true
+    assert f"m2, m3: {host_facts.UNSURE.format(achieved='restored')}" in error.true
     assert any("--accept" in command for command in error.next)
     assert not any(host.exists(LOCK) for host in life.world.hosts.values()), "it is unlocked"
     findings["verify"].clear()

@@ -87,9 +87,11 @@ RUN = {
     ("planned", "prepare"): "preparing",
     ("preparing", "cut"): "outage",
     ("outage", "verify"): "verifying",
+    ("preparing", "repair"): "repairing",
+    ("repairing", "verify"): "verifying",
     ("verifying", "complete"): "complete",
     ("verifying", "doubt"): "unverified",
-    **{(s, "halt"): "halted" for s in ("planned", "preparing", "outage", "verifying")},
+    **{(s, "halt"): "halted" for s in ("planned", "preparing", "outage", "repairing", "verifying")},
     ("unverified", "resume"): "verifying",
     ("stuck", "resume"): "rolling-back",
     **{(s, "rollback"): "rolling-back" for s in RUN_STATES if s != "rolled-back"},
@@ -101,6 +103,7 @@ RUN = {
     ("rolling-back", "stick"): "stuck",
 }
 RESUMED = {"planned": "preparing", "preparing": "preparing", "outage": "outage", "verifying": "verifying"}
+RESUMED["repairing"] = "repairing"
 
 
 @pytest.mark.parametrize(

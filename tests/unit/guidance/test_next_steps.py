@@ -53,9 +53,11 @@ def test_a_run_that_is_not_verified_says_of_no_host_that_it_is(worker: str) -> N
         state(22, "verifying", "unverified"),
     ]
     known = host_facts.told_by(lines, replay(lines))
-    assert known["m1"].startswith(host_facts.UNSURE)
+    assert known["m1"].startswith(host_facts.UNSURE.format(achieved="restored"))
     end = line("end", 30, host="m1", step="LockHosts", key="LockHosts.sweep.1.1.0", code=0)
-    assert host_facts.told_by([*lines, end], replay(lines))["m1"].startswith(host_facts.UNSURE)
+    assert host_facts.told_by([*lines, end], replay(lines))["m1"].startswith(
+        host_facts.UNSURE.format(achieved="restored")
+    )
 
 
 def state(second: float, source: str, dest: str, why: str = "because") -> Line:
@@ -214,7 +216,7 @@ def _typed(words: str) -> str:
 
 
 def test_every_state_is_in_the_table() -> None:
-    assert {past.state for _, past, _, _ in TABLE} == set(RUN_STATES)
+    assert {past.state for _, past, _, _ in TABLE} == set(RUN_STATES) - {"repairing"}, "test_repairs.py has that one"
 
 
 @pytest.mark.parametrize("run_state", RUN_STATES)

@@ -83,7 +83,7 @@ CHANGED: list[tuple[str, str, str, list[str]]] = [  # what in GOOD, becomes what
     ("  name: prod", "  name: prod\n  ticket: |\n    a\n    b\n", "5:11: metadata.ticket",
      ['"a\\nb\\n"', allowed("line")]),
     ("kind: EtcdRestore", "kind: EtcdRestor", "2:7: kind",
-     ['"EtcdRestor"', "EtcdRestore, EtcdBackup", "EtcdRestore?"]),
+     ['"EtcdRestor"', "EtcdRestore, EtcdRepair, EtcdBackup", "EtcdRestore?"]),
     ("kind: EtcdRestore", "kind: EtcdBackup", "2:7: kind", ['"EtcdBackup"', "EtcdRestore"]),
     ("apiVersion: runbook/v1", "apiVersion: v1", "1:13: apiVersion", ['"v1"', "runbook/v1"]),
     ("apiVersion: runbook/v1\n", "", "1:1: apiVersion", []),

@@ -62,7 +62,8 @@ def test_the_examples_are_valid(path: Path) -> None:
     if "fleet" in path.name:
         assert load_fleet(path)[0].text == path.read_bytes()
         return
-    one = load_backup(path)[0] if "backup" in path.name else load_drill(path)[0] if "drill" in path.name else load(path)
+    others = {"backup": load_backup, "drill": load_drill}
+    one = next((read(path)[0] for kind, read in others.items() if kind in path.name), None) or load(path, repairs=True)
     assert one.file == path
     assert one.text == path.read_bytes()
 

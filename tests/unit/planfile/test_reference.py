@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 import yaml
 
+from runbook.model.repair import Verb
 from runbook.planfile.load import load, load_backup, load_drill, load_fleet
-from runbook.planfile.schema import BACKUP, DRILL, FLEET, KINDS, RESTORE, resolved, schema
+from runbook.planfile.schema import BACKUP, DRILL, FLEET, KINDS, REPAIR, RESTORE, resolved, schema
 from tests.plan_reference import Key, keys, page
 
 ROOT = Path(__file__).parents[3]
@@ -21,6 +22,12 @@ SPECS: dict[str, dict[str, Any]] = {
         "snapshot": {"from": "etcd.db"},
         "nodes": NODES,
         "workers": [{"host": "w1"}],
+        "verify": {"checks": [{"name": "answers", "run": "true"}]},
+        "notify": [{"urlFrom": {"env": "HOOK"}}],
+    },
+    REPAIR: {
+        "repair": [{"restart": "m1"}],
+        "nodes": NODES,
         "verify": {"checks": [{"name": "answers", "run": "true"}]},
         "notify": [{"urlFrom": {"env": "HOOK"}}],
     },
@@ -78,8 +85,8 @@ def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None) -> ob
         return load_fleet(path)[0]
     if kind == DRILL:
         return load_drill(path)[0]
-    if kind == RESTORE:
-        return load(path)
+    if kind in (RESTORE, REPAIR):
+        return load(path, repairs=True)
     backup = load_backup(path)[0]
     return replace(backup, follow=replace(backup.follow, wanted=False))  # any key of spec.follow asks for a service
 
@@ -98,6 +105,7 @@ def test_the_defaults_are_those_of_the_program(kind: str, tmp_path: Path) -> Non
     optional = [
         key for key in optional if key.path not in ("spec.targets.rto", "spec.targets.rpo", "spec.evidence.url")
     ]
+    optional = [key for key in optional if key.path.removeprefix("spec.repair[].") not in tuple(Verb)]
     if kind == FLEET:  # a cluster inherits its defaults
         optional = [key for key in optional if not key.path.startswith(("spec.clusters[]", "spec.store.url"))]
     assert len(optional) > 25

@@ -72,7 +72,7 @@ def test_the_page_ends_with_the_run_but_waits_for_a_halted_one(
 
 def test_while_a_run_works_there_is_a_current_step_and_nothing_to_type(runs: dict[str, lifelike.Told]) -> None:
     found = at(runs["plain"], "StartEtcd", "ACTING")
-    assert found.parts["now"] == StartEtcd.name()
+    assert found.parts["now"] == StartEtcd().name()
     assert found.parts["mood"] == "open down"
     assert [kind for kind, *_ in items(found, "steps")].count("now") == 1
     assert all(not command for _, command, _ in items(found, "next"))
@@ -166,5 +166,5 @@ def test_a_silent_host_is_named(runs: dict[str, lifelike.Told]) -> None:
 
 
 def test_a_skipped_step_has_no_tick(runs: dict[str, lifelike.Told]) -> None:
-    (step,) = [item for item in items(ended(runs["plain"]), "steps") if item[2] == RestartWorkerKubelets.name()]
+    (step,) = [item for item in items(ended(runs["plain"]), "steps") if item[2] == RestartWorkerKubelets().name()]
     assert step[:2] == ("", str(Mark.ABSENT))

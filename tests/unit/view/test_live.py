@@ -300,7 +300,7 @@ def test_an_undo_is_called_by_its_own_name() -> None:
         phases.add(phase(board))
         if row := board.current():
             titles.add(row.title)
-            assert StartEtcd.name() not in (row.title, row.work)
+            assert StartEtcd().name() not in (row.title, row.work)
     assert f"undo: {StartEtcd.undo_short}" in titles
     assert phases <= {"resuming", "rolling back", "ending", "restoring"}
 

@@ -142,7 +142,7 @@ def test_a_rollback_that_restores_is_told_with_steps_of_its_own() -> None:
         shown(said)
     shown.stop(None, replay(life.lines))
     text = view.getvalue()
-    assert f"[ 3/15] {SnapshotKeptData.name()}" in text
+    assert f"[ 3/15] {SnapshotKeptData().name()}" in text
     assert "OUTAGE BEGINS AGAIN" in text
     steady_golden(lines_with(text, "OUTAGE"))
 
@@ -349,7 +349,7 @@ def test_a_rollback_does_not_claim_that_the_old_api_servers_are_ready() -> None:
     assert "OUTAGE ENDS" in text
     assert "THIS RUN'S OUTAGE ENDS" in text
     steady_golden(lines_with(text, "OUTAGE"))
-    assert RestartWorkerKubelets.name() not in text, "there are no workers, so there is nothing to take back"
+    assert RestartWorkerKubelets().name() not in text, "there are no workers, so there is nothing to take back"
 
 
 def test_the_watch_speaks_by_itself() -> None:
@@ -582,7 +582,7 @@ def test_without_a_plan_only_real_undos_are_reported() -> None:
     board = Tracker(None, PROCEDURE)
     assert board.take(step("UNDOING", step="CheckEverything")) == []
     assert board.take(step("UNDOING", step="StartEtcd")) == [
-        f"[10/15] undo: {StartEtcd.undo_short} ({StartEtcd.name()})"
+        f"[10/15] undo: {StartEtcd.undo_short} ({StartEtcd().name()})"
     ]
 
 

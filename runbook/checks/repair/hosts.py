@@ -1,0 +1,252 @@
+"""Check that each host has what its repair needs."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from runbook.base.shell import Script
+from runbook.base.text import duration, listed, size
+from runbook.base.untrusted import ParseError, whole
+from runbook.checks.base import REPAIR, Answers, Check, heard
+from runbook.checks.preflight import manifests
+from runbook.checks.preflight.disk_space import ROOM
+from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.repair.walk import INTERRUPTS
+from runbook.checks.scripts import shell
+from runbook.checks.words import ask, script
+from runbook.cluster import etcd_pod, repair_files, static_pods, tools
+from runbook.cluster.certificates import BACKDATED
+from runbook.cluster.repair_files import CERTIFICATES, EDITED, SOURCE_OF
+from runbook.cluster.static_pods import StaticPod
+from runbook.model import repair_order
+from runbook.model.finding import Finding
+from runbook.model.plan import Node, Plan
+from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
+from runbook.model.step import Binding, Command, Result, Target
+
+AS_REPAIRED = Script("repair.AS_REPAIRED", SOURCE_OF + EDITED + shell("etcd_as_repaired", ""))
+LACKS = Script("repair.LACKS", SOURCE_OF + CERTIFICATES + shell("repair_lacks", ""))
+RENEWAL_LACKS = Script("repair.RENEWAL_LACKS", CERTIFICATES + shell("renewal_lacks", ""))
+NO_MANIFEST = 3
+EDITED_FLAGS = ("initial-cluster", "initial-cluster-state", "force-new-cluster")
+AHEAD = 10
+"""Seconds by which a host's clock may be ahead: its peers refuse a new certificate for that long."""
+LOG_FILES = 128_000_000
+"""Bytes for the two WAL files that etcd allocates at its start."""
+
+
+def _verbs(plan: Plan, name: str) -> set[Verb]:
+    """Return what the plan does to a node."""
+    own = {repair.verb for repair in plan.repair if repair.target == name and repair.verb is not Verb.CLEAR_ALARM}
+    return own | {Verb.RESTART for repair in plan.repair if name in repair.then_start}
+
+
+def _joins(plan: Plan, name: str) -> str:
+    """Return the members that the node joins; "" if it joins none."""
+    joined = (repair_files.joining(plan, at) for at, repair in enumerate(plan.repair) if repair.target == name)
+    return next(filter(None, joined), "")
+
+
+class RepairFiles(Check):
+    """Each host under repair has its manifests, and its data or its certificates."""
+
+    advice = "Put the files back, or choose the repair that the message names."
+    group, order = REPAIR, 25
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """What the host lacks."""
+        if not _verbs(n.plan, n.name):
+            return ()
+        paths, (of_etcd, pki, _) = n.node.paths, repair_files.certificate_places(n.node)
+        words = (paths.manifests, repair_files.moved_manifest(n.plan, n.name), repair_files.wal(n.node), paths.wal_dir)
+        needed = (paths.etcd_ca, paths.etcd_cert, f"{of_etcd}/peer.crt", f"{pki}/apiserver-etcd-client.crt")
+        return [script(LACKS, *words, *needed)]
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """An etcd without a log must never be started as it is: the first node would serve an empty cluster."""
+        for node, (result,) in heard(answers, plan.nodes):
+            lacks: dict[str, list[str]] = {}
+            for kind, _, what in (line.partition(" ") for line in result.out.splitlines()):
+                if (kind, what) != ("program", "crictl") or "crictl" not in tools.uploaded(plan, bound):
+                    lacks.setdefault(kind, []).append(what)
+            found = [self.blocks(node.name, saw, do) for saw, do in _in_the_way(node, _verbs(plan, node.name), lacks)]
+            if not result.ok:
+                found = [self.blocks(node.name, f"cannot look at the files: {result.tail()}", "check the host")]
+            yield from found or [self.ok(node.name, "the files that the repair needs are there")]
+
+
+def _in_the_way(node: Node, verbs: set[Verb], lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
+    joins = bool(verbs & set(JOINING))
+    if programs := lacks.get("program"):
+        yield f"these programs are missing: {listed(programs)}", "install them; spec.tools.upload can bring crictl"
+    if files := lacks.get("manifest", []) + ([] if joins else lacks.get("retired", [])):
+        do = "put them back; if only etcd.yaml was moved, name its place as manifestFrom"
+        if verbs == {Verb.REMOVE}:
+            do = "to remove only the member, take the node out of spec.nodes"
+        elif joins:
+            do += "; after `kubeadm reset`, use `kubeadm join --control-plane`"
+        yield f"{node.paths.manifests} lacks {listed(files)}", do
+    if "log" in lacks and Verb.RESTART in verbs and not joins:
+        saw = f"{repair_files.wal(node)} has no write-ahead log, so etcd might start an empty cluster"
+        yield saw, f"write `replace: {node.name}` instead"
+    if joins and (hidden := lacks.get("hidden")):
+        yield f"a new member would delete {listed(hidden)}", "type `runbook finish` for the run that has left them"
+    if joins and Verb.RENEW not in verbs and (files := lacks.get("certificate", [])):
+        do = f"if they have expired, put `renewCertificates: {node.name}` first"
+        yield f"a new member would fail, because these are missing or have expired: {listed(files)}", do
+
+
+class RepairSettings(Check):
+    """Etcd's settings match the plan, and the repair can edit them.
+
+    The host edits a copy in memory, and the result is read as the kubelet and etcd would read it.
+    """
+
+    advice = "Correct the plan, or etcd's settings on the host."
+    group, order = REPAIR, 27
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The settings before and after the edit, the values that only the host knows, and whether etcd serves."""
+        if not _verbs(n.plan, n.name):
+            return ()
+        files = (repair_files.moved_manifest(n.plan, n.name), repair_files.config_file(n.plan, n.name))
+        as_repaired = script(AS_REPAIRED, n.node.paths.manifests, *files, _joins(n.plan, n.name))
+        return [as_repaired, manifests.read_all(n), own_status(n)]
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """The other check reports a missing manifest."""
+        in_place = manifests.etcd_pods(plan, answers, 1)
+        for node, (result, _, status) in heard(answers, plan.nodes):
+            if result.code == NO_MANIFEST:
+                continue
+            try:
+                before, after = _both(result, in_place.get(node.name), repair_files.config_file(plan, node.name))
+            except ParseError as error:
+                yield self.blocks(node.name, f"cannot read etcd's settings: {error}", "correct them on the host")
+                continue
+            found = [self.blocks(node.name, saw, do) for saw, do in _faults(plan, node, before, after)]
+            if not found and (force := etcd_pod.forces_new_cluster(before)):
+                saw = f"{force.by} is set, which drops all other members at each start of etcd; the repair removes it"
+                if any(one.leader for one in statuses(status)):
+                    saw += f", and restarts this etcd: unless two other members serve, {INTERRUPTS} meanwhile"
+                found.append(self.warns(node.name, saw, "the old file is kept in the run's directory"))
+            yield from found or [self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")]
+
+
+def _both(result: Result, in_place: StaticPod | None, config_file: str) -> tuple[StaticPod, StaticPod]:
+    """Return etcd's pod as it is, and as it would be. Raises ParseError."""
+    parts = result.out.split("\n#runbook\n")
+    if not result.ok or len(parts) != 4:
+        raise ParseError(result.tail(1) if not result.ok else "the answer is incomplete")
+    manifest, config, edited, _ = parts
+    known = in_place.main.elsewhere if in_place else static_pods.NOT_READ
+    if not config_file:
+        return static_pods.manifest(manifest, known), static_pods.manifest(edited, known)
+    before, after = (static_pods.manifest(manifest, replace(known, config=text)) for text in (config, edited))
+    return before, after
+
+
+def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iterator[tuple[str, str]]:
+    named, members, verbs = repair_files.config_file(plan, node.name), _joins(plan, node.name), _verbs(plan, node.name)
+    place, edits = before.config_file or "etcd.yaml", bool(members or etcd_pod.forces_new_cluster(before))
+    if (before.config_file or "") != named and (named or edits):
+        do = f"add `configFile: {before.config_file}` to the repair" if before.config_file else "remove configFile"
+        yield f"etcd reads its settings from {place}, but the repair would edit {named or 'etcd.yaml'}", do
+        return
+    if differ := list(manifests.differences(node, before, alone=len(plan.nodes) == 1)):
+        yield "; ".join(differ), f"correct the plan, or {place} on the host"
+    edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
+    if verbs != {Verb.REMOVE} and (dangers := list(etcd_pod.destroys(after if edited else before))):
+        yield "; ".join(dangers), f"correct {place} on the host"
+    wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
+    kept = [{k: it.value for k, it in pod.settings.items() if k not in EDITED_FLAGS} for pod in (before, after)]
+    unknown = list(etcd_pod.unknown(after)) if members else []
+    if kept[0] != kept[1] or unknown or any(after.flag(name) != value for name, value in wanted.items()):
+        flags = listed(f"--{name}={value}" for name, value in wanted.items()) or "no --force-new-cluster"
+        saw = f"runbook cannot edit {place} so that it has {flags}{''.join(f'; {why}' for why in unknown)}"
+        yield saw, "write each flag on a line of its own, as kubeadm does, and not as a variable"
+
+
+class Renewal(Check):
+    """The hosts can sign their certificates again, and their clocks are right."""
+
+    advice = "Correct the clock, or have the owner of the CA issue the certificates."
+    group, order, round = REPAIR, 40, 1
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if the plan renews certificates."""
+        return any(repair.verb is Verb.RENEW for repair in plan.repair)
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The time, and what is in the way."""
+        if Verb.RENEW not in _verbs(n.plan, n.name):
+            return ()
+        return [ask("date", "+%s"), script(RENEWAL_LACKS, *repair_files.certificate_places(n.node))]
+
+    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+        """The local time, just before the hosts are queried."""
+        return [Result(0, repr(time.time()))]
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """A new certificate gets its dates from the host's clock."""
+        here, took = float(answers[""][0].out), answers[""][0].seconds
+        for node, (date, lacks) in heard(answers, plan.nodes):
+            off = (whole(date.out.strip()) or 0) - here
+            if not -BACKDATED <= off <= AHEAD + took:
+                saw = f"the host's clock is {duration(round(abs(off)))} {'behind' if off < 0 else 'ahead of'} this one"
+                yield self.blocks(node.name, saw, "correct the wrong clock: new certificates get their dates from it")
+            elif reasons := lacks.out.splitlines() or ([] if lacks.ok else [lacks.tail()]):
+                yield self.blocks(
+                    node.name, "; ".join(reasons), "renew these certificates by hand, as kubeadm documents"
+                )
+            else:
+                yield self.ok(node.name, "the host has the CAs of its certificates, with their keys")
+
+
+class RepairRoom(Check):
+    """The disks have room for the snapshot, a defragmentation, and a newcomer's copy of the database."""
+
+    advice = "Free space on the host. Delete none of etcd's files."
+    group, order = REPAIR, 45
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if the repair talks to etcd."""
+        return bool(repair_order.witnesses(plan))
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The free space, the database's size, and whether etcdutl can verify the snapshot."""
+        version = [ask(*tools.early(n, "etcdutl"), "version")] if _saves(n.plan, n.bound) == n.name else []
+        return [script(ROOM, n.node.paths.workspace, n.node.paths.data_dir), own_status(n), *version]
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """Each copy is taken to be as large as the largest database."""
+        asked = list(heard(answers, plan.nodes))
+        copy = max((status.db_size for _, results in asked for status in statuses(results[1])), default=0)
+        defragments = any(repair.target == NOSPACE and repair.verb is Verb.CLEAR_ALARM for repair in plan.repair)
+        for node, (free, _, *version) in asked:
+            rows = [[whole(word) or 0 for word in line.split()] for line in free.out.splitlines()]
+            if [len(row) for row in rows] != [6, 6]:
+                yield self.blocks(node.name, f"cannot read the free space: {free.tail()}", "check the host's disks")
+                continue
+            # A newcomer receives a snapshot next to its own, nearly empty database.
+            in_data = copy + LOG_FILES if _joins(plan, node.name) else copy * defragments
+            needs: dict[int, tuple[str, int, int]] = {}
+            places = (node.paths.workspace, copy * bool(version)), (node.paths.data_dir, in_data)
+            for (device, block, _, available, *_), (place, more) in zip(rows, places, strict=True):
+                needs[device] = (place, block * available, more + needs.get(device, ("", 0, 0))[2])
+            found = [
+                self.blocks(node.name, f"{place} has {size(has)} free, and needs {size(need)}", "free space there")
+                for place, has, need in needs.values()
+                if need > has
+            ]
+            if version and not version[0].ok:
+                found.append(self.blocks(node.name, version[0].tail(1), "install etcdutl, to verify the snapshot"))
+            yield from found or [self.ok(node.name, "there is enough room")]
+
+
+def _saves(plan: Plan, bound: Binding) -> str:
+    """Return the node that takes the snapshot; "" if the plan needs none."""
+    first = next((at for at, r in enumerate(plan.repair) if r.verb in (*LEAVING, Verb.CLEAR_ALARM)), None)
+    return "" if first is None else repair_order.witness_of(plan, first, bound.absent)

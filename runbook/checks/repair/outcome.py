@@ -1,0 +1,83 @@
+"""After a repair, check that it has achieved what it was for."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from runbook.base.text import listed
+from runbook.base.untrusted import ParseError
+from runbook.checks.base import REPAIRED, Answers, Check, heard
+from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.preflight.node_names import kube_name
+from runbook.checks.repair.quorum import TRIAGE
+from runbook.checks.words import ask
+from runbook.cluster import clients, crictl, kubernetes, tools
+from runbook.cluster.static_pods import COMPONENTS
+from runbook.model import repair_order
+from runbook.model.finding import Finding
+from runbook.model.plan import Node, Plan
+from runbook.model.repair import Verb
+from runbook.model.step import Binding, Command, Result, Target
+
+
+class Repaired(Check):
+    """Etcd, the API server and the controllers work on each repaired host, and its node is Ready.
+
+    If a plan only renews a host's certificates, an etcd that does not serve there has another fault, and only warns.
+    """
+
+    advice = "Type `runbook triage`, which names what is left."
+    group, order = REPAIRED, 10
+
+    def within(self, plan: Plan) -> float:
+        """After a restart, the members need a quorum before the API servers start."""
+        return plan.timeouts.quorum + plan.timeouts.api_server
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The member's status. On a repaired host also the API server's, the containers, and the nodes."""
+        if n.name not in repair_order.subjects(n.plan.repair):
+            return [own_status(n)]
+        nodes = replace(clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=30, early=True), large=True)
+        ready = clients.kubectl(n, "get", "--raw", "/readyz", early=True)
+        return [own_status(n), ready, tools.with_crictl(n, ask("crictl", "ps", "-o", "json")), nodes]
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """A witness must still serve. Other hosts are only compared."""
+        asked = list(heard(answers, plan.nodes))
+        serving = {node.name: s for node, results in asked for s in statuses(results[0]) if s.leader}
+        witnesses = repair_order.witnesses(plan, bound.absent)
+        ours = {serving[name].cluster_id for name in witnesses if name in serving}
+        only_renewed = {r.target for r in plan.repair} - {r.target for r in plan.repair if r.verb is not Verb.RENEW}
+        for node, (status, *more) in asked:
+            if not more and node.name not in witnesses:
+                continue
+            own = serving.get(node.name)
+            if not own:
+                saw = "etcd has no leader" if statuses(status) else f"etcd does not answer: {status.tail(1)}"
+                yield (self.warns if node.name in only_renewed else self.blocks)(node.name, saw, TRIAGE)
+            elif node.name not in only_renewed and (own.is_learner or ours - {own.cluster_id}):
+                yield self.blocks(node.name, "etcd here is no voter of the repaired cluster", TRIAGE)
+            elif more and (amiss := list(_amiss(plan, node, *more))):
+                yield self.blocks(node.name, "; ".join(amiss), TRIAGE)
+            elif own.errors:
+                yield self.warns(node.name, f"etcd reports {'; '.join(own.errors)}", TRIAGE)
+            else:
+                yield self.ok(node.name, "etcd serves, and the API server is ready" if more else "etcd serves")
+
+
+def _amiss(plan: Plan, node: Node, ready: Result, containers: Result, nodes: Result) -> Iterator[str]:
+    if not ready.ok:
+        yield f"the API server is not ready: {ready.tail(1)}"
+        return
+    try:
+        running = {c.name for c in crictl.containers(containers.out) if c.running and c.namespace == "kube-system"}
+        known = kubernetes.nodes(nodes.out) if plan.verify.nodes_ready else ()
+    except ParseError as error:
+        yield str(error)
+        return
+    if stopped := [name for name in COMPONENTS if name not in running]:
+        yield f"these do not run: {listed(stopped)}"
+    own = next((one for one in known if one.name == kube_name(node, known)), None)
+    if plan.verify.nodes_ready and not (own and own.ready):
+        yield f"the node is not Ready: {own.why if own else 'it is not registered'}"

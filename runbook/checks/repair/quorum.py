@@ -1,0 +1,200 @@
+"""Check that a repair is safe for the cluster as a whole: its quorum, and the data that stays."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from runbook.base import untrusted
+from runbook.base.text import listed
+from runbook.checks.base import REPAIR, Answers, Check, heard
+from runbook.checks.preflight.members import all_statuses, members_listing, own_status, statuses
+from runbook.checks.repair.walk import INTERRUPTS, Walk
+from runbook.checks.words import script
+from runbook.cluster import clients, etcd, membership
+from runbook.cluster.identity import KUBEADM_CONFIG
+from runbook.cluster.static_pods import ETCD_PREFIX
+from runbook.model import repair_order
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
+from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.timeouts import longer
+
+TRIAGE = "type `runbook triage` with all hosts, which finds the way that loses least"
+UNASKED = Result(1, err="the member through which the repair talks to etcd gets no status of them")
+
+
+@dataclass(frozen=True)
+class _View:
+    """What one host's member says of itself and of its cluster."""
+
+    own: etcd.EndpointStatus | None
+    members: tuple[etcd.Member, ...]
+    everyone: tuple[etcd.EndpointStatus, ...]
+    unconfigured: bool
+    api_ready: bool
+
+    @classmethod
+    def of(cls, results: Sequence[Result]) -> _View:
+        own, listing, everyone, config, api = (*results, *[Result(1)] * 4)[:5]
+        try:
+            members = etcd.member_list(listing.out).members if listing.ok else ()
+        except untrusted.ParseError:
+            members = ()
+        unconfigured = config.ok and not config.out.strip()
+        return cls(next(iter(statuses(own)), None), members, statuses(everyone), unconfigured, api.ok)
+
+    @property
+    def serves(self) -> bool:
+        return bool(self.own and self.own.leader and not self.own.is_learner)
+
+
+class Quorum(Check):
+    """No repair costs the quorum, and etcd allows each change.
+
+    The repairs are applied in their order to the member list, with the members that serve now.
+    """
+
+    advice = "Change the plan as the message says, or type `runbook triage`."
+    group, order = REPAIR, 30
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The status of the host's own member, which needs no quorum."""
+        return [own_status(n)]
+
+    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+        """Only a member that serves is asked for more, and with patience: a slow peer must not count as dead."""
+        return self.may_follow(n) if _View.of(results).serves else ()
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """The member list, all statuses, whether the cluster may have started empty, and the API server's state."""
+        key = ("get", ETCD_PREFIX + KUBEADM_CONFIG, "--keys-only", "--consistency=s")
+        config, api = clients.etcdctl(n, *key, timeout=30, early=True), clients.kubectl(n, "get", "--raw", "/readyz")
+        return [longer(members_listing(n)), longer(all_statuses(n)), config, api]
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """Judge by the first witness. A plan that needs none only gets its warnings."""
+        views = {node.name: _View.of(results) for node, results in heard(answers, plan.nodes)}
+        witnesses = list(dict.fromkeys(repair_order.witnesses(plan, bound.absent)))
+        yield from self._interruptions(plan, views)
+        if not witnesses:
+            yield self.ok("", "the member list stays as it is")
+        elif all(name in views for name in witnesses):
+            found = list(self._witnesses(plan, views, witnesses))
+            yield from found or self._changes(plan, views, witnesses[0])
+
+    def _interruptions(self, plan: Plan, views: dict[str, _View]) -> Iterator[Finding]:
+        serving = {s.member_id for view in views.values() for s in view.everyone if s.leader and not s.is_learner}
+        ready = [name for name, view in views.items() if view.api_ready]
+        stopped = {repair.target for repair in plan.repair if repair.verb in (Verb.RENEW, *LEAVING)}
+        do = "choose a time at which that is acceptable, or first repair the other hosts"
+        if len(ready) == 1 and ready[0] in stopped:
+            yield self.warns(
+                "", f"{INTERRUPTS}: only the API server on {ready[0]} is ready, and the repair stops it", do
+            )
+        defragments = any(repair.verb is Verb.CLEAR_ALARM and repair.target == NOSPACE for repair in plan.repair)
+        voters = max((sum(not m.is_learner for m in view.members) for view in views.values()), default=0)
+        if defragments and serving and 2 * (len(serving) - 1) <= voters:
+            yield self.warns("", f"{INTERRUPTS} while a member defragments, because the others are no quorum", do)
+
+    def _witnesses(self, plan: Plan, views: dict[str, _View], names: Sequence[str]) -> Iterator[Finding]:
+        first = views[names[0]]
+        for name in names:
+            if name != names[0] and any(r.target == name and r.verb in JOINING for r in plan.repair):
+                continue  # an earlier repair makes it a member
+            view = views[name]
+            if not (view.serves and view.members):
+                others = [other for other in views if views[other].serves and other != name]
+                do = f"list a member that serves first in spec.nodes: {listed(others)}" if others else TRIAGE
+                yield self.blocks(name, "the repair talks to etcd through this member, which does not serve", do)
+            elif view.own and first.own and view.own.cluster_id != first.own.cluster_id:
+                yield self.blocks(name, f"this member is in another cluster than {names[0]}", TRIAGE)
+
+    def _changes(self, plan: Plan, views: dict[str, _View], witness: str) -> Iterator[Finding]:
+        ours = views[witness]
+        cluster = ours.own.cluster_id if ours.own else 0
+        seen = (s for view in views.values() for s in (*view.everyone, *([view.own] if view.own else [])))
+        walk = Walk(plan, list(ours.members), {s.member_id for s in seen if s.leader and s.cluster_id == cluster})
+        found = [(self.blocks if one.blocks else self.warns)("", one.saw, one.do) for one in walk.through()]
+        found += self._other_data(plan, views, witness, cluster)
+        yield from found or [self.ok("", f"{len(walk.serving)} of {len(walk.members)} members serve afterwards")]
+
+    def _other_data(self, plan: Plan, views: dict[str, _View], witness: str, cluster: int) -> Iterator[Finding]:
+        """The data that is set aside may be the right one."""
+        dropped = list(dict.fromkeys(r.target for r in plan.repair if r.verb in (*LEAVING, *JOINING)))
+        if dropped and views[witness].unconfigured:
+            saw = (
+                f"the cluster on {witness} has no ConfigMap kubeadm-config, so it may have started empty; the repair "
+                f"would put its data in the place of that on {listed(dropped)}"
+            )
+            yield self.blocks(witness, saw, TRIAGE)
+        for name in dropped:
+            view = views.get(name)
+            if view and view.own and view.serves and view.own.cluster_id != cluster:
+                saw = f"etcd here serves another cluster, {view.own.cluster_id:x}, at revision {view.own.revision}"
+                if len(view.members) > 1 and not view.unconfigured:
+                    yield self.blocks(name, f"{saw}, with {len(view.members)} members", TRIAGE)
+                else:
+                    yield self.warns(
+                        name, f"{saw}; its writes are lost", "its data is set aside until `runbook finish`"
+                    )
+
+
+class SameData(Check):
+    """The members that stay have the same data.
+
+    A newcomer copies the leader's data, and a compaction would hide a difference.
+    """
+
+    advice = "Type `runbook triage`, which finds the member with the wrong data."
+    group, order = REPAIR, 31
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if the repair talks to etcd, and two members stay."""
+        return bool(repair_order.witnesses(plan)) and len(_staying(plan)) > 1
+
+    def within(self, plan: Plan) -> float:
+        """A member may be a moment behind, or in a compaction."""
+        return 5.0
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The status of the host's own member. The witness also asks which members answer it."""
+        if n.name == repair_order.witnesses(n.plan, n.bound.absent)[0]:
+            return [own_status(n), all_statuses(n)]
+        return [own_status(n)] if n.name in _staying(n.plan) else ()
+
+    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+        """The witness asks only those for their hashes: etcdctl would wait minutes for each of the others."""
+        staying = {url for name in _staying(n.plan) for url in n.plan.node(name).client_urls}
+        urls = {s.member_id: s.endpoint for one in results[1:] for s in statuses(one) if s.endpoint in staying}
+        return [_hashes(n, ",".join(urls.values()))] if urls and _View.of(results[:1]).serves else ()
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """The hashes of the members that stay and answer."""
+        return [_hashes(n, "$URLS")] if self.asks(n)[1:] else ()
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """Each member that serves must have a hash. Whether enough of them serve is the other check's question."""
+        asked = {node.name: results for node, results in heard(answers, plan.nodes)}
+        views = (_View.of(asked[name][:1]) for name in _staying(plan) if name in asked)
+        serving = {view.own.member_id for view in views if view.own and view.serves}
+        for result in (results[2] if results[2:] else UNASKED for results in asked.values() if serving and results[1:]):
+            try:
+                hashed = {one.member_id for one in etcd.hashkv(result.out)}
+            except untrusted.ParseError:
+                hashed = set()
+            if objection := membership.unequal(replace(result, code=0 if hashed and hashed >= serving else 1)):
+                yield self.blocks("", objection, TRIAGE)
+            else:
+                yield self.ok("", f"{len(hashed)} of the members that stay have answered, with the same hash")
+
+
+def _hashes(n: Target, urls: str) -> Command:
+    words = (*clients.etcdctl_words(n, membership.HASHING), f"--endpoints={urls}")
+    return script(clients.HASHES, "", *words, timeout=3 * membership.HASHING)
+
+
+def _staying(plan: Plan) -> list[str]:
+    changed = {repair.target for repair in plan.repair if repair.verb in (*LEAVING, *JOINING)}
+    return [node.name for node in plan.nodes if node.name not in changed]

@@ -1,0 +1,106 @@
+"""Apply a plan's repairs to etcd's member list on paper, and say what etcd would refuse or what would hurt. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from runbook.base.text import listed
+from runbook.cluster import membership
+from runbook.cluster.etcd import Member
+from runbook.cluster.membership import called
+from runbook.model import repair_order
+from runbook.model.plan import Plan
+from runbook.model.repair import JOINING, LEAVING, Repair, Verb
+
+INTERRUPTS = "the Kubernetes API is interrupted"
+
+
+@dataclass(frozen=True)
+class Objection:
+    """What stands against a repair. One that does not block is announced before the question."""
+
+    saw: str
+    do: str
+    blocks: bool = True
+
+
+@dataclass
+class Walk:
+    """The member list, and the IDs of the members that serve."""
+
+    plan: Plan
+    members: list[Member]
+    serving: set[int]
+
+    def through(self) -> Iterator[Objection]:
+        """Yield the objections, up to the first one that blocks."""
+        for at, repair in enumerate(self.plan.repair):
+            for objection in self._apply(at, repair):
+                yield objection
+                if objection.blocks:
+                    return
+        if len(self.voters) == 2 and any(repair.verb in (*LEAVING, *JOINING) for repair in self.plan.repair):
+            saw = "afterwards the cluster has two voters, and stops if either fails"
+            yield Objection(saw, "add a third member soon", blocks=False)
+
+    @property
+    def voters(self) -> list[Member]:
+        """The members that count for the quorum."""
+        return [member for member in self.members if not member.is_learner]
+
+    def _has_quorum(self) -> bool:
+        return 2 * sum(member.id in self.serving for member in self.voters) > len(self.voters)
+
+    def _down(self) -> str:
+        return listed(called(member) for member in self.voters if member.id not in self.serving)
+
+    def _found(self, target: str) -> list[Member]:
+        return membership.matching(self.members, self.plan, target)
+
+    def _apply(self, at: int, repair: Repair) -> Iterator[Objection]:
+        if repair.verb is Verb.RESTART:
+            self.serving |= {member.id for member in self._found(repair.target)}
+        if repair.verb in LEAVING:
+            yield from self._remove(repair)
+        if repair.verb in JOINING:
+            yield from self._add(at, repair)
+
+    def _remove(self, repair: Repair) -> Iterator[Objection]:
+        found, everyone = self._found(repair.target), listed(f"{m.name} ({m.id:x})".strip() for m in self.members)
+        if found[1:]:
+            yield Objection(f"{repair.target} fits several members, of {everyone}", "remove each by its ID")
+        if not found and not membership.peer_urls(self.plan, repair.target):
+            yield Objection(f"etcd has no member {repair.target}, only {everyone}", "correct spec.repair")
+        for member in found:
+            node = next((n for n in self.plan.nodes if set(n.peer_urls) & set(member.peer_urls)), None)
+            if node and node.name != repair.target:
+                saw = f"{repair.target} is the member at the address of the node {node.name}"
+                yield Objection(saw, f"write `{repair.verb}: {node.name}`, so that its control plane is stopped too")
+            self.serving.discard(member.id)
+            if repair.then_start and not self._has_quorum():
+                saw = f"{INTERRUPTS} from the stop of {repair.target} until {listed(repair.then_start)} runs again"
+                yield Objection(saw, "there is no other way while their data differs", blocks=False)
+            self.serving |= {one.id for name in repair.then_start for one in self._found(name)}
+            self.members.remove(member)
+            if not self._has_quorum():
+                saw = f"without {repair.target}, etcd would have no quorum, because {self._down()} does not serve"
+                yield Objection(saw, f"first restart or remove {self._down()}")
+
+    def _add(self, at: int, repair: Repair) -> Iterator[Objection]:
+        node = self.plan.node(repair.target)
+        if self._found(node.name):
+            yield Objection(f"{node.name} is a member already", f"write `replace: {node.name}`")
+        if down := self._down():
+            saw = f"etcd adds no member while another one is down, and {down} does not serve"
+            yield Objection(
+                saw, "restart that member first, or remove it in an earlier entry and add it in a later one"
+            )
+        if learners := listed(called(member) for member in self.members if member.is_learner):
+            yield Objection(f"etcd takes one learner at a time, and has {learners}", "remove or replace it first")
+        # The ID only has to be unlike the real ones, which are unsigned.
+        self.members.append(Member(-1 - at, node.name, node.peer_urls, node.client_urls, is_learner=False))
+        self.serving.add(-1 - at)
+        if differs := membership.difference(self.members, repair_order.members_before(self.plan, at + 1)):
+            do = "spec.nodes must have every member, and no other node but those to add"
+            yield Objection(f"{node.name} must know exactly the members, but {differs}", do)

@@ -1,0 +1,61 @@
+# Functions for the certificates that kubeadm issues. The script that follows sets `of_etcd`, `pki` and `configs`, the
+# three directories. Read-only.
+# shellcheck disable=SC2154
+
+# A kubelet that rotates its certificate has it in a file of its own. Before the first rotation, its kubeconfig has it.
+of_kubelet() {
+  [ -f "$configs/kubelet.conf" ] || return 0
+  file=$(sed -n 's/^ *client-certificate: *//p' "$configs/kubelet.conf" | head -n 1)
+  printf '%s\n' "${file:-$configs/kubelet.conf}"
+}
+# Prints the files that exist and have a certificate. The kubelet renews its own, unless that is due within 30 days.
+certificate_files() {
+  for file in "$of_etcd/server.crt" "$of_etcd/peer.crt" "$of_etcd/healthcheck-client.crt" "$pki/apiserver.crt" \
+    "$pki/apiserver-etcd-client.crt" "$pki/apiserver-kubelet-client.crt" "$pki/front-proxy-client.crt" \
+    "$configs/admin.conf" "$configs/super-admin.conf" "$configs/controller-manager.conf" "$configs/scheduler.conf"; do
+    [ -z "$(certificate_in "$file")" ] || printf '%s\n' "$file"
+  done
+  file=$(of_kubelet)
+  [ -z "$(certificate_in "$file")" ] || lasts "$file" 2592000 || printf '%s\n' "$file"
+}
+certificate_in() {
+  [ -f "$1" ] || return 0
+  case $1 in
+    *.conf) sed -n 's/^ *client-certificate-data: *//p' "$1" | head -n 1 | base64 -d ;;
+    *) cat -- "$1" ;;
+  esac | sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/{p;/^-----END/q;}'
+}
+lasts() { certificate_in "$1" | openssl x509 -noout -checkend "$2" > /dev/null 2>&1; }
+# Prints the CA, without its ending, that has signed a file's certificate. So nothing is signed that it had not signed.
+signer_of() {
+  for ca in "$of_etcd/ca" "$pki/ca" "$pki/front-proxy-ca"; do
+    if certificate_in "$1" | openssl verify -no_check_time -partial_chain -no-CApath -CAfile "$ca.crt" > /dev/null 2>&1
+    then
+      printf '%s\n' "$ca"
+      return 0
+    fi
+  done
+  return 1
+}
+# Arguments: a file, and its CA without the ending. Prints its certificate, signed again for a year from now.
+#
+# OpenSSL 1.1.1 and 3.0 cannot sign a certificate that has an issuer. So it becomes a request, with the CA's key in place
+# of its own private key, and its public key and its extensions are given again.
+signed_again() {
+  certificate_in "$1" | openssl x509 -signkey "$2.key" 2> /dev/null |
+    openssl x509 -x509toreq -signkey "$2.key" 2> /dev/null | sed -n '/^-----BEGIN/,$p' |
+    openssl x509 -req -CA "$2.crt" -CAkey "$2.key" -set_serial "0x$(openssl rand -hex 8)" -days 365 -sha256 \
+      -force_pubkey /dev/fd/3 -extfile /dev/fd/4 3<< KEY 4<< EXTENSIONS
+$(public_key_in "$1")
+KEY
+authorityKeyIdentifier=keyid
+$(extensions_in "$1")
+EXTENSIONS
+}
+public_key_in() { certificate_in "$1" | openssl x509 -noout -pubkey; }
+extensions_in() {
+  certificate_in "$1" | openssl x509 -noout -ext subjectAltName,keyUsage,extendedKeyUsage,basicConstraints |
+    sed -n '/^X509v3/{N;s/^X509v3 //;s/: *critical *\n */=critical,/;s/: *\n */=/;s/IP Address:/IP:/g;p;}' |
+    sed 's/^Subject Alternative Name/subjectAltName/;s/^Key Usage/keyUsage/;s/^Extended Key Usage/extendedKeyUsage/' |
+    sed 's/^Basic Constraints/basicConstraints/'
+}

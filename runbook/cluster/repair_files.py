@@ -1,0 +1,44 @@
+"""What the checks and the steps of a repair both know about a host's files."""
+
+from __future__ import annotations
+
+import posixpath
+
+from runbook.base.shell import load
+from runbook.model import repair_order
+from runbook.model.plan import Node, Plan
+from runbook.model.repair import JOINING, Repair
+
+EDITED = load(__file__, "edit_joining")
+SOURCE_OF = load(__file__, "repair_sources")
+CERTIFICATES = load(__file__, "renewable")
+
+
+def joining(plan: Plan, at: int) -> str:
+    """Return the members that this repair writes into etcd's settings; "" if its node joins no cluster."""
+    return repair_order.initial_cluster(plan, at) if plan.repair[at].verb in JOINING else ""
+
+
+def config_file(plan: Plan, name: str) -> str:
+    """Return etcd's configuration file on a node, if one of its repairs names it."""
+    return next((repair.config_file for repair in _of(plan, name) if repair.config_file), "")
+
+
+def moved_manifest(plan: Plan, name: str) -> str:
+    """Return where a node's etcd.yaml was moved, if one of its repairs says so."""
+    return next((repair.manifest_from for repair in _of(plan, name) if repair.manifest_from), "")
+
+
+def _of(plan: Plan, name: str) -> list[Repair]:
+    return [repair for repair in plan.repair if repair.target == name]
+
+
+def wal(node: Node) -> str:
+    """Return the directory of the member's write-ahead log. etcd decides by it whether the member has data."""
+    return node.paths.wal_dir or f"{node.paths.data_dir}/member/wal"
+
+
+def certificate_places(node: Node) -> tuple[str, str, str]:
+    """Return the directories of etcd's certificates, of Kubernetes', and of the kubeconfigs, as kubeadm nests them."""
+    of_etcd = posixpath.dirname(node.paths.etcd_ca)
+    return of_etcd, posixpath.dirname(of_etcd), posixpath.dirname(posixpath.dirname(of_etcd))

@@ -1,0 +1,95 @@
+"""What the state of a repair means for the cluster, and what to type next. From the journal alone."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.base.errors import NextStep
+from runbook.base.text import listed, stamp
+from runbook.model import repair_order
+from runbook.model.repair import THROUGH_A_MEMBER
+from runbook.model.states import FINISHED
+from runbook.model.step import Phase, Scope, Step
+from runbook.procedures.registry import of_run
+from runbook.runs.run_state import Replay
+
+UNCHANGED = "the cluster was not changed"
+KEPT = "old data, old files and the snapshot are kept on the hosts until `runbook finish`"
+SERVICES = "services that it has started may keep running; `runbook triage` shows what runs"
+NOT_MEASURED = "A repair stops services on one host at a time, and does not measure whether clients notice."
+
+
+def _steps(past: Replay) -> list[Step]:
+    return [step for step in of_run(past.header).steps if step.phase is Phase.REPAIR]
+
+
+def _acted(past: Replay, step: Step) -> bool:
+    """A step that was found done has changed nothing, whatever a rollback has made of its state since."""
+    own = (line for line in past.lines if line["event"] == "step" and line["step"] == step.id())
+    return any(line["to"] in ("ACTING", "DONE", "FAILED", "UNKNOWN") for line in own)
+
+
+def changed(past: Replay) -> bool:
+    """Return True if the repair has begun to change the cluster."""
+    return any(_acted(past, step) for step in _steps(past))
+
+
+def what_stays(past: Replay) -> list[str]:
+    """Return what no rollback can take back. A step that has begun may have acted."""
+    done = {line["step"] for line in past.lines if line["event"] == "step" and line["to"] == "DONE"}
+    final = {step.until for step in _steps(past) if past.begun(step.until)}  # also if somebody else has done that
+    lasting = (step for step in _steps(past) if step.stays and (_acted(past, step) or step.id() in final))
+    return [step.stays if step.id() in done else f"perhaps: {step.stays}" for step in lasting]
+
+
+def needs(past: Replay, names: Sequence[str]) -> bool:
+    """Return True if a step that is not finished acts on one of these nodes, or would be left without a witness."""
+    nodes, absent = past.header.get("nodes", ()), {*past.absent, *names}
+
+    def lacks_a_host(step: Step) -> bool:
+        if step.on is Scope.NAMED and {*names} & {*step.nodes}:
+            return True
+        asks_etcd = past.repairs[step.at].verb in THROUGH_A_MEMBER
+        return asks_etcd and not repair_order.witness(nodes, past.repairs, step.at, absent)
+
+    last = repair_order.members(nodes, past.repairs, len(past.repairs))
+    unfinished = (step for step in _steps(past) if past.steps.get(step.id()) not in FINISHED)
+    return bool(names) and (absent >= {*last} or any(map(lacks_a_host, unfinished)))
+
+
+def statements(past: Replay) -> list[str]:
+    """Return what the run's state means for the cluster."""
+    stays = what_stays(past)
+    kept = [] if past.closed or past.finishing or not changed(past) else [KEPT]
+    if past.state == "complete":
+        done = listed(str(repair) for repair in past.repairs)
+        return [f"the repair was verified at {stamp(past.done_at(past.roles.verify))}: {done}", *kept]
+    if not changed(past):
+        return [UNCHANGED]
+    if past.state == "rolled-back":
+        left = [s.name() for s in _steps(past) if s.undo_short and _acted(past, s) and past.steps[s.id()] != "UNDONE"]
+        said = "the repair was given up" if stays or left else "the repair was undone"
+        return [said, *stays, *([f"not undone: {'; '.join(left)}"] if left else []), SERVICES, *kept]
+    if all(past.steps.get(step.id()) in FINISHED for step in _steps(past)):
+        return ["all steps of the repair are done, but it is not verified", *kept]
+    return ["the repair is not finished: services on its hosts may be stopped", *stays, *kept]
+
+
+def back(past: Replay, run: str) -> NextStep:
+    """Return the command that ends the repair without finishing it."""
+    if what_stays(past) or past.state == "stuck":
+        return NextStep(f"runbook rollback {run} --give-up", "unlocks the hosts, and undoes only what has an undo")
+    return NextStep(f"runbook rollback {run}", "undoes the repair")
+
+
+def advice(past: Replay, run: str) -> tuple[NextStep, ...]:
+    """Return the next steps for a repair that is not closed; nothing where those of a restore apply."""
+    report = NextStep(f"runbook report {run}", "shows the timeline, for the post-mortem")
+    finish = NextStep(f"runbook finish {run}", "when the cluster is healthy: removes what the repair has kept")
+    if past.state == "complete" and not past.absent:
+        return report, finish
+    if past.state == "unverified" and not past.withheld:
+        accept = NextStep(f"{finish.command} --accept", "closes the run in its current state")
+        triage = NextStep("runbook triage --host HOST", "with all hosts: shows what is left; they are not locked")
+        return NextStep(f"runbook resume {run}", "runs the checks again"), triage, accept
+    return ()

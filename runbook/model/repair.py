@@ -1,0 +1,69 @@
+"""One entry of a repair plan's ``spec.repair``, as frozen data."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass
+from enum import StrEnum
+from typing import Any
+
+
+class Verb(StrEnum):
+    """The repairs, by their keys in a plan."""
+
+    RESTART = "restart"
+    RENEW = "renewCertificates"
+    CLEAR_ALARM = "clearAlarm"
+    REMOVE = "remove"
+    REPLACE = "replace"
+    ADD = "add"
+
+
+LEAVING = (Verb.REMOVE, Verb.REPLACE)
+JOINING = (Verb.REPLACE, Verb.ADD)
+THROUGH_A_MEMBER = (Verb.CLEAR_ALARM, Verb.REMOVE, Verb.REPLACE, Verb.ADD)
+"""Repairs that are requests to etcd, and so need a quorum."""
+NOSPACE, CORRUPT = "NOSPACE", "CORRUPT"
+
+
+@dataclass(frozen=True)
+class Repair:
+    """``target`` is a node's name; for ``remove`` any member's name or ID, and for ``clearAlarm`` the alarm."""
+
+    verb: Verb
+    target: str
+    manifest_from: str = ""
+    """Where etcd.yaml is, if somebody has moved it out of the kubelet's directory."""
+    config_file: str = ""
+    """etcd's configuration file on the host. With one, the flags in the manifest have no effect."""
+    compact_to: int = 0
+    """The oldest revision that ``clearAlarm`` keeps; 0 for the current one."""
+    then_start: tuple[str, ...] = ()
+    """Nodes whose etcd refuses to start while the target's answers with other data."""
+
+    def __str__(self) -> str:
+        if self.verb is Verb.CLEAR_ALARM:
+            return f"clear the alarm {self.target}"
+        return f"{'renew the certificates of' if self.verb is Verb.RENEW else self.verb} {self.target}"
+
+
+def as_journalled(repairs: Sequence[Repair]) -> list[dict[str, Any]]:
+    """Return the repairs for the first line of a journal."""
+    return [asdict(repair) | {"verb": str(repair.verb), "then_start": list(repair.then_start)} for repair in repairs]
+
+
+def of_header(header: Mapping[str, Any]) -> tuple[Repair, ...]:
+    """Return what decides the steps of the repairs in a journal's first line; nothing for a restore."""
+    entries = header.get("repair", ())
+    return tuple(Repair(Verb(one["verb"]), one["target"], then_start=tuple(one["then_start"])) for one in entries)
+
+
+def is_journalled(value: object) -> bool:
+    """Return True if :func:`of_header` can read this value."""
+    return isinstance(value, list) and all(
+        isinstance(one, dict)
+        and one.get("verb") in tuple(Verb)
+        and isinstance(one.get("then_start"), list)
+        and all(isinstance(name, str) for name in (one.get("target"), *one["then_start"]))
+        for one in value
+    )

@@ -1,0 +1,59 @@
+"""Who is a member at each point of a repair plan, and which hosts the repair needs. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from runbook.model.plan import Node, Plan
+from runbook.model.repair import JOINING, LEAVING, THROUGH_A_MEMBER, Repair, Verb
+
+
+def members(names: Sequence[str], repairs: Sequence[Repair], at: int) -> list[str]:
+    """Return the nodes that are members before the repair with this index; the length means at the end."""
+
+    def is_member(name: str) -> bool:
+        own = [
+            (index, r.verb) for index, r in enumerate(repairs) if r.target == name and r.verb in (*LEAVING, *JOINING)
+        ]
+        done = [verb for index, verb in own if index < at]
+        return done[-1] in JOINING if done else not own or own[0][1] in LEAVING
+
+    return [name for name in names if is_member(name)]
+
+
+def members_before(plan: Plan, at: int) -> list[Node]:
+    """The same for the nodes of a plan."""
+    return [plan.node(name) for name in members([node.name for node in plan.nodes], plan.repair, at)]
+
+
+def initial_cluster(plan: Plan, at: int) -> str:
+    """Return ``--initial-cluster`` for the newcomer of this repair. etcd wants exactly the members, with itself."""
+    return ",".join(f"{node.name}={url}" for node in members_before(plan, at + 1) for url in node.peer_urls)
+
+
+def witness(names: Sequence[str], repairs: Sequence[Repair], at: int, absent: Collection[str] = ()) -> str:
+    """Return the node through whose member this repair talks to etcd; "" if there is none.
+
+    It is the first member that the repair does not concern, if possible one that no later repair removes.
+    """
+    repair = repairs[at]
+    concerned = () if repair.verb is Verb.CLEAR_ALARM else (repair.target, *repair.then_start)
+    others = [name for name in members(names, repairs, at) if name not in (*concerned, *absent)]
+    leaving = {later.target for later in repairs[at:] if later.verb in LEAVING}
+    return next((name for name in others if name not in leaving), "".join(others[:1]))
+
+
+def witness_of(plan: Plan, at: int, absent: Collection[str] = ()) -> str:
+    """The same for a plan."""
+    return witness([node.name for node in plan.nodes], plan.repair, at, absent)
+
+
+def subjects(repairs: Sequence[Repair]) -> list[str]:
+    """Return the nodes on which the repairs start something, so that they cannot do without their hosts."""
+    named = (r.target for r in repairs if r.verb in (Verb.RESTART, Verb.RENEW, *JOINING))
+    return list(dict.fromkeys([*named, *(name for repair in repairs for name in repair.then_start)]))
+
+
+def witnesses(plan: Plan, absent: Collection[str] = ()) -> list[str]:
+    """Return the witness of each repair that needs one, in order; "" where there is none."""
+    return [witness_of(plan, at, absent) for at, repair in enumerate(plan.repair) if repair.verb in THROUGH_A_MEMBER]

@@ -1,0 +1,81 @@
+"""The rules of a repair plan that its schema cannot express."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from runbook.base.text import listed
+from runbook.model import repair_order
+from runbook.model.repair import JOINING, LEAVING, THROUGH_A_MEMBER, Repair, Verb
+from runbook.planfile import rules
+from runbook.planfile.builder import built_repair
+from runbook.planfile.problems import Where, shown
+from runbook.planfile.rules import SPEC, Complaint, View, choice, node_names
+
+REPAIRS: Where = (*SPEC, "repair")
+MOST = 99
+OPTIONS = {
+    "manifestFrom": (Verb.RESTART, Verb.RENEW, *JOINING),
+    "configFile": (Verb.RESTART, Verb.RENEW, Verb.ADD, *LEAVING),
+    "compactTo": (Verb.CLEAR_ALARM,),
+    "thenStart": LEAVING,
+}
+"""The further keys of an entry, with the repairs that take them."""
+
+
+def errors(view: View) -> Iterator[Complaint]:
+    """Yield the errors of the hosts, of each entry, and of the entries' order."""
+    yield from rules.run_errors(view)
+    entries, names = list(view.entries(REPAIRS)), node_names(view)
+    if len(entries) > MOST:
+        yield REPAIRS, f"found {len(entries)} repairs; allowed: at most {MOST}"
+        return
+    wrong = [complaint for at in entries for complaint in _entry(view, at, names)]
+    yield from wrong
+    if names and not wrong and all(_is_valid(view, at) for at in entries):
+        yield from _order([built_repair(view.get(at)) for at in entries], names)
+
+
+def warnings(view: View) -> Iterator[Complaint]:
+    """Yield warnings about settings that are allowed but rarely intended."""
+    return rules.warn_sudo(view)
+
+
+def _is_valid(view: View, at: Where) -> bool:
+    entry = view.get(at)
+    if not isinstance(entry, dict) or not all(view.given((*at, key)) for key in entry):
+        return False
+    return all(view.given(place) for place in view.entries((*at, "thenStart")))
+
+
+def _entry(view: View, at: Where, names: Sequence[str]) -> Iterator[Complaint]:
+    if not _is_valid(view, at):  # the schema has reported it
+        return
+    entry = view.get(at)
+    verbs = [verb for verb in Verb if verb in entry]
+    if len(verbs) != 1:
+        yield at, f"found {listed(verbs) or 'no repair'}; allowed: exactly one of {', '.join(Verb)} in each entry"
+        return
+    (verb,) = verbs
+    for key in (key for key in OPTIONS if entry.get(key) and verb not in OPTIONS[key]):
+        yield (*at, key), f"{key} has no effect with {verb}; it belongs to {listed(OPTIONS[key])}"
+    named = [] if verb in (Verb.CLEAR_ALARM, Verb.REMOVE) else [((*at, str(verb)), entry[verb])]
+    for where, name in (*named, *view.texts((*at, "thenStart"))):
+        if names and name not in names:
+            yield where, f"found the node {shown(name)}, which is not in spec.nodes; {choice(name, names)}"
+    if entry[verb] in entry.get("thenStart", ()):
+        yield (*at, "thenStart"), f"found {shown(entry[verb])}, which this repair stops; name only other nodes"
+
+
+def _order(repairs: Sequence[Repair], names: Sequence[str]) -> Iterator[Complaint]:
+    for at, repair in enumerate(repairs):
+        where, name = (*REPAIRS, at, str(repair.verb)), shown(repair.target)
+        is_member = repair.target in repair_order.members(names, repairs, at)
+        if (repair.verb, repair.target) in ((earlier.verb, earlier.target) for earlier in repairs[:at]):
+            yield where, f"found {name} twice for {repair.verb}; remove one entry"
+        elif repair.verb is Verb.ADD and is_member:
+            yield where, f"found {name}, which an earlier entry has made a member; remove this entry"
+        elif repair.verb in (Verb.RESTART, *LEAVING) and repair.target in names and not is_member:
+            yield where, f"found {name}, which is no member at this point of the plan; change the order, or use add"
+        elif repair.verb in THROUGH_A_MEMBER and not repair_order.witness(names, repairs, at):
+            yield where, "this repair needs another member that serves; add one to spec.nodes, or restore the cluster"

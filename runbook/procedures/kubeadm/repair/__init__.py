@@ -1,0 +1,1 @@
+"""Repair single members of a kubeadm control plane, while the others serve."""

@@ -1,0 +1,39 @@
+"""The shell scripts of the repairs. As those of a restore, each can be run again after an interruption at any point."""
+
+from __future__ import annotations
+
+from runbook.base.shell import Script, load
+from runbook.cluster.repair_files import CERTIFICATES, EDITED, SOURCE_OF
+
+
+def _script(name: str, functions: str = "") -> Script:
+    return Script(f"repair.{name}", functions + load(__file__, name))
+
+
+_MEMBERS, _MOVE_LOG = load(__file__, "members"), load(__file__, "move_log")
+
+ADD_LEARNER = _script("ADD_LEARNER", _MEMBERS)
+ARE_BACK = _script("ARE_BACK")
+AWAIT_API = _script("AWAIT_API")
+BRING_BACK = _script("BRING_BACK", _MOVE_LOG)
+COMPACT = _script("COMPACT")
+DEFRAGMENT = _script("DEFRAGMENT")
+DISARM = _script("DISARM")
+DROP_LEARNER = _script("DROP_LEARNER", _MEMBERS)
+EDIT = _script("EDIT", EDITED)
+IS_NO_MEMBER = _script("IS_NO_MEMBER", _MEMBERS)
+KEEP = _script("KEEP", SOURCE_OF)
+MARK = _script("MARK")
+MENDED = _script("MENDED", EDITED)
+PROMOTE = _script("PROMOTE", _MEMBERS)
+PUT_BACK = _script("PUT_BACK")
+REMOVE_MEMBER = _script("REMOVE_MEMBER", _MEMBERS)
+RENEW = _script("RENEW", CERTIFICATES)
+RETIRE = _script("RETIRE")
+RUNTIME = _script("RUNTIME")
+SERVICES = _script("SERVICES")
+SET_ASIDE = _script("SET_ASIDE", _MOVE_LOG)
+STOP_KUBELET = _script("STOP_KUBELET")
+UNRENEW = _script("UNRENEW", CERTIFICATES)
+VERIFY_SNAPSHOT = _script("VERIFY_SNAPSHOT")
+WITH_DATA = _script("WITH_DATA")

@@ -1,0 +1,10 @@
+# Adds the member as a learner, which has no vote and so cannot cost the quorum; see members.sh.
+# shellcheck disable=SC2154 # members.sh sets the variables
+
+while :; do
+  if look "$@"; then
+    [ -z "$id" ] || exit 0
+    "$@" "$own" member add "$who" --learner "--peer-urls=$urls" > /dev/null && exit 0
+  fi
+  again
+done

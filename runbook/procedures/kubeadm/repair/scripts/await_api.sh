@@ -1,0 +1,27 @@
+# Arguments: seconds for etcd, seconds for the API server, the number of words that ask etcd for its health, those
+# words, then those that ask the API server. Without a quorum, no API server gets ready, and none is waited for.
+
+set -u
+now() { cut -d. -f1 /proc/uptime; }
+first() { # runs the first so many words
+  count=$1 total=$(( $# - 1 ))
+  shift
+  for word in "$@"; do
+    [ "$count" -le 0 ] || set -- "$@" "$word"
+    count=$(( count - 1 ))
+  done
+  shift "$total"
+  "$@"
+}
+end=$(( $(now) + $1 )) patience=$2 words=$3
+shift 3
+until first "$words" "$@" > /dev/null 2>&1; do
+  [ "$(now)" -lt "$end" ] || exit 0
+  sleep 0.5
+done
+shift "$words"
+end=$(( $(now) + patience ))
+until said=$("$@" 2>&1); do
+  [ "$(now)" -lt "$end" ] || { printf 'the API server is not ready: %s\n' "$said" >&2; exit 1; }
+  sleep 0.5
+done

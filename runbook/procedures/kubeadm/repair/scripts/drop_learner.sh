@@ -1,0 +1,10 @@
+# Removes the member if it is still a learner; see members.sh.
+# shellcheck disable=SC2154 # members.sh sets the variables
+
+while :; do
+  if look "$@"; then
+    [ -n "$id" ] && [ "$learner" = true ] || exit 0
+    "$@" "$own" member remove "$id" && exit 0
+  fi
+  again
+done

@@ -1,0 +1,17 @@
+# Arguments: manifest directory, saved copies, where etcd.yaml was moved or "", files. Saves each manifest as it is now.
+# One that this run has parked keeps its copy. ``.FILE.was`` marks those that a rollback puts back.
+
+set -eu
+from=$1 saved=$2 elsewhere=$3
+shift 3
+mkdir -p -m 700 -- "$saved"
+for f in "$@"; do
+  if [ -e "$saved/$f" ] && [ ! -e "$from/$f" ]; then continue; fi
+  source=$(source_of "$from" "$f" "$elsewhere") || { echo "$from/$f is missing" >&2; exit 1; }
+  if [ ! -e "$saved/$f" ] && [ -e "$from/$f" ]; then touch -- "$saved/.$f.was"; fi
+  if [ -L "$from/$f" ]; then cp -aT -- "$from/$f" "$saved/.$f.link"; fi
+  cp -aL -- "$source" "$saved/.$f"
+  sync -d -- "$saved/.$f" "$saved"
+  mv -T -- "$saved/.$f" "$saved/$f"
+done
+sync -d -- "$saved" "${saved%/*}"

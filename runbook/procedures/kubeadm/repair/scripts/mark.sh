@@ -1,0 +1,5 @@
+# Argument: a file in the run's directory that says that a step is done.
+
+set -eu
+touch -- "$1"
+sync -d -- "$1" "${1%/*}"

@@ -1,0 +1,11 @@
+# Arguments: the text of the script that starts pods, manifest directory, saved copies, run, components. Starts those
+# that were in place before this run stopped them.
+
+set -eu
+start=$1 from=$2 saved=$3 run=$4
+shift 4
+for name in "$@"; do
+  if [ -e "$saved/.$name.yaml.was" ] && [ -e "$saved/$name.yaml" ]; then
+    sh -c "$start" runbook "$from" "$saved" "$run" "" "$name"
+  fi
+done

@@ -1,0 +1,13 @@
+# Removes the member; see members.sh. A leader first hands over, which saves an election; any other member refuses.
+# shellcheck disable=SC2154 # members.sh sets the variables
+
+while :; do
+  if look "$@"; then
+    [ -n "$id" ] || exit 0
+    if [ -n "$client" ] && heir=$("$@" "$own" endpoint status | cut -d ' ' -f 2); then
+      "$@" "--endpoints=$client" --command-timeout=2s move-leader "${heir%,}" > /dev/null 2>&1
+    fi
+    "$@" "$own" member remove "$id" && exit 0
+  fi
+  again
+done

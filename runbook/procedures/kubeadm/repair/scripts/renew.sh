@@ -1,0 +1,40 @@
+# Arguments: the three directories of renewable.sh, the directory for the old files, a file to create if the kubelet's
+# certificate is new. Signs each certificate again for a year, with its names and its key.
+#
+# The key stays, so one rename renews a certificate. etcd reads both files for each new connection: with a new key, a
+# crash between the two would cut the member off.
+# shellcheck disable=SC2034 # renewable.sh reads the variables
+
+set -eu
+umask 077
+of_etcd=$1 pki=$2 configs=$3 old=$4 kubelet=$5
+mkdir -p -- "$old"
+files=$(certificate_files)
+[ -n "$files" ] || { echo "$pki has no certificate" >&2; exit 1; }
+while IFS= read -r file; do
+  real=$(readlink -f -- "$file")
+  ca=$(signer_of "$real") || { echo "no CA on this host has signed $file" >&2; exit 1; }
+  new=$(signed_again "$real" "$ca")
+  if [ ! -e "$old$real" ]; then
+    mkdir -p -- "$old${real%/*}"
+    cp -a -- "$real" "$old$real.part"
+    sync -d -- "$old$real.part"
+    mv -T -- "$old$real.part" "$old$real"
+    sync -d -- "$old${real%/*}"
+  fi
+  if [ "$file" = "$(of_kubelet)" ]; then touch -- "$kubelet"; sync -d -- "${kubelet%/*}"; fi
+  cp -a -- "$real" "$real.part"
+  case $real in
+    *.conf)
+      data=$(printf '%s\n' "$new" | base64 -w 0)
+      sed "0,/^\( *client-certificate-data:\).*/s||\1 $data|" "$real" ;;
+    *)
+      printf '%s\n' "$new"
+      sed '0,/^-----END CERTIFICATE/{/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/d;}' "$real" ;;
+  esac > "$real.part"
+  sync -d -- "$real.part"
+  mv -T -- "$real.part" "$real"
+  sync -d -- "${real%/*}"
+done << EOF
+$files
+EOF

@@ -1,0 +1,17 @@
+# Starts the container runtime if it does not answer, also when asked again. The kubelet is stopped first: it would start
+# an etcd at once, with settings or data that this run is about to change.
+
+answers() {
+  for _ in "$@"; do
+    crictl ps -q > /dev/null 2>&1 && exit 0
+    sleep 1
+  done
+}
+answers 1 2 3
+if ! systemctl is-active --quiet containerd crio; then
+  systemctl stop kubelet
+  systemctl start containerd 2> /dev/null || systemctl start crio 2> /dev/null
+  answers 1 2 3 4 5 6 7 8 9 10
+fi
+echo "the container runtime does not answer" >&2
+exit 1

@@ -1,0 +1,6 @@
+# Argument: the file that services.sh creates if it has found the kubelet stopped.
+
+set -eu
+[ -e "$1" ] || exit 0
+systemctl stop kubelet
+rm -f -- "$1"

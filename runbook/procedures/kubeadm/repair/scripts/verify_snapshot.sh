@@ -1,0 +1,14 @@
+# Arguments: the snapshot's final path, then etcdutl. The snapshot is there with ``.new`` appended. It gets its name if
+# it has the SHA-256 at its end, and bbolt finds no fault in it.
+
+set -eu
+file=$1
+shift
+sum=$(head -c -32 -- "$file.new" | sha256sum)
+[ "${sum%% *}" = "$(tail -c 32 -- "$file.new" | od -An -v -tx1 | tr -d ' \n')" ] ||
+  { echo "$file.new does not match its checksum" >&2; exit 1; }
+"$@" snapshot status "$file.new" > /dev/null
+chmod 600 -- "$file.new"
+sync -d -- "$file.new"
+mv -T -- "$file.new" "$file"
+sync -d -- "${file%/*}"

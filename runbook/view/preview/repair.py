@@ -1,0 +1,68 @@
+"""What the preview and the question say of a repair, where that differs from a restore."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.base.layout import Screen
+from runbook.base.text import listed, plural, printable, visible
+from runbook.guidance import findings as finding_text
+from runbook.model import repair_order
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.procedure import Procedure
+from runbook.model.repair import JOINING, LEAVING, Verb
+from runbook.model.step import Binding, Phase
+
+PHASES = {
+    Phase.PREPARE: "PREPARE: nothing is stopped yet",
+    Phase.REPAIR: "REPAIR: one step after the other",
+    Phase.VERIFY: "VERIFY: the repaired hosts are checked",
+}
+LABEL = 12
+KEPT = "Old data, old files and the snapshot are kept until `runbook finish`."
+
+
+def rows(plan: Plan) -> list[tuple[str, str]]:
+    """Return the repairs, with a label on the first."""
+    return [("" if at else "repair", printable(str(repair))) for at, repair in enumerate(plan.repair)]
+
+
+def service(plan: Plan) -> list[str]:
+    """Return what clients notice, as far as the plan shows it. The checks know which members really serve."""
+    verbs = {repair.verb for repair in plan.repair}
+    members = len(repair_order.members_before(plan, 0))
+    said = []
+    if verbs & {Verb.RENEW, *LEAVING, *JOINING}:
+        said.append("one API server is stopped at a time, and the requests to that host fail meanwhile")
+    if verbs & {Verb.CLEAR_ALARM}:
+        said.append("each member pauses while it defragments; writes fail until the alarm is disarmed")
+    if any(repair.then_start for repair in plan.repair):
+        said.append("etcd may have no quorum from the stop of one member until the others run")
+    elif members < 3:
+        said.append("with fewer than three serving members, each restart of etcd interrupts the Kubernetes API")
+    else:
+        said.append("with three or more serving members, the Kubernetes API stays up; with fewer, the checks warn")
+    return said
+
+
+def without_undo(procedure: Procedure) -> list[str]:
+    """Return the titles of the steps that no rollback takes back."""
+    return [step.name() for step in procedure.steps if step.stays]
+
+
+def question(plan: Plan, bound: Binding, procedure: Procedure, findings: Sequence[Finding]) -> str:
+    """Return the question before a repair. ``findings`` are those of its first checks."""
+    screen, groups, final = Screen.current(), finding_text.grouped(findings), without_undo(procedure)
+    facts = [
+        *((label.capitalize(), text) for label, text in rows(plan)),
+        ("Hosts", listed(f"{n.name} ({n.host})" for n in plan.nodes if n.name not in bound.absent)),
+        ("", f"without {listed(bound.absent)}" if bound.absent else ""),
+        *(("" if at else "Service", text) for at, text in enumerate(service(plan))),
+        ("No undo", "; ".join(final)),
+        ("Way back", f"`runbook rollback`{', until a step without an undo begins' if final else ''}. {KEPT}"),
+    ]
+    lines = [line for label, text in facts for line in screen.labelled(label, printable(text), LABEL)]
+    lines += [line for said in finding_text.told(groups) for line in screen.wrapped(said, "", "  ")]
+    read = f" Read the {plural(len(groups), 'warning')} above." if groups else ""
+    return visible("\n".join([*lines, "", *screen.wrapped(f"Repair the cluster {plan.name}?{read}")]))

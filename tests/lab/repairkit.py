@@ -1,0 +1,86 @@
+"""Run repair plans on a lab, and ask etcd what has become of it."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import threading
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from runbook.lab.fill import etcd_of
+from tests.faults.triage.damage import NAMESPACE
+from tests.faults.triage.kit import Responder
+
+
+def plan(desk: Responder, *repair: dict[str, Any], nodes: str = "", **spec: Any) -> Path:
+    """Write a plan as a person would. ``nodes`` has the names, if not all."""
+    lab = desk.lab
+    hosts = [lab.host(name) for name in nodes.split()] or lab.nodes
+    spec |= {
+        "repair": list(repair),
+        "nodes": [{"name": h.name, "host": h.ip, "peerURLs": [f"https://{h.ip}:2380"]} for h in hosts],
+        "ssh": {"identityFile": str(lab.identity), "knownHostsFile": str(lab.known_hosts), "connectTimeout": "5s"},
+    }
+    if wal := lab.spec["wal_dir"]:
+        spec["paths"] = {"walDir": wal}
+    file = desk.home / f"repair-{len(list(desk.home.glob('repair-*.yaml')))}.yaml"
+    whole = {"apiVersion": "runbook/v1", "kind": "EtcdRepair", "metadata": {"name": "lab"}, "spec": spec}
+    file.write_text(yaml.safe_dump(whole))
+    return file
+
+
+def members(desk: Responder, host: str = "m1") -> dict[str, dict[str, Any]]:
+    """Etcd's member list, by name; a member that has never started has the name ""."""
+    listed = json.loads(desk.etcdctl(host, "member", "list", "-w", "json"))["members"]
+    return {member.get("name", ""): member for member in listed}
+
+
+def on(desk: Responder, host: str, script: str) -> str:
+    return desk.lab.exec(host, ["sh", "-c", script], check=True).stdout
+
+
+def furnished(desk: Responder) -> Responder:
+    """Write what `Responder.assert_whole` looks for."""
+    desk.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
+    desk.put("era", "kept")
+    return desk
+
+
+@dataclass
+class Writes:
+    """The keys that etcd has acknowledged, and the number of writes that it has not."""
+
+    acknowledged: list[str] = field(default_factory=list)
+    failed: int = 0
+
+    def missing(self, desk: Responder, host: str) -> set[str]:
+        return set(self.acknowledged) - set(desk.etcdctl(host, "get", "--prefix", "--keys-only", "writer/").split())
+
+
+@contextlib.contextmanager
+def writing(desk: Responder, host: str) -> Iterator[Writes]:
+    """Write five keys a second through one member."""
+    log, stop = Writes(), threading.Event()
+
+    def write() -> None:
+        while not stop.wait(0.2):
+            key = f"writer/{desk.home.name}/{len(log.acknowledged) + log.failed}"
+            try:
+                with contextlib.closing(etcd_of(desk.lab, desk.lab.host(host), 10)) as etcd:
+                    etcd.put(key.encode(), b"x")
+                log.acknowledged.append(key)
+            except OSError:
+                log.failed += 1
+
+    thread = threading.Thread(target=desk.lab.in_operator, args=(write,), daemon=True)
+    thread.start()
+    try:
+        yield log
+    finally:
+        stop.set()
+        thread.join()

@@ -1,0 +1,82 @@
+"""What a repair's journal says may be typed, and what it says is left of the repair."""
+
+from __future__ import annotations
+
+import pytest
+
+from runbook.base.errors import UsageError
+from runbook.guidance import explanation, preconditions, repairs, run_commands
+from runbook.model.repair import as_journalled
+from runbook.procedures.registry import for_plan
+from runbook.procedures.replay import replay
+from runbook.runs.run_state import Replay
+from tests.support.repair_plans import plan
+from tests.unit.guidance.test_next_steps import line, step
+
+
+def at(entries: str, last: str, state: str = "repairing", to: str = "ACTING") -> Replay:
+    made = plan(entries)
+    procedure = for_plan(made)
+    header = {"run": "r", "version": "0.2.0", "procedure": procedure.name, "repair": as_journalled(made.repair)}
+    order = [one.id() for one in procedure.steps]
+    steps = [step(1, name, to if name == last else "DONE") for name in order[: order.index(last) + 1]]
+    moved = line("state", 2, to=state, **{"from": "preparing"})
+    return replay([line("run", 0, nodes=["m1", "m2", "m3"], **header), *steps, moved])
+
+
+@pytest.mark.parametrize(
+    ("entries", "last", "undoes"),
+    [
+        ("replace: m2", "StopClients-1", True),
+        ("replace: m2", "RemoveMember-1", False),
+        ("add: m3", "StartLearner-1", True),
+        ("add: m3", "Promote-1", False),
+        ("clearAlarm: NOSPACE", "TakeSnapshot-1", True),
+        ("clearAlarm: NOSPACE", "Defragment-1", False),
+        ("renewCertificates: m1", "RestartClients-1", True),
+    ],
+)
+def test_a_rollback_is_offered_only_while_it_undoes_everything(entries: str, last: str, undoes: bool) -> None:
+    past = at(entries, last)
+    assert run_commands.commands(past, "r") == ("runbook resume r", "runbook rollback r" + " --give-up" * (not undoes))
+    assert preconditions.rollback(past, "r", discard=False, give_up=True) == ""
+    if not undoes:
+        with pytest.raises(UsageError) as caught:
+            preconditions.rollback(past, "r", discard=True)
+        assert caught.value.reference == "no-undo"
+
+
+def test_a_complete_replacement_cannot_be_given_up() -> None:
+    past = at("replace: m2", "VerifyRepair", "complete", "DONE")
+    assert run_commands.commands(past, "r") == ("runbook report r", "runbook finish r")
+    with pytest.raises(UsageError):
+        preconditions.rollback(past, "r", discard=False, give_up=True)
+
+
+def test_a_removal_that_was_not_needed_is_not_reported() -> None:
+    assert repairs.what_stays(at("replace: m2", "RemoveMember-1", to="SKIPPED")) == []
+
+
+def test_no_state_speaks_of_a_restore() -> None:
+    for state in ("preparing", "repairing", "halted", "unverified", "complete", "rolled-back", "stuck"):
+        past = at("replace: m2", "VerifyRepair" if state in ("complete", "unverified") else "Promote-1", state, "DONE")
+        said = [*explanation.statements(past), *(one.note for one in run_commands.advice(past, "r"))]
+        assert not [text for text in said if "restore" in text], state
+
+
+def test_it_does_not_go_on_without_a_node_that_it_needs() -> None:
+    past = at("replace: m2", "AddLearner-1")
+    preconditions.may_do_without(past, "r", ["m1"])
+    for names in (["m2"], ["m1", "m3"]):  # without a witness, the steps that ask etcd would be skipped
+        with pytest.raises(UsageError) as caught:
+            preconditions.may_do_without(past, "r", names)
+        assert caught.value.reference == "node-needed"
+
+
+def test_a_promotion_by_hand_ends_the_way_back_too() -> None:
+    assert repairs.what_stays(at("add: m3", "Promote-1", to="SKIPPED"))
+
+
+def test_a_renewal_does_not_start_a_newcomers_old_data() -> None:
+    steps = for_plan(plan("renewCertificates: m1; renewCertificates: m2; add: m2")).steps
+    assert [one.nodes for one in steps if one.id().startswith("RestartClients")] == [("m1",)]

@@ -1,0 +1,59 @@
+"""Repair plans: their errors, and what they share with a restore's."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from runbook.planfile import load as planfile
+from runbook.planfile.schema import REPAIR, schema
+from tests.support.repair_plans import plan, text
+
+
+@pytest.mark.parametrize(
+    ("entries", "line", "where", "said"),
+    [
+        ("replace: m9", 6, "spec.repair[0].replace", "m1, m2, m3"),
+        ("replce: m1", 6, "spec.repair[0].replce", "did you mean replace?"),
+        ("restart: m1, replace: m2", 6, "spec.repair[0]", "exactly one"),
+        ("compactTo: 5", 6, "spec.repair[0]", "exactly one"),
+        ("clearAlarm: nospace", 6, "spec.repair[0].clearAlarm", "NOSPACE"),
+        ("restart: m1, compactTo: 5", 6, "spec.repair[0].compactTo", "clearAlarm"),
+        ("remove: 'a;reboot'", 6, "spec.repair[0].remove", "allowed"),
+        ("replace: m1, thenStart: [m1]", 6, "spec.repair[0].thenStart", "other nodes"),
+        ("replace: m1; replace: m1", 7, "spec.repair[1].replace", "twice"),
+        ("remove: m1; restart: m1", 7, "spec.repair[1].restart", "no member"),
+        ("replace: m1; add: m1", 7, "spec.repair[1].add", "a member"),
+        ("remove: m1; remove: m2; remove: m3", 8, "spec.repair[2].remove", "another member"),
+        ("restart: m1, manifestFrom: ../etcd.yaml", 6, "spec.repair[0].manifestFrom", "absolute"),
+    ],
+)
+def test_one_mistake_is_one_error(entries: str, line: int, where: str, said: str, tmp_path: Path) -> None:
+    (file := tmp_path / "plan.yaml").write_text(text(entries))
+    (problem,) = planfile.validate(file)
+    assert str(problem).startswith(f"{file}:{line}:")
+    assert f": {where}: " in str(problem)
+    assert said in str(problem)
+
+
+@pytest.mark.parametrize("member", ["8e9e05c52164694d", "0123456789012345", "1e10"])
+def test_an_id_stays_text(member: str) -> None:
+    assert plan(f"remove: {member}").repair[0].target == member
+
+
+def test_a_command_that_needs_a_snapshot_refuses_a_repair() -> None:
+    with pytest.raises(planfile.PlanErrors):
+        planfile.read(text("restart: m1").encode(), Path("plan.yaml"))
+
+
+def test_the_repairs_are_pinned() -> None:
+    one, other = plan("replace: m1"), plan("replace: m2")
+    assert planfile.pinned_differences(one, other) == ["spec.repair[0].target"]
+    assert one.digest() != other.digest()
+
+
+def test_the_other_keys_are_those_of_a_restore() -> None:
+    own, theirs = (dict(one["$defs"]) for one in (schema(REPAIR), schema()))
+    del own["repair"]
+    assert own == {name: part for name, part in theirs.items() if name not in ("snapshot", "cluster", "worker")}

@@ -1,0 +1,102 @@
+"""The scripts of the repairs that edit and move files, in a real shell."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from cryptography import x509
+
+from runbook.cluster import static_pods
+from runbook.lab.layout import Host
+from runbook.lab.manifests import manifests
+from runbook.lab.pki import Authority
+from runbook.procedures.kubeadm.repair import scripts
+
+MEMBERS = r"a=https://[fd00::1]:2380,b&|\1=https://b:2380"
+HOST = Host("m1", "cp1", "10.0.1.10", False)
+
+
+def sh(script: str, *words: object, **more: str) -> int:
+    return subprocess.run(
+        ["sh", "-c", script, "runbook", *map(str, words)], env=os.environ | more, check=False
+    ).returncode
+
+
+@pytest.mark.parametrize("flag", ["--force-new-cluster", "-force-new-cluster=true", '"--force-new-cluster=1"'])
+def test_the_edit_changes_only_how_etcd_joins(flag: str, tmp_path: Path) -> None:
+    text = manifests(HOST, [HOST])["etcd.yaml"].replace("    - --name=", f"    - {flag}\n    - --name=")
+    (file := tmp_path / "etcd.yaml").write_text(text)
+    assert [sh(scripts.EDIT, tmp_path, "", MEMBERS) for _ in range(2)] == [0, 0]
+    before, after = (
+        {k: v.value for k, v in static_pods.manifest(t).settings.items()} for t in (text, file.read_text())
+    )
+    del before["force-new-cluster"]
+    assert after == before | {"initial-cluster": MEMBERS, "initial-cluster-state": "existing"}
+    assert (tmp_path / "etcd.yaml.before").read_text() == text
+
+
+def test_a_configuration_file_is_edited_in_place(tmp_path: Path) -> None:
+    kept = "initial-cluster-token: t\npeer-transport-security:\n  initial-cluster: nested\n"
+    (file := tmp_path / "etcd.conf").write_text(f"force-new-cluster: true\ninitial-cluster: a=b\n{kept}data-dir: /d")
+    assert sh(scripts.EDIT, tmp_path, file, "c=d") == 0
+    assert file.read_text() == f"{kept}initial-cluster: c=d\ninitial-cluster-state: existing\ndata-dir: /d\n"
+
+
+def files(top: Path) -> dict[str, str]:
+    return {str(file.relative_to(top)): file.read_text() for file in top.rglob("*") if file.is_file()}
+
+
+@pytest.mark.slow
+def test_data_that_is_set_aside_comes_back_whole_wherever_either_script_is_cut_off(tmp_path: Path) -> None:
+    """A stand-in for each program that changes files ends the script before its n-th such command."""
+    for name in ("mv", "cp", "rm", "rmdir", "mkdir", "touch"):
+        half = 'eval "last=\\${$#}"; echo half > "$last";' if name == "cp" else ""
+        counted = f'echo >> "$COUNT"; [ "$(wc -l < "$COUNT")" != "$CUT" ] || {{ {half} kill -9 $PPID; exit 1; }}'
+        (stand_in := tmp_path / name).write_text(f'#!/bin/sh\n{counted}\nexec {shutil.which(name)} "$@"\n')
+        stand_in.chmod(0o755)
+    old, cuts = {"data/member/snap/db": "old", "wal/0.wal": "first", "wal/1.wal": "second"}, set()
+    for victim, cut in ((victim, cut) for victim in ("aside", "back") for cut in range(1, 26)):
+        top = tmp_path / f"{victim}{cut}"
+        for name, content in old.items():
+            (top / name).parent.mkdir(parents=True, exist_ok=True)
+            (top / name).write_text(content)
+        words = (top / "data", top / "wal", top / "data/.r.old", top / "done")
+        cut_off = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "COUNT": f"{top}.count", "CUT": str(cut)}
+        code = sh(scripts.SET_ASIDE, *words, **(cut_off if victim == "aside" else {}))
+        if victim == "back":
+            (top / "data/member").mkdir()
+            for name in ("data/member/db", "wal/0.wal"):
+                (top / name).write_text("learner")
+            code = sh(scripts.BRING_BACK, *words, **cut_off)
+        cuts.add((victim, code == 0))
+        assert sh(scripts.BRING_BACK, *words) == 0
+        assert {name: text for name, text in files(top).items() if ".discarded" not in name} == old, (victim, cut)
+    assert len(cuts) == 4, "each script was cut off, and also ran to its end"
+
+
+def test_a_renewal_keeps_names_usages_and_key_and_its_undo_spares_a_new_key(tmp_path: Path) -> None:
+    (of_etcd := tmp_path / "pki/etcd").mkdir(parents=True)
+    ca, usages = Authority("etcd-ca"), [x509.ExtendedKeyUsageOID.SERVER_AUTH, x509.ExtendedKeyUsageOID.CLIENT_AUTH]
+    (of_etcd / "ca.crt").write_bytes(ca.crt)
+    (of_etcd / "ca.key").write_bytes(ca.files("ca")["ca.key"])
+    for name in ("server", "peer"):
+        (of_etcd / f"{name}.crt").write_bytes(ca.issue("m1", usages, sans=["m1", "10.0.1.10", "::1"])[0])
+
+    def read(name: str) -> x509.Certificate:
+        return x509.load_pem_x509_certificate((of_etcd / f"{name}.crt").read_bytes())
+
+    old = read("server")
+    assert sh(scripts.RENEW, of_etcd, of_etcd.parent, tmp_path, tmp_path / "old", tmp_path / "kubelet") == 0
+    new = read("server")
+    new.verify_directly_issued_by(read("ca"))
+    assert new.not_valid_before_utc > old.not_valid_before_utc
+    assert (new.subject, new.public_key()) == (old.subject, old.public_key())
+    for kind in (x509.SubjectAlternativeName, x509.ExtendedKeyUsage, x509.BasicConstraints):
+        assert new.extensions.get_extension_for_class(kind) == old.extensions.get_extension_for_class(kind)
+    (of_etcd / "peer.crt").write_bytes(rekeyed := ca.issue("m1", usages)[0])
+    assert sh(scripts.UNRENEW, tmp_path / "old", tmp_path / "done") == 0
+    assert (read("server"), (of_etcd / "peer.crt").read_bytes()) == (old, rekeyed)

@@ -1,0 +1,37 @@
+"""The preview of a repair, as the command prints it."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from click.testing import CliRunner
+
+from runbook.cli.preview import preview
+from tests.support.golden import golden
+from tests.support.repair_plans import text
+
+EVERY = "restart: m1; renewCertificates: m1; clearAlarm: NOSPACE; remove: 8e9e05c52164694d; replace: m2; add: m3"
+
+
+def shown(entries: str, directory: Path, *options: str) -> str:
+    (file := directory / "plan.yaml").write_text(text(entries))
+    result = CliRunner().invoke(preview, [str(file), *options], catch_exceptions=False)
+    assert result.exit_code == 0
+    return result.stdout.replace(str(directory), ".")
+
+
+def test_a_replacement(tmp_path: Path) -> None:
+    golden(shown("replace: m2", tmp_path).rpartition("digest: ")[0])
+
+
+def test_every_form_has_the_same_digest_and_marks_what_has_no_undo(tmp_path: Path) -> None:
+    document = json.loads(shown(EVERY, tmp_path, "--output=json"))
+    texts = [shown(EVERY, tmp_path, *options) for options in ((), ("--commands",), ("--scripts",))]
+    assert {one.split()[-1] for one in texts} == {document["digest"]}
+    final = [step["id"] for step in document["steps"] if step["no_undo"]]
+    assert final == ["Compact-3", "RemoveMember-4", "RemoveMember-5", "Promote-5", "Promote-6"]
+    ids = [step["id"] for step in document["steps"]]
+    assert len(ids) == len(set(ids))
+    assert ids.index("TakeSnapshot-3") < ids.index(final[0])
+    assert "restore" not in texts[0].lower()
