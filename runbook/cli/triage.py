@@ -19,7 +19,13 @@ from runbook.cli.time_options import parse_since
 from runbook.discovery.init import Request, login, tools_in
 from runbook.discovery.triage.run import run
 from runbook.model.login_options import LoginOptions
+from runbook.planfile import load as planfile
+from runbook.restore.prepare import for_preview
 from runbook.view.progress import waiting
+
+
+def _digest(plan: Path) -> str:
+    return for_preview(planfile.load(plan, repairs=True)).digest
 
 
 @click.command(epilog="Example: runbook triage --host cp1 --host cp2 --host cp3 -o plans")
@@ -52,7 +58,7 @@ from runbook.view.progress import waiting
     "out",
     type=click.Path(path_type=Path, file_okay=False, writable=True),
     metavar="DIR",
-    help="Write the plan of each possible restore here.",
+    help="Write the plan of each possible way here. Default: only repairs, in the state directory.",
 )
 @OUTPUT
 @logged
@@ -65,7 +71,7 @@ def triage(
     out: Path | None,
     output: str,
 ) -> None:
-    """Read all hosts, and recommend a repair or a restore, with its loss, its outage and its commands.
+    """Read all hosts, and recommend a repair or a restore, with its loss, its outage and its plan.
 
     Start here: most incidents need no restore. Nothing is changed on any host.
     """
@@ -81,7 +87,7 @@ def triage(
     stages, began = ["the hosts"], time.monotonic()
     try:
         with waiting.told(sys.stderr, lambda: f"waiting for {stages[-1]}, {time.monotonic() - began:.0f} s"):
-            report = run(asked, since, out, stages.append)
+            report = run(asked, since, out, _digest, stages.append)
     except Refused as error:
         if not error.true:
             explain(error, "runbook init --help", "writes a plan for a source that you choose")

@@ -244,13 +244,6 @@ def target(seen: Seen, count: int) -> Target:
     return Target(Plan("init", Snapshot("", Path("/")), (node,) * count, tools=own), Binding(run="init"), node)
 
 
-def paths_in_container(seen: Seen) -> Paths:
-    """Return the host's paths with etcd's certificates as its container sees them."""
-    paths, pod = seen.paths, seen.pod
-    flags = {"etcd_ca": CERTIFICATES["etcd_ca"]} if seen.client.pair else CERTIFICATES
-    return replace(paths, **{key: pod.flag(flag, getattr(paths, key)) for key, flag in flags.items() if pod})
-
-
 def round_two(seen: Seen, n: Target) -> list[Command]:
     """Return the second round's questions."""
     more = [*client_certificate.questions(n, _candidates(seen)), *etcd_tools.inventory(n)]

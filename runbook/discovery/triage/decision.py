@@ -40,7 +40,8 @@ class Kind(StrEnum):
 class Way:
     """``why`` says why a way is open or closed, ``why_not`` why an open one is not the first.
 
-    A restore has a ``source``, if one is known, and a ``plan`` file. A step without a command is work for a person.
+    A restore has a ``source``, if one is known. If runbook can carry the way out, it has a ``plan`` file, and a repair
+    also that plan's ``digest``. A step without a command is work for a person.
     """
 
     id: Kind
@@ -52,6 +53,7 @@ class Way:
     source: str = ""
     plan: str = ""
     steps: tuple[NextStep, ...] = ()
+    digest: str = ""
 
 
 def decide(cluster: Cluster) -> list[Way]:
@@ -109,9 +111,14 @@ def _nothing(c: Cluster) -> Way:
     return Way(Kind.NOTHING, True, why, "it is right only if the deletion was intended", loses, "none")
 
 
+def to_renew(c: Cluster) -> list[Member]:
+    """Return the members with expired certificates. One that can be replaced gets new ones then, and stays stopped."""
+    return [m for m in c.members if m.expired and not (m.broken and c.viable)]
+
+
 def _renew(c: Cluster) -> Way:
-    if not (expired := [m for m in c.members if m.expired]):
-        return Way(Kind.RENEW, False, "no expired certificate was found")
+    if not (expired := to_renew(c)):
+        return Way(Kind.RENEW, False, "no expired certificate was found on a member that keeps its data")
     if wrong := [m for m in expired if m.wrong_clock]:
         return Way(Kind.RENEW, False, f"{clock_of(wrong[0])}; new certificates would get their dates from it")
     why = f"certificates have expired on {names(expired)}; a restore would not renew them"
@@ -140,7 +147,7 @@ def to_restart(c: Cluster) -> list[Diagnosis]:
 def _restart(c: Cluster) -> Way:
     if not c.viable:
         return Way(Kind.RESTART, False, f"without the data of {names(c.broken)}, no quorum can form")
-    if not c.down:
+    if not c.down and not any(m.forces_new_cluster for m in c.members):
         return Way(Kind.RESTART, False, "nothing is stopped on a host with usable data")
     if not (helped := to_restart(c)):
         return Way(Kind.RESTART, False, "nothing shows that a restart would help")
@@ -148,6 +155,8 @@ def _restart(c: Cluster) -> Way:
     if not c.quorum and sum(m.broken or m in stuck for m in c.voting) > c.spare:
         return Way(Kind.RESTART, False, f"no quorum can form without {names(stuck)}, where a restart does not help")
     outage = "none for etcd" if c.quorum else f"until {c.majority} of {c.voters} members run, then about a minute"
+    if sum(m.serves for m in c.voting) < 3 and any(m.serves and m.forces_new_cluster for m in c.members):
+        outage = "while etcd restarts without that flag"
     return Way(Kind.RESTART, True, _said(helped), "the recommended way comes first", "nothing", outage)
 
 
@@ -161,8 +170,6 @@ def _investigate(c: Cluster) -> Way:
     if c.disputed:
         hashes = listed(f"{m.name} has {m.hash}" for m in c.members if m.hash is not None)
         evidence.insert(0, f"the members' hashes differ at revision {c.compared}, and no majority agrees: {hashes}")
-    if c.viable and (forced := [m for m in c.members if m.forces_new_cluster and m.serves]):
-        evidence.append(f"etcd.yaml on {names(forced)} has --force-new-cluster, so its next start drops all others")
     if _may_be_empty(c):
         evidence.append("the cluster may have started empty: it has no kubeadm-config, and is behind the snapshot")
     if not evidence:
@@ -172,8 +179,8 @@ def _investigate(c: Cluster) -> Way:
 
 
 def to_replace(c: Cluster) -> list[Member]:
-    """Return the broken members, or else those that do not serve. Those that can join again come first."""
-    return sorted(c.broken or [m for m in c.members if not m.serves], key=lambda m: m.silent or m.bare)
+    """Return the broken members, or else those that do not serve or vote. Those that can join again come first."""
+    return sorted(c.broken or [m for m in c.members if not m.serves or m.learner], key=lambda m: m.silent or m.bare)
 
 
 def _replace(c: Cluster) -> Way:
@@ -186,9 +193,9 @@ def _replace(c: Cluster) -> Way:
     waiting = held_back(c)
     if not (c.quorum and c.viable) or sum(m.broken or not (m.serves or m in waiting) for m in c.voting) > spare:
         return Way(Kind.REPLACE, False, f"that needs {c.majority} serving of {c.voters} members, with intact data")
-    if unfit := [found for found in _unfit(c) if found.member == members[0]]:
+    if unfit := [found for found in _unfit(c) if found.member == members[0] and found.id != "kubelet-expired"]:
         return Way(Kind.REPLACE, False, f"a new member would fail too: {_said(unfit)}")
-    why = "; ".join(map(_unusable, members)) if c.broken else f"etcd does not serve on {names(members)}"
+    why = "; ".join(map(_unusable if c.broken else _idle, members))
     later = "the recommended way comes first" if c.broken else "it is needed only if the member cannot come back"
     staying = [m for m in c.voting if m not in members and (m.serves or m in waiting)]
     why += f"; the cluster keeps the data of {names(staying)}, {_proof(c, staying)}"
@@ -210,6 +217,12 @@ def _proof(c: Cluster, staying: list[Member]) -> str:
     if all(m.hash is not None for m in staying):
         return f"which is verified, and equal at revision {c.compared}"
     return "which is verified, but could not be compared"
+
+
+def _idle(m: Member) -> str:
+    if m.serves:
+        return f"{m.name} is a learner: it has no vote, and refuses its API server's requests"
+    return f"etcd does not serve on {m.name}"
 
 
 def _unusable(m: Member) -> str:

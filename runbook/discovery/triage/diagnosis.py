@@ -42,7 +42,7 @@ class Diagnosis:
 def diagnose(c: Cluster) -> list[Diagnosis]:
     """Return what is wrong on each host, without what only follows from a fault elsewhere."""
     down = c.down
-    found = (_host(m) or (_member(c, m) if m in down else None) for m in c.members)
+    found = (_host(m) or (_member(c, m) if m in down else None) or _forced(m) for m in c.members)
     return [diagnosis for diagnosis in found if diagnosis]
 
 
@@ -89,6 +89,11 @@ def _host(m: Member) -> Diagnosis | None:
     return None
 
 
+def _forced(m: Member) -> Diagnosis | None:
+    says = f"etcd.yaml on {m.name} has --force-new-cluster, so its next start drops all others"
+    return Diagnosis(m, "force-new-cluster", says) if m.forces_new_cluster and m.serves and not m.broken else None
+
+
 def _member(c: Cluster, m: Member) -> Diagnosis | None:
     if m.silent:
         return Diagnosis(m, "host-silent", f"{m.name} could not be read, and may still have its data")
@@ -103,8 +108,7 @@ def _member(c: Cluster, m: Member) -> Diagnosis | None:
     if not m.serves:
         return _pod(m, ETCD) or _outside_quorum(c, m)
     if m.learner:
-        says = f"{m.name} is a learner: it has no vote, and refuses its API server's requests"
-        return Diagnosis(m, "learner", says, f"promote {m.name}, or remove it if its join was given up")
+        return None  # it is replaced
     found = next(filter(None, (_pod(m, pod) for pod in PODS[1:] if pod == API or m.api_ready)), None)
     if not found:
         says = f"{API} runs on {m.name}, but was not ready when asked twice{m.api_said and f': {m.api_said}'}"

@@ -7,14 +7,13 @@ from enum import StrEnum
 from urllib.parse import quote
 
 from runbook.base.text import listed
+from runbook.cluster.certificates import BACKDATED
 from runbook.discovery.draft import Source
 from runbook.discovery.triage.exits import Exit
 from runbook.model.plan import Node
 
 KUBELET, RUNTIME, ETCD, API = "kubelet", "container runtime", "etcd", "kube-apiserver"
 PODS = (ETCD, API, "kube-controller-manager", "kube-scheduler")
-BACKDATED = 300
-"""Seconds by which kubeadm dates a new certificate back. A clock that is further off makes a useless one."""
 
 
 EMPTIED = "emptied"
@@ -42,7 +41,7 @@ class Member:
     """One control plane. ``why`` says what is wrong with its data, or why that is unknown.
 
     ``answers``: its etcd does, in whatever cluster. ``serves``: it also has a leader, in the right cluster. ``id`` is
-    from that cluster's member list, else 0. ``etcdctl`` has the words that run etcdctl against it on its host.
+    from that cluster's member list, else 0.
     """
 
     node: Node
@@ -60,7 +59,6 @@ class Member:
     no_manifest: tuple[str, ...] = ()
     stray: str = ""
     """Where its etcd.yaml was moved."""
-    etcdctl: tuple[str, ...] = ()
     blamed: bool = False
     """Whether a CORRUPT alarm applies to it. This is known even if its disk was not read."""
     fault: str = ""

@@ -18,7 +18,7 @@ from runbook.checks.words import ask, script
 from runbook.cluster import clients, crictl, etcd_pod
 from runbook.cluster.certificates import certificate
 from runbook.discovery import questions
-from runbook.discovery.observations import Seen, host_of, paths_in_container, target
+from runbook.discovery.observations import Seen, host_of, target
 from runbook.discovery.triage import exits
 from runbook.discovery.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Member
 from runbook.model.plan import Node
@@ -33,7 +33,6 @@ WAL_FILE_KIB = 62_500
 """etcd stops if it cannot allocate its next WAL file."""
 OWN = "--label io.kubernetes.pod.namespace=kube-system"
 """Selects the control plane's containers. A workload may have a container named etcd too."""
-IN_CONTAINER = ("sh", "-c", f'crictl exec $(crictl ps -q {OWN} --name "^etcd$" | head -n 1) "$0" "$@"', "etcdctl")
 
 
 def first_questions(n: Target, seen: Seen) -> dict[str, Command]:
@@ -102,9 +101,7 @@ def member(node: Node, seen: Seen, first: Answers, second: Answers, asked: tuple
     ``asked``: this machine's time before and after the first questions, in seconds since 1970.
     """
     answers = {**first, **{key: result for key, result in second.items() if not result.unknown}}
-    own, tool = statuses(answers["status"]), seen.tool("etcdctl")
-    paths = seen.paths if tool else paths_in_container(seen)
-    tls = (f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}", f"--key={paths.etcd_key}")
+    own = statuses(answers["status"])
     free = [int(kib) for kib in re.findall(r"\b\d{1,20}\b", answers["free"].out)]
     full = any(kib < WAL_FILE_KIB for kib in free)
     m = Member(
@@ -127,7 +124,6 @@ def member(node: Node, seen: Seen, first: Answers, second: Answers, asked: tuple
         dangers=tuple(etcd_pod.destroys(seen.pod)) if seen.pod else (),
         forces_new_cluster=bool(seen.pod and etcd_pod.forces_new_cluster(seen.pod)),
         config_file=(seen.pod and seen.pod.config_file) or "",
-        etcdctl=(*((tool,) if tool else IN_CONTAINER), f"--endpoints={node.client_urls[0]}", *tls),
     )
     return _with_certificates(replace(m, exits=tuple(_exits(m, first, answers))), answers, asked)
 

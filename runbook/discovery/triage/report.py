@@ -47,7 +47,7 @@ class Report:
             "compared_revision": c.compared,
             "set_aside": [asdict(data) | {"url": data.url} for data in c.set_aside],
             "deletions": [asdict(deletion) for deletion in c.deletions],
-            "ways": [vars(way) | {"steps": [vars(step) for step in way.steps]} for way in self.ways],
+            "ways": [vars(way) | {"steps": [_for_programs(step, way) for step in way.steps]} for way in self.ways],
             "warnings": [{"id": id_, "text": text} for id_, text in self.warnings],
             "exit_code": 0,
         }
@@ -65,6 +65,12 @@ class Report:
         for _, text in self.warnings:
             lines += screen.wrapped(printable(text), "warning: ", "  ")
         return visible("\n".join([*lines, "", *_verdict(first, screen)]))
+
+
+def _for_programs(step: NextStep, way: Way) -> dict[str, Any]:
+    """A program has no terminal on which to answer the question of `run`."""
+    approved = {"command": f"{step.command} --approve {way.digest}"} if way.digest and step.verb == "run" else {}
+    return vars(step) | approved
 
 
 def _document(m: Member) -> dict[str, Any]:

@@ -14,9 +14,9 @@ from runbook.discovery.draft import Source, preview_command, run_command
 from runbook.discovery.init import Request, plan_from
 from runbook.discovery.observations import Seen
 from runbook.discovery.output_file import free_name, write
+from runbook.discovery.triage.by_hand import by_hand, precautions, services
 from runbook.discovery.triage.decision import Way
 from runbook.discovery.triage.facts import Cluster, Data, names
-from runbook.discovery.triage.repairs import by_hand, precautions, services
 from runbook.model.plan import BY_TRIAGE
 
 

@@ -8,15 +8,17 @@ from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused
 from runbook.discovery.init import Request, ask_hosts, plan_from
-from runbook.discovery.triage import restores
+from runbook.discovery.triage import repair_plans, restores
+from runbook.discovery.triage.by_hand import investigation
 from runbook.discovery.triage.decision import Kind, Way, decide, warnings
 from runbook.discovery.triage.examine import examine, refuse_locked
-from runbook.discovery.triage.repairs import REPAIRS, precautions
+from runbook.discovery.triage.repair_plans import Digest
+from runbook.discovery.triage.repairs import REPAIRS
 from runbook.discovery.triage.report import Report
 from runbook.planfile import load as planfile
 
 
-def run(asked: Request, since: float, out: Path | None, tell: Callable[[str], object] = str) -> Report:
+def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Callable[[str], object] = str) -> Report:
     """Read the hosts, and write the plans into the directory ``out``. Raises UsageError, Refused and HostLocked.
 
     ``tell`` is called with what triage waits for.
@@ -37,9 +39,12 @@ def run(asked: Request, since: float, out: Path | None, tell: Callable[[str], ob
     def with_steps(way: Way) -> Way:
         if not way.open or way.id is Kind.NOTHING:
             return way
+        again = NextStep(asked.typed(), "afterwards: shows what is left to do")
+        if way.id is Kind.INVESTIGATE:
+            return replace(way, steps=(*investigation(cluster), again))
         if way.id in REPAIRS:
-            again = NextStep(asked.typed(), "after a minute: shows what is left to do")
-            return replace(way, steps=(*precautions(cluster), *REPAIRS[way.id](cluster), again))
+            way = repair_plans.with_plan(way, cluster, made.draft, out, digest)
+            return replace(way, steps=(*way.steps, again))
         return restores.with_plan(way, cluster, asked, seen, out)
 
     notes = list(warnings(cluster))

@@ -27,7 +27,7 @@ class Responder(Desk):
 
     def paste(self, command: str) -> str:
         """Run a line in a shell. Without a terminal, ``--yes`` answers the question of `runbook run`."""
-        line = f"{command} --yes" if command.startswith("runbook run ") else command
+        line = f"{command} --yes" if command.startswith("runbook run ") and "--approve" not in command else command
         env = {**os.environ, "RUNBOOK_STATE_DIR": str(self.home / "state")}
         env["PATH"] = f"{Path(sys.executable).parent}:{env['PATH']}"
         streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}

@@ -8,20 +8,10 @@ import pytest
 import yaml
 
 from tests.faults.triage.damage import do
-from tests.faults.triage.kit import Responder, Up
+from tests.faults.triage.kit import Up
 from tests.lab.conftest import eventually
-from tests.real.building import program
-from tests.real.releases import DEFAULT
 
 TABLE = yaml.safe_load(Path(__file__).with_name("clusters.yaml").read_text())
-KUBEADM = program(DEFAULT, "kubeadm")
-
-
-def install_kubeadm(desk: Responder) -> None:
-    if not KUBEADM.exists():
-        pytest.skip("the answer is right; its commands need the kubeadm that `make real` builds")
-    for node in desk.lab.nodes:
-        desk.lab.exec(node.name, ["install", "/dev/stdin", "/usr/local/bin/kubeadm"], KUBEADM.read_bytes(), check=True)
 
 
 @pytest.mark.parametrize("name", TABLE["clusters"])
@@ -36,8 +26,6 @@ def test_the_answer_is_right_and_its_commands_work(name: str, up: Up) -> None:
     assert found["recommended"] == row["answer"]
     assert row.get("names", "") in found["ways"][row["answer"]]["why"]
     assert all(found["ways"][other]["open"] for other in row.get("also", ()))
-    if row["answer"] == "renew-certificates":
-        install_kubeadm(desk)
     do(desk, *row.get("person", ()))
     desk.follow(found["ways"][row["answer"]])
     desk.assert_whole(row.get("era", "old" if row["answer"] == "snapshot" else "kept"))

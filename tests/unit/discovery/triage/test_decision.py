@@ -15,12 +15,13 @@ from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
 from runbook.cli.triage import triage
 from runbook.discovery.draft import Source
-from runbook.discovery.triage.decision import Kind, decide, warnings
+from runbook.discovery.triage.by_hand import by_hand, investigation
+from runbook.discovery.triage.decision import Kind, Way, decide, warnings
 from runbook.discovery.triage.deletions import deletions
 from runbook.discovery.triage.exits import Cause, Exit
-from runbook.discovery.triage.facts import API, ETCD, KUBELET, PODS, Cluster, Data, Deletion, Member, Salvage
+from runbook.discovery.triage.facts import API, ETCD, KUBELET, PODS, Cluster, Data, Deletion, Listed, Member, Salvage
 from runbook.discovery.triage.member_data import judge
-from runbook.discovery.triage.repairs import REPAIRS, precautions
+from runbook.discovery.triage.repairs import REPAIRS
 from runbook.discovery.triage.report import Report
 from runbook.model.plan import Node
 from runbook.snapshots.recovery.disks import CopiedDisk
@@ -76,9 +77,10 @@ def cluster(states: str, **facts: Any) -> Cluster:
     members = []
     for n, state in enumerate(states.split(), 1):
         node = Node(f"m{n}", f"cp{n}", (f"https://cp{n}:2380",), (f"https://cp{n}:2379",))
-        members.append(Member(node, id=n, etcdctl=("etcdctl",), **STATES[state]))
+        members.append(Member(node, id=n, **STATES[state]))
     survivor = "member://freshest" * any(m.data is Data.INTACT for m in members)
-    return replace(Cluster(tuple(members), len(members), Source(), survivor), **facts)
+    roster = tuple(Listed(m.id, m.name, m.node.peer_urls, m.learner) for m in members)
+    return replace(Cluster(tuple(members), len(members), Source(), survivor, roster=roster), **facts)
 
 
 @pytest.mark.parametrize(
@@ -134,8 +136,8 @@ def cluster(states: str, **facts: Any) -> Cluster:
         ("up up up unstarted", {}, "replace-member"),
         ("stopped wiped wiped waiting-learner", {"voters": 3}, "survivor"),
         ("up up wiped wiped-learner", {"voters": 3}, "replace-member"),
-        ("up learner", {"voters": 1}, "investigate"),
-        ("forced up up", {}, "investigate"),
+        ("up learner", {"voters": 1}, "replace-member"),
+        ("forced up up", {}, "restart"),
         ("future up up", {}, "investigate"),
         ("past up up", {}, "investigate"),
         ("kubelet-loops", {}, "investigate survivor"),
@@ -159,9 +161,10 @@ def test_every_mix_has_a_way_and_no_restore_while_a_majority_has_data() -> None:
         assert first.open, states
         assert sorted(way.id for way in ways) == sorted(Kind)
         assert all(way.why_not and way.loses and way.outage for way in others if way.open)
-        assert all([*precautions(c), *REPAIRS[way.id](c)] for way in ways if way.open and way.id in REPAIRS), states
+        work = (REPAIRS[way.id](c) for way in ways if way.open and way.id in REPAIRS)
+        assert all(one.repairs or one.by_hand for one in work), states
         if sum(m.broken or m.learner for m in c.members) < 2:
-            assert first.id in (Kind.NOTHING, *REPAIRS), states
+            assert first.id in (Kind.NOTHING, Kind.INVESTIGATE, *REPAIRS), states
 
 
 @pytest.mark.parametrize(
@@ -242,8 +245,13 @@ def test_bad_options(word: str) -> None:
 
 
 def report(c: Cluster) -> Report:
-    repairs = {w.id: (*precautions(c), *REPAIRS[w.id](c)) for w in decide(c) if w.open and w.id in REPAIRS}
-    return Report(c, tuple(replace(w, steps=repairs.get(w.id, ())) for w in decide(c)), tuple(warnings(c)))
+    def steps(way: Way) -> tuple[NextStep, ...]:
+        if way.id not in REPAIRS:
+            return tuple(investigation(c)) if way.id is Kind.INVESTIGATE else ()
+        work = REPAIRS[way.id](c)
+        return (*[NextStep(f"runbook run {way.id}.yaml")] * bool(work.repairs), *map(by_hand, work.by_hand))
+
+    return Report(c, tuple(replace(w, steps=steps(w)) if w.open else w for w in decide(c)), tuple(warnings(c)))
 
 
 def test_the_last_screen_has_the_verdict_the_cause_and_the_next_command() -> None:

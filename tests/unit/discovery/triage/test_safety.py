@@ -15,6 +15,7 @@ from runbook.discovery.triage.examine import _with_etcds_view
 from runbook.discovery.triage.member_data import judge
 from runbook.discovery.triage.repairs import REPAIRS
 from runbook.model.step import Result
+from runbook.procedures.kubeadm.repair.sequence import procedure
 from runbook.snapshots.recovery.disks import CopiedDisk
 from runbook.snapshots.wal.reader import Reader
 from tests.unit.discovery.triage.test_decision import cluster
@@ -26,8 +27,8 @@ def test_a_corrupt_member_without_a_login_is_removed_before_the_alarm_is_cleared
     answers = {"members": Result(1), "status": Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}]))}
     c = _with_etcds_view(cluster(f"up up {third}"), [answers])
     assert [way.id for way in decide(c) if way.open] == [Kind.REPLACE]
-    commands = [step.command for step in REPAIRS[Kind.REPLACE](c) if step.command]
-    assert commands[-2:] == ["ssh root@cp1 etcdctl member remove 3", "ssh root@cp1 etcdctl alarm disarm"]
+    steps = [step.id() for step in procedure(REPAIRS[Kind.REPLACE](c).repairs, ("m1", "m2")).steps]
+    assert steps[-3:-1] == ["RemoveMember-1", "DisarmCorrupt-1"]
 
 
 @pytest.mark.parametrize("old_cluster_id", [1, 2])
