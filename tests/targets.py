@@ -111,7 +111,7 @@ def _unknown_names(items: list[pytest.Item]) -> list[str]:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--target", choices=(TEST, MORE, LONG), help="only the tests of this Make target")
+    parser.addoption("--target", choices=(TEST, MORE, LONG, REAL), help="only the tests of this Make target")
 
 
 @pytest.hookimpl(wrapper=True)

@@ -13,6 +13,7 @@ from tests.real.building import apiserver, ensure, passed_file, versions
 from tests.real.cluster import up
 from tests.real.lab import NAME, check_machine, down
 from tests.real.releases import DEFAULT
+from tests.targets import REAL
 
 FILES = ("recoveries.py", "schedules.py", "stock_hosts.py", "scenarios.py")
 SCENARIOS = [str(Path(__file__).with_name(name)) for name in FILES]
@@ -77,7 +78,8 @@ def run(scenarios: list[str], kubernetes: str, etcd: str, junit: str | None) -> 
             up(kubernetes=kubernetes, etcd=etcd)
         argv = [sys.executable, "-m", "pytest", "-q", "-n", "0", "--timeout", "3600", "-p", "no:cacheprovider"]
         argv += [f"--junitxml={junit}"] if junit else []
-        return subprocess.run([*argv, "-m", "real", *SCENARIOS, *selection(scenarios)], check=False).returncode
+        argv += ["-m", "real", "--target", REAL]  # a target fails a test that is skipped
+        return subprocess.run([*argv, *SCENARIOS, *selection(scenarios)], check=False).returncode
     finally:
         if mine:
             down()

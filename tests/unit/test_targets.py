@@ -24,6 +24,8 @@ def test_sample(): pass
 @pytest.mark.stores
 @pytest.mark.long
 def test_long(): pass
+@pytest.mark.real
+def test_real(): pytest.skip("needs a cluster")
 def test_lazy(): pytest.skip("needs a program")
 def test_excused(): pytest.skip("something traces already")
 """
@@ -41,6 +43,7 @@ def test_pytest_finds_every_file_with_tests():
         ("test", {"fast": "PASSED", "lazy": "FAILED", "excused": "SKIPPED"}),
         ("test-more", {"slow[3.5]": "PASSED", "sample": "PASSED"}),
         ("test-long", {"slow[3.6]": "PASSED", "lab": "PASSED", "long": "PASSED"}),
+        ("real", {"real": "FAILED"}),
     ],
 )
 def test_each_test_runs_once_and_a_skip_needs_a_known_reason(tmp_path, target, outcomes):
