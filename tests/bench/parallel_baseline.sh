@@ -16,6 +16,7 @@ pki=/etc/kubernetes/pki/etcd
 etcdctl="/opt/backup/etcdctl --cacert=$pki/ca.crt --cert=$pki/server.crt --key=$pki/server.key"
 kubectl='kubectl --kubeconfig /etc/kubernetes/admin.conf --cache-dir /dev/null --request-timeout=2s'
 manifests=/etc/kubernetes/manifests
+begun=$(date +%s) took=
 sockets=$(mktemp -d)
 trap 'rm -rf "$sockets"' EXIT
 
@@ -28,6 +29,7 @@ everywhere() {
     jobs="$jobs $!"
   done
   for job in $jobs; do wait "$job"; done
+  took="$took $(($(date +%s) - begun))"
 }
 
 everywhere "mv $manifests/kube-apiserver.yaml $manifests/etcd.yaml /tmp/
@@ -47,3 +49,4 @@ everywhere "systemctl restart kubelet
   until nodes=\$($kubectl get nodes 2> /dev/null) && ! echo \"\$nodes\" | grep -q NotReady; do sleep 0.2; done
   until $kubectl get pods --all-namespaces > /dev/null 2>&1; do sleep 0.2; done
   $etcdctl --endpoints=https://127.0.0.1:2379 member list > /dev/null"
+echo "the script's steps ended after these seconds:$took"

@@ -1,7 +1,8 @@
 """runbook against the usual commands as a parallel script, on the real cluster: `python -m tests.bench.realoutage`.
 
 The cluster has to be up (`make real-up`), and this machine idle. Each round restores a healthy and a dead cluster with
-both, in turn; who goes first alternates. A client measures when the API answers. Exits with 1 where a goal is missed.
+both, in turn; who goes first alternates. A client measures when the API answers. After Ctrl-C or a failure, the figures
+so far are printed. Exits with 1 where a goal is missed.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import contextlib
 import io
 import os
 import secrets
+import signal
 import sys
 import tempfile
 import time
@@ -21,15 +23,20 @@ from itertools import pairwise
 from pathlib import Path
 from statistics import median
 
+import yaml
+
 from runbook.lab import Lab
+from tests.real.client import Client
 from tests.real.cluster import is_serving
-from tests.real.desk import RealDesk
+from tests.real.desk import RealDesk, config
 from tests.real.judge import eventually, new_pods
 from tests.real.lab import NAME
 
 SCRIPT = Path(__file__).with_name("parallel_baseline.sh")
 DEAD_FOR = 45.0
-"""Seconds from the loss of all data to the first command."""
+"""Seconds from the loss of all data to the command that restores, the same for both."""
+ASKED_AFTER = 25.0
+"""Seconds from that loss to the checks and triage, which are read-only."""
 GOALS = (
     ("dead cluster: command to first answer", "dead runbook outage", "dead script outage", 0.65),
     ("healthy cluster: outage", "healthy runbook outage", "healthy script outage", 0.30),
@@ -38,6 +45,9 @@ GOALS = (
     ("triage of a dead cluster against the healthy checks", "dead triage", "healthy checks", 3.0),
 )
 """What is compared, the two figures, and the highest ratio of their medians."""
+
+Figures = dict[str, float]
+Way = Callable[[RealDesk, str], Figures]
 
 
 def main(argv: list[str]) -> int:
@@ -49,31 +59,68 @@ def main(argv: list[str]) -> int:
     lab = Lab(NAME)
     if not lab.is_up:
         raise SystemExit("the real cluster is not up: `make real-up` boots it")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     seen: dict[str, list[float]] = defaultdict(list)
-    for number in range(chosen.rounds):
-        for state in [chosen.only] if chosen.only else ["healthy", "dead"]:
-            for way in (with_runbook, with_script)[:: -1 if number % 2 else 1]:
-                for what, seconds in measured(lab, way, state).items():
-                    seen[what].append(seconds)
-                    print(f"round {number + 1}: {seconds:6.1f} s  {what} (load {os.getloadavg()[0]:.1f})", flush=True)
-    missed = False
-    for title, ours, theirs, goal in GOALS:
-        if seen[ours] and seen[theirs]:
-            one, other = median(seen[ours]), median(seen[theirs])
-            print(f"{title}: {one / other:.2f} ({one:.1f} s against {other:.1f} s; goal {goal})")
-            missed |= one / other > goal
+    try:
+        with tempfile.TemporaryDirectory(dir="/var/tmp") as home:
+            desk = RealDesk(lab, Path(home))
+            with contextlib.redirect_stdout(io.StringIO()):
+                prepare(desk)
+            for number in range(chosen.rounds):
+                for state in [chosen.only] if chosen.only else ["healthy", "dead"]:
+                    for way in (with_runbook, with_script)[:: -1 if number % 2 else 1]:
+                        for what, seconds in measured(desk, way, state).items():
+                            seen[what].append(seconds)
+                            load = os.getloadavg()[0]
+                            print(f"round {number + 1}: {seconds:6.1f} s  {what} (load {load:.1f})", flush=True)
+            on_nodes(lab, "rm", "-rf", "/opt/backup")
+    finally:
+        missed = summed_up(seen)
     return int(missed)
 
 
-Way = Callable[[RealDesk, str], dict[str, float]]
+def summed_up(seen: dict[str, list[float]]) -> bool:
+    """Print the medians and their ratios; returns whether a goal is missed."""
+    for what, all_ in sorted(seen.items()):
+        print(f"{what}: {median(all_):.1f} s ({min(all_):.1f} to {max(all_):.1f}, median of {len(all_)})")
+    missed = False
+    for title, ours, theirs, goal in GOALS:
+        if ours in seen and theirs in seen:
+            ratio = median(seen[ours]) / median(seen[theirs])
+            print(f"{title}: {ratio:.2f} (goal {goal})")
+            missed |= ratio > goal
+    return missed
 
 
-def measured(lab: Lab, way: Way, state: str) -> dict[str, float]:
+def on_nodes(lab: Lab, *argv: str) -> None:
+    for host in lab.nodes:
+        lab.exec(host.name, argv, check=True)
+
+
+def prepare(desk: RealDesk) -> None:
+    """What is done in quiet times: runbook's plan, and the script's tools. runbook does not find those."""
+    lab = desk.lab
+    desk.furnish()
+    lab.snapshot(desk.snapshot)
+    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan)
+    plan = yaml.safe_load(desk.plan.read_text())
+    del plan["spec"]["snapshot"]["sha256"]  # each restore has a snapshot of its own
+    desk.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
+    on_nodes(lab, "mkdir", "-p", "/opt/backup")
+    files = [str(desk.tools() / name) for name in ("etcdctl", "etcdutl")]
+    for host in lab.nodes:
+        copy = ["scp", "-O", "-F", str(lab.ssh_config), *files, f"root@{host.name}:/opt/backup"]
+        lab.exec("operator", copy, timeout=300, check=True)
+
+
+def measured(desk: RealDesk, way: Way, state: str) -> Figures:
     """One restore. It counts only if every API server has the snapshot's data, and every node starts a new pod."""
-    with tempfile.TemporaryDirectory(dir="/var/tmp") as home, contextlib.redirect_stdout(io.StringIO()):
-        desk = RealDesk(lab, Path(home))
-        desk.furnish()
-        desk.take_snapshot()
+    lab = desk.lab
+    with contextlib.redirect_stdout(io.StringIO()):
+        desk.api.apply(config("era", "kept"))
+        desk.snapshot.unlink()
+        lab.snapshot(desk.snapshot)
+        desk.api.apply(config("era", "lost"))
         figures = way(desk, state)
         eventually("the API servers are ready", lambda: " ".join(h.name for h in lab.nodes if not is_serving(lab, h)))
         assert desk.era() == "kept"
@@ -88,27 +135,32 @@ def timed(action: Callable[[], object]) -> float:
     return time.monotonic() - begun
 
 
-def restored(desk: RealDesk, name: str, command: Callable[[], object]) -> dict[str, float]:
+def restored(desk: RealDesk, name: str, command: Callable[[], object]) -> Figures:
     """The command's time, and the longest time without an answer. For a dead cluster, that begins with the command."""
-    with desk.outage(name):
+    with Client(desk.lab) as client:
         took = timed(command)
-    return {f"{name} command": took, f"{name} outage": desk.figures[f"{name}: outage, as a client saw it"]}
+        client.wait_for_answer()
+    return {f"{name} command": took, f"{name} outage": client.outage}
 
 
-def kill(desk: RealDesk) -> None:
+def kill(desk: RealDesk, meanwhile: Callable[[], Figures] = dict) -> Figures:
     """Destroy all data, and let the cluster settle in that state."""
     desk.destroy()
-    time.sleep(DEAD_FOR)
+    over = time.monotonic() + DEAD_FOR
+    time.sleep(ASKED_AFTER)
+    figures = meanwhile()
+    if (left := over - time.monotonic()) < 0:
+        print(f"the restore begins {-left:.0f} s late", file=sys.stderr)
+    time.sleep(max(0, left))
+    return figures
 
 
-def with_runbook(desk: RealDesk, state: str) -> dict[str, float]:
-    """The plan is from quiet times, as the script is. The hosts have no tools."""
-    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan)
-    figures = {"healthy checks": timed(desk.warnings)}
-    if state == "dead":
-        kill(desk)
-        figures["dead checks"] = timed(desk.warnings)
-        figures["dead triage"] = timed(lambda: desk.runbook("triage", *desk.hosts(), "--snapshot", desk.snapshot))
+def with_runbook(desk: RealDesk, state: str) -> Figures:
+    def asked() -> Figures:
+        triage = ("triage", *desk.hosts(), "--snapshot", desk.snapshot)
+        return {"dead checks": timed(desk.warnings), "dead triage": timed(lambda: desk.runbook(*triage))}
+
+    figures = kill(desk, asked) if state == "dead" else {"healthy checks": timed(desk.warnings)}
     figures |= restored(desk, f"{state} runbook", lambda: desk.runbook("run", desk.plan, "--yes"))
     begins: dict[str, float] = {}
     for line in desk.lines():
@@ -119,21 +171,18 @@ def with_runbook(desk: RealDesk, state: str) -> dict[str, float]:
     return figures
 
 
-def with_script(desk: RealDesk, state: str) -> dict[str, float]:
-    """The hosts get the tools beforehand."""
+def with_script(desk: RealDesk, state: str) -> Figures:
     lab = desk.lab
-    for host in lab.nodes:
-        lab.exec(host.name, ["mkdir", "-p", "/opt/backup"], check=True)
-        files = [str(desk.tools() / name) for name in ("etcdctl", "etcdutl")]
-        copy = ["scp", "-O", "-F", str(lab.ssh_config), *files, f"root@{host.name}:/opt/backup"]
-        lab.exec("operator", copy, timeout=300, check=True)
     if state == "dead":
         kill(desk)
     argv = [str(SCRIPT), str(lab.ssh_config), str(desk.snapshot), secrets.token_hex(8)]
     argv += [f"{host.name}={host.ip}" for host in lab.nodes]
-    figures = restored(desk, f"{state} script", lambda: lab.exec("operator", argv, timeout=900, check=True))
-    for host in lab.nodes:
-        lab.exec(host.name, ["rm", "-rf", "/opt/backup", "/var/lib/etcd.bak"], check=True)
+
+    def run() -> None:
+        print(lab.exec("operator", argv, timeout=900, check=True).stdout, end="", file=sys.stderr)
+
+    figures = restored(desk, f"{state} script", run)
+    on_nodes(lab, "rm", "-rf", "/opt/backup/etcd.db", "/var/lib/etcd.bak")
     return figures
 
 

@@ -10,6 +10,7 @@ import time
 from runbook.lab import Lab
 from runbook.lab.health import api_context
 from runbook.lab.layout import OPERATOR_IP
+from tests.real.judge import eventually
 
 EVERY, PATIENCE = 0.2, 2.0
 """Seconds between two questions, and for each answer."""
@@ -38,6 +39,11 @@ class Client:
     def outage(self) -> float:
         """The longest time without an answer, in seconds."""
         return max(later - earlier for earlier, later in zip(self.answers, self.answers[1:], strict=False))
+
+    def wait_for_answer(self) -> None:
+        """Wait until one more question is answered."""
+        count = len(self.answers)
+        eventually("a client is answered", lambda: "" if len(self.answers) > count else "no answer")
 
     def _ask(self) -> None:
         self.lab.enter_operator()

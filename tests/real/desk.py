@@ -59,6 +59,14 @@ class RealDesk(Keeper):
         print(done.stderr, done.stdout, sep="")
         return done
 
+    def paste(self, command: str) -> None:
+        """Run a line that runbook printed, in a shell. It must succeed."""
+        programs = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+        variables = (f"PATH={programs}", f"RUNBOOK_STATE_DIR={self.home / 'state'}")
+        done = self.lab.exec("operator", ["env", *variables, "sh", "-c", command], timeout=600)
+        print("$", command, f"# exit {done.returncode}\n{done.stderr}{done.stdout}")
+        assert done.returncode == 0
+
     def furnish(self) -> None:
         """A Secret, and a Deployment with a pod for each node or so."""
         self.api.apply(secret("known", "value"), deployment("kept", 4), config("era", "kept"))
@@ -161,8 +169,7 @@ class RealDesk(Keeper):
         with Client(self.lab) as client:
             yield
             self.over = datetime.datetime.now(datetime.UTC)
-            count = len(client.answers)
-            eventually("a client is answered", lambda: "" if len(client.answers) > count else "no answer")
+            client.wait_for_answer()
         self.figures[f"{what}: outage, as a client saw it"] = client.outage
 
     def judge(self, after: str) -> None:
