@@ -84,6 +84,11 @@ def silent_nodes(lab: Lab, api: Api, since: datetime.datetime) -> str:
     return ", ".join(wrong)
 
 
+def kubelet_of_worker(lab: Lab) -> str:
+    """A text that changes when that kubelet is restarted."""
+    return lab.exec(lab.hosts[-1].name, ["systemctl", "show", "-p", "InvocationID", "kubelet"], check=True).stdout
+
+
 def silent_controllers(api: Api, since: datetime.datetime) -> str:
     """The controllers that hold no lease which was renewed since."""
     path = leases_of("kube-system")

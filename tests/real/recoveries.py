@@ -11,14 +11,13 @@ import shlex
 import pytest
 import yaml
 
-from runbook.lab import Lab
 from tests.faults.kit import begins
 from tests.lab.kit import BUMP
 from tests.lab.test_follow import following, metric
 from tests.real import members, workloads
 from tests.real.api import secret, unique
 from tests.real.desk import RealDesk
-from tests.real.judge import NOTES, eventually, watches_end
+from tests.real.judge import NOTES, eventually, kubelet_of_worker, watches_end
 from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
@@ -62,10 +61,6 @@ def wait_until_shipped(desk: RealDesk) -> None:
 def write_followed_backup(desk: RealDesk) -> None:
     desk.store.mkdir(mode=0o700)
     desk.write_backup(tools={"upload": str(desk.tools())}, follow={"every": "2s"}, metrics=str(desk.home))
-
-
-def kubelet_of_worker(lab: Lab) -> str:
-    return lab.exec(lab.hosts[-1].name, ["systemctl", "show", "-p", "InvocationID", "kubelet"], check=True).stdout
 
 
 def free_address() -> str:
@@ -162,9 +157,8 @@ def test_wiped_first(desk: RealDesk) -> None:
         eventually("it leads a cluster of its own", lambda: "" if members.status(lab, first).leads else "not yet")
         writer.wait_for(20)
         for step in desk.recommended("replace-member")["steps"]:
-            if step["command"] and not step["command"].startswith("runbook triage "):
-                print("$", step["command"])
-                lab.exec("operator", ["sh", "-c", step["command"]], timeout=300, check=True)
+            if step["command"]:
+                desk.paste(step["command"])
         desk.over = datetime.datetime.now(datetime.UTC)
         writer.wait_for(10)
     desk.judge("the commands")

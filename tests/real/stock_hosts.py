@@ -12,10 +12,11 @@ import yaml
 
 from runbook.lab import Lab
 from runbook.lab.layout import Host
+from tests.lab.newcomer import HOSTS, newcomer
 from tests.real.building import ensure
 from tests.real.cluster import is_serving
 from tests.real.desk import RealDesk
-from tests.real.judge import eventually
+from tests.real.judge import eventually, kubelet_of_worker
 from tests.support.etcd_settings import CONFIG, into_config_file, into_variables
 
 pytestmark = pytest.mark.real
@@ -30,19 +31,23 @@ def sh(lab: Lab, host: Host, text: str, input: str | None = None) -> str:
     return lab.exec(host.name, ["sh", "-c", text], input, check=True).stdout
 
 
-def restore(desk: RealDesk, *options: str | Path) -> None:
-    """Type what the README says, and edit nothing. Until the run begins, no host is changed."""
-    before = [sh(desk.lab, host, TRACES) for host in desk.lab.nodes]
+def left_traces(lab: Lab) -> list[str]:
+    return [sh(lab, host, TRACES) for host in lab.nodes]
+
+
+def assert_previews_find_the_tools(desk: RealDesk, *options: str | Path) -> None:
+    """Type what the README says, and edit nothing. No check minds the tools, and no host is changed."""
+    before = left_traces(desk.lab)
     desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan, *options)
     assert not {"Tools", "EtcdTools", "StepCommands"} & set(desk.warnings())
-    assert [sh(desk.lab, host, TRACES) for host in desk.lab.nodes] == before
-    with desk.outage("run"):
-        desk.runbook("run", desk.plan, "--yes")
-    assert desk.era() == "kept"
+    assert left_traces(desk.lab) == before
 
 
 def test_stock(desk: RealDesk) -> None:
-    """No host has etcdctl or etcdutl. A backup, a drill and the restore of a dead cluster use those of the image."""
+    """No host has etcdctl or etcdutl. A backup, a drill and the restore of a dead cluster use those of the image.
+
+    The responder has only an SSH configuration, and types only `init` and `run`.
+    """
     assert not any(sh(desk.lab, host, "command -v etcdctl; command -v etcdutl; :") for host in desk.lab.nodes)
     before = desk.left()
     desk.take_snapshot()
@@ -53,10 +58,20 @@ def test_stock(desk: RealDesk) -> None:
     fetched = desk.runbook("drill", "fetch-etcd", *one, "-o", desk.home / "etcd")
     assert desk.lab.spec["etcd"] in fetched.stdout
     assert (desk.home / "etcd/etcdutl").read_bytes() == (desk.tools() / "etcdutl").read_bytes()
+    kubelet = kubelet_of_worker(desk.lab)
     desk.destroy()
-    restore(desk)
-    desk.judge("run")
-    desk.runbook("finish", "--yes")
+    assert_previews_find_the_tools(desk)
+    desk.plan.unlink()
+    with newcomer(desk.lab, desk.home) as user:
+        traces = left_traces(desk.lab)
+        user.runbook("init", *HOSTS, "--snapshot", desk.snapshot, "-o", "plan.yaml")
+        assert left_traces(desk.lab) == traces
+        with desk.outage("run"):
+            user.runbook("run", "plan.yaml", "--yes")
+        assert desk.era() == "kept"
+        desk.judge("run")
+        user.runbook("finish", "--yes")
+    assert kubelet_of_worker(desk.lab) != kubelet, "the worker was found in the snapshot, and reached too"
     assert desk.left() == before
 
 
@@ -113,6 +128,9 @@ def test_customised(desk: RealDesk) -> None:
         desk.take_snapshot()
         with without_crictl(lab):
             assert "cri-tools" in desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot).stderr
-            restore(desk, "--tools", uploads)
+            assert_previews_find_the_tools(desk, "--tools", uploads)
+            with desk.outage("run"):
+                desk.runbook("run", desk.plan, "--yes")
+            assert desk.era() == "kept"
             desk.runbook("finish", "--yes")
         desk.judge("run")
