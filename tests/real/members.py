@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from runbook.lab import Lab
@@ -70,6 +71,21 @@ def created(lab: Lab) -> dict[str, int]:
 def kill(lab: Lab, host: Host, damage: str = "") -> None:
     """Do the damage, SIGKILL this host's etcd, and let the kubelet start it again."""
     lab.exec(host.name, ["sh", "-ec", f"{damage}\n{KILL}"], check=True)
+
+
+@contextlib.contextmanager
+def apart(lab: Lab, host: Host) -> Iterator[None]:
+    """While the block runs, this host cannot reach the other members. Clients still reach it."""
+
+    def routes(verb: str) -> None:
+        for other in set(lab.nodes) - {host}:
+            lab.exec(host.name, ["ip", "route", verb, "blackhole", other.ip], check=True)
+
+    routes("add")
+    try:
+        yield
+    finally:
+        routes("delete")
 
 
 def outgrow(lab: Lab, wiped: Host, term: int, entries: int) -> None:

@@ -148,14 +148,21 @@ def test_survivor(desk: RealDesk) -> None:
 
 @pytest.mark.never_restored
 def test_wiped_first(desk: RealDesk) -> None:
-    """Only the first node is wiped, and serves an empty cluster. Triage's commands replace it, and nothing is lost."""
+    """Only the first node is wiped. It serves an empty cluster with its old IDs, and then meets the other members.
+
+    Triage's commands replace it, and nothing is lost.
+    """
     lab, (first, second, third) = desk.lab, desk.lab.nodes
     with Writer(lab, third) as writer:
         writer.wait_for(20)
         desk.seen = desk.revision_shown()
-        members.kill(lab, first, members.WIPE)
-        eventually("it leads a cluster of its own", lambda: "" if members.status(lab, first).leads else "not yet")
-        writer.wait_for(20)
+        # If the others elect a leader before the wiped member has entries of its own, it just gets its data back.
+        with members.apart(lab, first):
+            members.kill(lab, first, members.WIPE)
+            members.outgrow(lab, first, term=0, entries=0)
+            assert "/registry/secrets/default/known" not in members.created(lab)
+            writer.wait_for(20)
+        writer.wait_for(40)
         for step in desk.recommended("replace-member")["steps"]:
             if step["command"]:
                 desk.paste(step["command"])

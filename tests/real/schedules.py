@@ -229,7 +229,7 @@ def test_fleet(desk: RealDesk, s3: LabS3, space: str) -> None:
     assert (codes[0], codes[DAMAGED], codes[UNSIGNED]) == ([0], [3], [3])
     assert first()[0]["metadata"]["annotations"]["batch.kubernetes.io/job-index-failure-count"] == "1"
     wanted: dict[str, tuple[str, list[str]]] = dict.fromkeys(names, ("proven", []))
-    wanted |= {names[DAMAGED]: ("failed", ["snapshot-invalid"]), names[UNSIGNED]: ("failed", ["snapshot-not-signed"])}
+    wanted |= {names[DAMAGED]: ("failed", ["snapshot-altered"]), names[UNSIGNED]: ("failed", ["snapshot-not-signed"])}
     assert report(desk, s3, "evidence", signed) == wanted
     NOTES.append(f"indexes {status['completedIndexes']} are complete, and {status['failedIndexes']} have failed")
 
