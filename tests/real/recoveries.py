@@ -156,7 +156,8 @@ def test_wiped_first(desk: RealDesk) -> None:
     with Writer(lab, third) as writer:
         writer.wait_for(20)
         desk.seen = desk.revision_shown()
-        # If the others elect a leader before the wiped member has entries of its own, it just gets its data back.
+        if members.status(lab, first).leads:  # a new leader expects nothing of it, and would send it all data again
+            members.ask(lab, first, "maintenance/transfer-leadership", {"targetID": members.status(lab, second).member})
         with members.apart(lab, first):
             members.kill(lab, first, members.WIPE)
             members.outgrow(lab, first, term=0, entries=0)
