@@ -74,7 +74,7 @@ compat: setup tools ## compare with the released commits, and end their killed r
 		tests/unit/runs/test_journal_fields.py tests/compat
 
 coverage: setup ## branch coverage of the unit tests, the slow ones included, by package
-	RUNBOOK_EXAMPLES=ci $(BIN)/python -m pytest -q -n auto -m "not sweep" -p tests.message_sample --cov --cov-report=json:.cache/coverage.json tests/unit
+	RUNBOOK_EXAMPLES=ci $(BIN)/python -m pytest -q -n auto -m "not sweep" --cov --cov-report=json:.cache/coverage.json tests/unit
 	$(BIN)/python -m tests.coverage_table .cache/coverage.json
 
 # mutmut has an environment of its own: pip cannot install its dependencies by their hashes.
@@ -155,11 +155,11 @@ stores: setup ## install the object stores that the tests start (S3 needs microm
 kube-apiserver: setup ## install the kube-apiserver that drills and their tests use (needs micromamba)
 	$(BIN)/python -m tests.real apiserver $(KUBERNETES_OPTION)
 
-etcd-3.6: setup ## build etcd 3.6 from its Go modules (needs Go)
-	$(BIN)/python -m runbook.lab.etcdbuild 3.6
+etcd-3.6: setup ## build etcd 3.6 from its Go modules (needs Go or micromamba)
+	$(BIN)/python -m tests.etcd_series 3.6
 
 etcd-3.7: setup ## the same for etcd 3.7; tests skip that series until it is built
-	$(BIN)/python -m runbook.lab.etcdbuild 3.7
+	$(BIN)/python -m tests.etcd_series 3.7
 
 # Of each release the hashes of all files, for every Python and machine that pyproject.toml allows.
 LOCK = $(BIN)/uv pip compile --quiet --universal --python-version 3.11 --generate-hashes --no-annotate \

@@ -30,6 +30,8 @@ class Waits:
     """Between two looks for hosts that have fallen silent."""
     kubelet_relist: int = 22
     """Until every kubelet has reread its manifest directory (``fileCheckFrequency`` is 20 s)."""
+    followers_stop: int = 5
+    """For the followers to stop, before etcd's leader is stopped anyway."""
     diagnosis: float = 40.0
     """For all questions of `runbook diagnose` to all hosts. Answers that are missing by then are named and left out."""
 

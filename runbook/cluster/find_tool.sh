@@ -88,6 +88,8 @@ choose() {
   path=$(command -v -- "$2") || return 1
   runs "$1" "$path" || :
 }
+# Succeeds if the image's tag says that its tools fit. Only then may the checks leave a host's own unjudged.
+promising() { [ -n "$series" ] && case ${image%%@*} in *:3.5.[0-9] | *:v3.5.[0-9] | *3.5.[0-9]-*) false ;; esac; }
 # Succeeds if containerd has the image, but no container of it. Only a run may mount the image.
 unopened() {
   search_image

@@ -17,7 +17,7 @@ read_image
 while [ $# -gt 1 ]; do
   if [ ! -x "$to/$1" ]; then
     if ! fitting "$1" "$2" && unopened && mkdir -m 700 -- "$to/image"; then
-      unjudged=yes # the checks have counted on the image, and left the host's tools out
+      ! promising || unjudged=yes # the checks have counted on the image, and left the host's tools out
       containerd images mount "$image" "$to/image" > /dev/null && directories=$(printf '%s\n' "$to/image" | in_layers)
     fi
     if ! choose "$1" "$2" || { [ -n "$unfit" ] && [ -n "$unjudged" ]; }; then

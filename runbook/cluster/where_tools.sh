@@ -5,7 +5,7 @@
 manifests=$1
 shift
 taken() {
-  if [ "$1" = etcd ]; then in_image etcd; else choose "$1" "$2" && ! { [ -n "$unfit" ] && unopened; }; fi
+  if [ "$1" = etcd ]; then in_image etcd; else choose "$1" "$2" && ! { [ -n "$unfit" ] && promising && unopened; }; fi
 }
 read_image
 while [ $# -gt 1 ]; do

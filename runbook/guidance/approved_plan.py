@@ -62,7 +62,7 @@ def bound_plan(run: runs.Run, past: Replay, typed: str, *, settings: bool = True
     # it.
     sha256 = _required(run, header, "snapshot_sha256") or ("" if plan.repair else Binding.sha256)
     bound = Binding(run.id, sha256, runs.holder(), absent=tuple(header.get(LEFT_OUT, ())))
-    return plan, tools.as_journalled(bound, header)
+    return local_checks.without_secret_posts(plan, past), tools.as_journalled(bound, header)
 
 
 def _as_journalled(run: runs.Run, past: Replay) -> None:

@@ -32,6 +32,8 @@ SYSTEM = re.compile(
 """System directories, which a run must not use directly."""
 VOLATILE = ("/tmp", "/run", "/var/run", "/dev")  # noqa: S108 - named in order to be refused
 KERNEL = ("/proc", "/sys", "/dev")
+PASTED = {"env": re.compile(r"^(?=.*\d)[A-Za-z0-9]{32}$"), "file": re.compile(r": |^(?=.*\d)[A-Za-z0-9]{32}$")}
+"""A routing key or a header in the place of its variable or file. It must not reach a message or a host."""
 GRACE = 30.0
 """The kubelet's grace period for a static pod, in seconds."""
 
@@ -325,6 +327,8 @@ def _webhooks(view: View) -> Iterator[Complaint]:
             form = view.get((*at, "as"), "generic")
             if len(given) > 1 or (name == "urlFrom" and not given):
                 yield where, f"found {'both env and file' if given else 'neither env nor file'}; allowed: one of them"
+            elif name != "urlFrom" and any(PASTED[key].search(view.get((*where, key)) or "") for key in given):
+                yield where, "found what looks like the secret itself; allowed: the variable or file that has it"
             elif name == "routingKeyFrom" and form == "pagerduty" and not given:
                 yield (*at, "as"), "found pagerduty, which needs a routing key; add routingKeyFrom"
             elif name == "routingKeyFrom" and form not in ("pagerduty", None) and given:

@@ -39,6 +39,14 @@ def held_back(plan: Plan, past: Replay) -> Plan:
     return replace(plan, verify=replace(plan.verify, checks=checks))
 
 
+def without_secret_posts(plan: Plan, past: Replay) -> Plan:
+    """Return the plan without webhooks that send a secret of this machine, if its text is still that of the hosts."""
+    sources = [line for line in past.lines if line["event"] in ("adopted", "settings")]
+    if not sources or (sources[-1]["event"] == "settings" and sources[-1].get("file") != "adopt"):
+        return plan
+    return replace(plan, notify=tuple(one for one in plan.notify if not (one.headers_from or one.routing_key_from)))
+
+
 def approved(past: Replay, wanted: str, run: str) -> bool:
     """Return True if this digest approves withheld checks. Raises UsageError if theirs is different."""
     if wanted == past.withheld:

@@ -34,6 +34,7 @@ from runbook.model.step import Binding, Target
 from runbook.model.transport import Claim
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk, mentions
+from tests.patience import patient
 
 pytestmark = pytest.mark.lab
 
@@ -265,7 +266,7 @@ def test_a_host_of_another_run_is_told_alone_and_at_once(lab: Lab, plan: Plan) -
         lab.exec("m1", ["rm", "/var/lib/etcd-runbook.lock"], check=True)
     assert told(found) == {("Locks", "m1", "held")}
     assert any(mentions(f.saw, "ada@desk", "2026-04-01T00:00:00Z") for f in found)
-    assert took < 4, "not as long as one question to a dead etcd"
+    assert took < patient(4), "not as long as one question to a dead etcd"
 
 
 def test_each_fault_is_borne_once() -> None:

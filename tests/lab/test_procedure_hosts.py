@@ -23,6 +23,7 @@ from tests.lab.conftest import NAME, eventually
 from tests.lab.kit import etcd_ids
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, on_all, said, sh, succeeded
 from tests.lab.walkkit import FORWARD, Walk, a_walk, all_object, index_of, key, keys_of, objected, single
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.lab
 
@@ -135,8 +136,9 @@ def test_an_api_servers_manifest_that_someone_put_back(walk: Walk) -> None:
 KEEP_LOG = 'ln -f "$(ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | head -n 1)" /var/log/etcd-kept.log'
 
 
-def test_the_leader_stops_last(walk: Walk) -> None:
+def test_the_leader_stops_last(walk: Walk, monkeypatch: pytest.MonkeyPatch) -> None:
     """A leader that stops with its followers waits seven seconds for one of them to take over."""
+    set_waits(monkeypatch, followers_stop=60)
     step = walk.to(StopEtcd)
     names = [n.name for n in walk.rig.nodes]
     on_all(names, lambda host: sh(walk.lab, host, KEEP_LOG))  # the kubelet deletes it

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.base import untrusted
+from runbook.base.waits import WAITS
 from runbook.cluster import kubernetes
 from runbook.cluster.clients import etcdctl, kubectl
 from runbook.model.step import Command, Probe, Result, Target, probe
@@ -16,8 +17,9 @@ from runbook.procedures.kubeadm.vocabulary import in_generation, in_run, script,
 def leader_last(n: Target, *, note: bool) -> Command:
     """If this member leads, wait until the others have stopped; ``note``: record for a rollback that it served."""
     status = etcdctl(n, "endpoint", "status", "-w", "json", timeout=5).words()
-    words = (n.generation_dir if note else "", str(client_port(n)), str(peer_port(n)), "5", *status)
-    return script(scripts.LEADER_LAST, *words, timeout=20, optional=True)
+    wait = WAITS.followers_stop
+    words = (n.generation_dir if note else "", str(client_port(n)), str(peer_port(n)), str(wait), *status)
+    return script(scripts.LEADER_LAST, *words, timeout=wait + 15, optional=True)
 
 
 def note_api(n: Target) -> Command:

@@ -159,6 +159,18 @@ def test_a_tool_that_no_check_has_judged_does_not_replace_those_that_the_image_l
     assert os.listdir(tools.directory(host.target)) == []
 
 
+@pytest.mark.parametrize("image", ["registry.example/etcd@sha256:ab", "registry.example/etcd:3.5.9-0"])
+def test_the_hosts_tools_are_judged_and_used_beside_an_image_that_promises_nothing(host: Host, image: str) -> None:
+    host.program("bin/ctr", CTR.replace(IMAGE, image))
+    manifest = Path(host.target.node.paths.manifests, "etcd.yaml")
+    manifest.write_text(manifest.read_text().replace(IMAGE, image))
+    (host.root / "packed").mkdir()
+    host.etcd_tools("bin", "3.6.5")
+    assert host.found() == both("host", "3.6.5")
+    assert host.gather().ok
+    assert host.staged("etcdutl") == "etcdutl version: 3.6.5"
+
+
 def test_the_layers_of_an_exited_container_of_crio(host: Host) -> None:
     host.program("bin/crictl", 'case "$1 $2" in "ps -a") echo abc ;; inspect*) echo "$HOME/overlay/own/merged" ;; esac')
     host.etcd_tools("overlay/l/LOW/usr/local/bin", "3.5.24")

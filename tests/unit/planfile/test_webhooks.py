@@ -150,6 +150,21 @@ def test_validate_warns_of_a_missing_url_and_refuses_http(tmp_path: Path, monkey
     assert typed(0, "warnings") == typed(0, "errors") == []
 
 
+@pytest.mark.parametrize(
+    "entry",
+    [
+        {"as": "pagerduty", "routingKeyFrom": {"env": "R0SECRET" + "0" * 24}},
+        {"as": "pagerduty", "routingKeyFrom": {"file": "R0SECRET" + "0" * 24}},
+        {"headersFrom": {"file": "Authorization: Bearer SECRET"}},
+    ],
+)
+def test_a_pasted_secret_is_refused_and_not_shown(entry: dict[str, Any], tmp_path: Path) -> None:
+    (file := tmp_path / "plan.yaml").write_text(one(urlFrom={"env": "HOOK"}, **entry))
+    (problem,) = validate(file, here=True)
+    assert not problem.warning
+    assert "SECRET" not in str(problem)
+
+
 def test_a_plan_is_valid_on_every_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("HOOK", raising=False)
     (tmp_path / "plan.yaml").write_text(one())

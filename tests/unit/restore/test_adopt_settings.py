@@ -145,6 +145,14 @@ def test_local_checks_that_an_adoption_brings_do_not_run(place: Place, given: di
     assert f"--approve-local {done.past.withheld}" in finding.do
 
 
+def test_an_adopted_webhook_sends_no_secret_of_this_machine(place: Place) -> None:
+    begun(place, PLAN + "  notify: [{urlFrom: {env: A}}, {urlFrom: {env: B}, headersFrom: {env: TOKEN}}]\n")
+    words = tuple(f"root@{host}" for host in HOSTS.values())
+    done = takeover.take_over(AdoptRequest(words, {}), Ssh(), place.connect)
+    plan, _ = bound_plan(done.run, replay_run(done.run), "runbook resume")
+    assert [webhook.url_from.env for webhook in plan.notify] == ["A"]
+
+
 def test_they_run_once_their_digest_is_approved(place: Place) -> None:
     begun(place, PLAN + CHECKS)
     run = place.adopt().run

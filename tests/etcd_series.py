@@ -1,0 +1,16 @@
+"""``python -m tests.etcd_series SERIES``: build that etcd, with conda-forge's Go on a machine without one."""
+
+from __future__ import annotations
+
+import sys
+
+from runbook.lab import etcdbuild
+from runbook.lab.errors import Missing
+from tests import condaforge
+
+if __name__ == "__main__":
+    try:
+        condaforge.provide_go()
+    except Missing as missing:
+        sys.exit(str(missing))
+    sys.exit(etcdbuild.main())
