@@ -30,10 +30,12 @@ def is_node(n: Target) -> bool:
 def on(place: Node | Worker, *words: str) -> str:
     """Return a command line for the responder: runs ``words`` as root on that host, with the plan's SSH settings."""
     ssh, usual = place.ssh, Ssh()
+    # The usual file is never named, because that would hide one that the SSH configuration names.
+    own_file = ssh.known_hosts_file.expanduser() != usual.known_hosts_file.expanduser()
     options = {
         "-p": str(ssh.port) if ssh.port != usual.port else "",
         "-i": str(ssh.identity_file or ""),
-        "-o": known_hosts_option(ssh.known_hosts_file) if ssh.known_hosts_file != usual.known_hosts_file else "",
+        "-o": known_hosts_option(ssh.known_hosts_file) if own_file else "",
         "-J": ssh.jump or "",
     }
     sudo = () if ssh.user == "root" or ssh.sudo == "never" else ("sudo",)

@@ -288,7 +288,10 @@ def _places(words: Sequence[str], ssh: Ssh, again: Callable[[Sequence[str]], str
     found: dict[str, Node] = {}
     first: dict[tuple[str, int], str] = {}
     for word, place in [(w, _place(w, words, ssh, again)) for w in words]:
-        if fault := host(place.host) or LOGIN(place.ssh.user):
+        if fault := LOGIN(place.ssh.user):
+            said = f"--host {word!r}: its user {place.ssh.user!r} {fault}; write the user as in NAME@DOMAIN@HOST"
+            raise _bad_host(said, word, words, again)
+        if fault := host(place.host):
             raise _bad_host(f"--host {word!r} {fault}; it should be [user@]HOST[:PORT]", word, words, again)
         key = (host_key(place.host), place.ssh.port)
         if key in first:
