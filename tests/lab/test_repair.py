@@ -40,12 +40,14 @@ def at(step: str, to: str = "ACTING"):
 
 def test_a_member_is_replaced_while_the_cluster_takes_writes(desk: Responder) -> None:
     before, file = members(desk), plan(desk, {"replace": "m2"})
+    on(desk, "m2", "mv /usr/local/bin/etcdctl /root")  # as on a stock host, only etcd's container has one
     digest = desk.runbook("preview", "--check", file).stdout.split()[-1]
     with writing(desk, "m1") as writes:
         desk.kill_at(("run", file, "--approve", digest), at("AddLearner-1"))
         refused = desk.runbook("rollback", "--output", "json", code=2)
         assert '"no-undo"' in refused.stdout + refused.stderr
         desk.runbook("resume", "--output", "json")
+    on(desk, "m2", "mv /root/etcdctl /usr/local/bin")
     desk.assert_whole()
     after = members(desk)
     assert [name for name in before if before[name]["ID"] != after[name]["ID"]] == ["m2"]

@@ -8,6 +8,7 @@ reason.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from runbook.cluster import repair_files, tools
 from runbook.model import repair_order
@@ -23,10 +24,14 @@ SNAPSHOT = "before-repair.db"
 
 
 def _is_no_member(step: RepairStep, n: Target) -> Command:
-    """A host that is to join must reach the cluster. One that only leaves may have no valid certificate."""
+    """Ask only where etcd runs: a stock host has no etcdctl without etcd's container, and a stopped member has no vote.
+
+    A host that is to join must then reach the cluster. One that only leaves may have no valid certificate.
+    """
     wait = 0 if step.repair.verb is Verb.REMOVE else n.plan.timeouts.quorum
     witness = repair_order.witness_of(n.plan, step.at, n.bound.absent)
-    return etcd.on_member(n, scripts.IS_NO_MEMBER, step.repair, wait, witness)
+    ask = etcd.on_member(n, scripts.IS_NO_MEMBER, step.repair, wait, witness)
+    return replace(ask, argv=("sh", "-c", scripts.IF_RUNNING, "runbook", str(pods.client_port(n)), *ask.argv))
 
 
 class TakeSnapshot(RepairStep):
