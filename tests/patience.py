@@ -11,6 +11,8 @@ import time
 
 WORK, ORDINARY = 300_000, 0.012
 """Counting so far takes an idle machine of 2024 so many seconds."""
+PATIENT = ("--dial-timeout=30s", "--command-timeout=30s")
+"""For an etcdctl that must succeed: its own 2 and 5 s are too short for an election on a busy machine."""
 
 
 def patient(seconds: float) -> float:

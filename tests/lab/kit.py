@@ -24,11 +24,10 @@ import yaml
 from runbook.lab import Lab
 from runbook.runs.journal import Line, read
 from tests import launcher
+from tests.patience import PATIENT
 from tests.support.events import check_events
 
 BUMP = 1_000_000_000
-PATIENT = ("--dial-timeout=30s", "--command-timeout=30s")
-"""For an etcdctl that must succeed: its own 2 and 5 s are too short for an election on a busy machine."""
 ETCD_ID = r"\b[0-9a-f]{12,16}\b"
 
 

@@ -27,7 +27,7 @@ from runbook.model.states import Verdict, View, judge
 from runbook.model.step import Action, Binding, Command, Probe, Question, Result, Target
 from runbook.model.transport import Claim
 from tests.lab.conftest import eventually
-from tests.lab.kit import PATIENT
+from tests.patience import PATIENT
 
 MANIFESTS = "/etc/kubernetes/manifests"
 DATA = "/var/lib/etcd"

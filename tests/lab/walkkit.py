@@ -20,8 +20,8 @@ from runbook.procedures.kubeadm.steps import STEPS
 from runbook.procedures.kubeadm.steps.outage import StopEtcd, SwapData
 from runbook.procedures.kubeadm.steps.prepare import RestoreAside
 from tests.lab.conftest import NAME, eventually
-from tests.lab.kit import PATIENT
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, on_all, plan_of, said, sh, succeeded
+from tests.patience import PATIENT
 
 FORWARD = tuple(step for step in STEPS if not step.checks)
 """The steps that act; the checks have tests of their own."""

@@ -19,6 +19,7 @@ from runbook.drill.record import Json, Record
 from runbook.drill.sandbox import Sandbox, sandbox
 from runbook.drill.snapshot import Verified
 from runbook.snapshots.format import content
+from tests.patience import PATIENT
 from tests.support.events import check_events
 from tests.support.snapshot_file import snapshot
 from tests.support.store import SAMPLE, Shelf
@@ -82,7 +83,7 @@ class Source:
         self.url = level_data.prove(box, self.tls, self.etcd, Verified(SAMPLE, content.read(SAMPLE)), Record(print))
 
     def etcdctl(self, *words: str) -> str:
-        access = [f"--endpoints={self.url}", "--cacert=ca.crt", "--cert=tls.crt", "--key=tls.key"]
+        access = [f"--endpoints={self.url}", "--cacert=ca.crt", "--cert=tls.crt", "--key=tls.key", *PATIENT]
         self.box.run("etcdctl", [self.etcd.with_name("etcdctl"), *access, *words], 60)
         return self.box.log("etcdctl").read_text()
 

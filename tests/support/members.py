@@ -45,7 +45,8 @@ class Member:
         urls = [f"--{flag}-client-urls={self.url}" for flag in ("listen", "advertise")]
         urls += [f"--{flag}-peer-urls={self.peer}" for flag in ("listen", "initial-advertise")]
         urls += [f"--initial-cluster={','.join(f'{m.name}={m.peer}' for m in cluster)}"]
-        pace = ["--heartbeat-interval=10", f"--election-timeout={50 if len(cluster) == 1 else 200}"]
+        # Several members keep etcd's own second: with less, a busy machine causes elections, and those fail writes.
+        pace = ["--heartbeat-interval=10", f"--election-timeout={50 if len(cluster) == 1 else 1000}"]
         argv = [self.program, f"--name={self.name}", f"--data-dir={self.data}", *urls, *pace, *flags]
         self.process = self.box.start(self.name, list(map(str, argv)))
 

@@ -18,6 +18,7 @@ import pytest
 
 from runbook.snapshots.format.content import Content, read
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_file
+from tests.patience import PATIENT
 from tests.support.snapshot_file import kind_of
 
 pytestmark = pytest.mark.lab
@@ -34,7 +35,7 @@ class Etcd:
 
     def ctl(self, *argv: str) -> str:
         env = {**os.environ, "ETCDCTL_API": "3"}
-        words = [str(self.programs["etcdctl"]), "--endpoints", self.url, *argv]
+        words = [str(self.programs["etcdctl"]), "--endpoints", self.url, *PATIENT, *argv]
         return subprocess.run(words, env=env, capture_output=True, text=True, check=True, timeout=60).stdout
 
     def utl(self, *argv: str) -> str:
@@ -76,7 +77,7 @@ def etcd(tmp_path: Path) -> Iterator[Etcd]:
     try:
         for _ in range(100):
             try:
-                one.ctl("endpoint", "health")
+                one.ctl("--command-timeout=1s", "endpoint", "health")
                 break
             except subprocess.CalledProcessError:
                 time.sleep(0.1)

@@ -74,7 +74,7 @@ def test_etcds_own_fatal_messages_are_known(series: str) -> None:
 
 
 def test_a_wrong_value_below_the_compaction_is_outvoted_also_by_a_stopped_member() -> None:
-    with real.cluster(3, "3.5", "--election-timeout=1000") as members:
+    with real.cluster(3) as members:
         for key, value in ((CONFIG, "v"), ("/balance", "GOODVALUE"), ("/later", "v")):
             revision = members[0].put(key, value)
         members[0].call("kv/compaction", revision=revision, physical=True)

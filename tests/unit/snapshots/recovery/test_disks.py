@@ -30,7 +30,7 @@ ALL = {"/early", "/late"}
 @pytest.fixture(scope="module")
 def dead() -> Iterator[list[Member]]:
     """m1 missed the last write."""
-    with cluster(3, "3.5", "--election-timeout=1000") as members:
+    with cluster(3) as members:
         members[0].put("/early")
         members[0].snapshot()
         members[0].process.terminate()
