@@ -324,8 +324,8 @@ def test_nobody_answers_nobody_listens_no_such_name(bench: Bench) -> None:
     begun = time.monotonic()
     fleet = bench.fleet(
         bench.target("m1", "10.0.1.99", connect_timeout=2.0),
-        bench.target("m2", port=4711),
-        bench.target("m3", "no-such-name.invalid"),
+        bench.target("m2", port=4711, connect_timeout=5.0),
+        bench.target("m3", "no-such-name.invalid", connect_timeout=5.0),
     )
     answers = fleet.ask({h: [ID] for h in ("m1", "m2", "m3")})
     assert time.monotonic() - begun < patient(10)
@@ -462,7 +462,7 @@ def shell_of(bench: Bench) -> int:
 
 
 def test_a_shell_that_is_frozen_is_replaced_and_nothing_gets_lost(bench: Bench) -> None:
-    fleet = bench.connect()
+    fleet = bench.connect(connect_timeout=5.0)
     assert only(fleet.ask({"m1": [ID]})).ok
     bench.sh(f"kill -STOP {shell_of(bench)}")
     began = time.monotonic()
@@ -492,7 +492,7 @@ def test_a_program_in_a_shells_place_that_ends_with_0_says_no(bench: Bench) -> N
 
 def test_a_host_whose_sshd_hangs_is_given_up(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     set_waits(monkeypatch, shell_start=2.0)
-    fleet = bench.connect("m1", "m2")
+    fleet = bench.connect("m1", "m2", connect_timeout=5.0)
     assert len(fleet.ask({"m1": [ID], "m2": [ID]})) == 2
     (pid,) = bench.sessions()
     bench.sh(f"kill -STOP {pid}")

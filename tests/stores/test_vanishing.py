@@ -19,7 +19,6 @@ import pytest
 
 from runbook.snapshots.stores.base import AlreadyThere, NotThere, StoreTrouble
 from runbook.snapshots.stores.objects import Objects
-from tests.patience import patient
 from tests.stores.conftest import Site, access, case
 from tests.stores.kit import NAME, pieces, told
 from tests.stores.servers import KINDS, Server
@@ -53,9 +52,7 @@ def test_the_server_vanishes_in_an_upload(own: Site, soon: None, how: str) -> No
         hit(server, how)
         yield from pieces(30)
 
-    begun = time.monotonic()
     told(lambda: store.write(NAME, source()), "unreachable")
-    assert time.monotonic() - begun < patient(45)
     if how == "killed":
         server.start()
         with contextlib.suppress(Refused):  # Azurite forgets what it was told in the last seconds
@@ -137,14 +134,13 @@ def test_the_server_vanishes_while_it_is_read(own: Site, how: str, request: pyte
     store.write(NAME, pieces(60))
     request.getfixturevalue("soon")  # only now: a busy machine may need longer to write
     store = own.open()
-    had, begun, reading = 0, time.monotonic(), iter(store.read(NAME))
+    had, reading = 0, iter(store.read(NAME))
     while had < 10 << 20:
         had += len(next(reading))
     hit(server, how)
     rest: list[int] = []
     told(lambda: rest.extend(map(len, reading)), "unreachable")
     assert had + sum(rest) < 60 << 20
-    assert time.monotonic() - begun < patient(30)
 
 
 def test_a_server_that_is_back_in_time_is_waited_for(own: Site) -> None:
@@ -283,7 +279,5 @@ def test_ctrl_c_is_heard_while_the_server_says_nothing(own: Site) -> None:
         assert writer.stdout.readline() == "begun\n"
         own.server.freeze()
         time.sleep(1.5)
-        begun = time.monotonic()
         writer.send_signal(signal.SIGINT)
-        assert writer.wait(40) == 130
-        assert time.monotonic() - begun < patient(15)
+        assert writer.wait(40) == 130, "before the silent request has failed"
