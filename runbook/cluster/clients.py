@@ -6,6 +6,7 @@ None uses the load balancer in front of the API servers, which is down when they
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from runbook.base.shell import load
 from runbook.cluster import tools
@@ -24,6 +25,9 @@ FORBIDDEN = 5.0
 
 HASHES = load(__file__, "hashes_of_members", "etcd.HASHES")
 WITHOUT_ETCD = load(__file__, "without_etcd", "kube.WITHOUT_ETCD")
+WITHOUT_LEADER = load(__file__, "without_leader", "kube.WITHOUT_LEADER")
+LEADER = 2.0
+"""Seconds that this script may take before it asks the question."""
 
 
 def kubectl(n: Target, *args: str, timeout: float = 10.0, early: bool = False) -> Command:
@@ -65,6 +69,22 @@ def client_port(node: Node) -> int:
     """Return the port on which a node's member listens for clients."""
     address = host_and_port("".join(node.client_urls[:1]), 2379)
     return address[1] if address else 2379
+
+
+def peer_port(node: Node) -> int:
+    """Return the port on which a node's member listens for peers."""
+    address = host_and_port("".join(node.peer_urls[:1]), 2380)
+    return address[1] if address else 2380
+
+
+def of_quorum(n: Target, question: Command) -> Command:
+    """Return an early kubectl or etcdctl question that needs a quorum, so that it does not wait for a lone member."""
+    ports = dict.fromkeys(str(port(node)) for node in (n.node, *n.plan.nodes) for port in (client_port, peer_port))
+    option = "--request-timeout=1s" if WITHOUT_ETCD in question.argv else "--command-timeout=500ms"
+    status = etcdctl(n, "endpoint", "status", "-w", "fields", timeout=LEADER, early=True).argv
+    first = ("sh", "-c", WITHOUT_LEADER, "runbook", " ".join(ports), option, str(len(status)), *status)
+    again = question.longer and of_quorum(n, question.longer)
+    return replace(question, argv=(*first, *question.argv), timeout=question.timeout + LEADER, longer=again)
 
 
 def etcdctl(n: Target, *args: str, timeout: float = 10.0, early: bool = False, everyone: bool = False) -> Command:

@@ -157,7 +157,8 @@ def etcdctl(n: Target, *words: str, timeout: float = QUICK, form: str = "json") 
 
 def second(n: Target, kubectl: bool, more: Sequence[Command] = ()) -> list[Command]:
     """Return the questions to a host with an etcd.yaml: its disk, its own member, ``more``, its own API server."""
-    nodes = replace(clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=QUICK, early=True), large=True)
+    listing = clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=QUICK, early=True)
+    nodes = replace(clients.of_quorum(n, listing), large=True)
     disk = script(STAT, *disk_paths(n.node.paths), timeout=QUICK)
     return [disk, status(n), *more, *([nodes] if kubectl else [])]
 
@@ -176,8 +177,8 @@ def disk_paths(paths: Paths) -> tuple[str, ...]:
 def members(n: Target) -> dict[str, Command]:
     """Return the questions to a running member about the whole cluster."""
     return {
-        "members": etcdctl(n, "member", "list"),
-        "everyone": etcdctl(n, "endpoint", "status", "--cluster", timeout=8),
+        "members": clients.of_quorum(n, etcdctl(n, "member", "list")),
+        "everyone": clients.of_quorum(n, etcdctl(n, "endpoint", "status", "--cluster", timeout=8)),
     }
 
 

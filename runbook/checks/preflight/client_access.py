@@ -11,10 +11,10 @@ from runbook.base import untrusted
 from runbook.checks.base import Answers, Check, heard
 from runbook.checks.preflight.certificates import OnFiles, all_seen, covers
 from runbook.checks.preflight.manifests import etcd_pods
-from runbook.checks.preflight.members import QUICK, nodes_listing, own_status, statuses
+from runbook.checks.preflight.members import members_listing, nodes_listing, own_status, statuses
 from runbook.checks.scripts import shell
 from runbook.checks.words import is_node, on, script
-from runbook.cluster import certificates, clients, static_pods
+from runbook.cluster import certificates, static_pods
 from runbook.cluster.container_flags import is_true
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Paths, Plan
@@ -165,8 +165,7 @@ class StepCommands(Check):
         """The exact commands of the steps; other checks share most of them."""
         if not is_node(n):
             return ()
-        members = clients.etcdctl(n, "member", "list", "-w", "json", timeout=QUICK, early=True)
-        return [own_status(n), members, nodes_listing(n), handshakes(n, pairs(n.node.paths))]
+        return [own_status(n), members_listing(n), nodes_listing(n), handshakes(n, pairs(n.node.paths))]
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Errors of an unreachable server are ignored. Errors that do not depend on a server block."""

@@ -59,12 +59,13 @@ def own_status(n: Target) -> Command:
 
 def members_listing(n: Target) -> Command:
     """Return the command for the member list, which needs a quorum."""
-    return clients.etcdctl(n, "member", "list", "-w", "json", timeout=QUICK, early=True)
+    return clients.of_quorum(n, clients.etcdctl(n, "member", "list", "-w", "json", timeout=QUICK, early=True))
 
 
 def all_statuses(n: Target) -> Command:
     """Return the command for the status of every listed member."""
-    return clients.etcdctl(n, "endpoint", "status", "--cluster", "-w", "json", timeout=15, early=True)
+    asked = clients.etcdctl(n, "endpoint", "status", "--cluster", "-w", "json", timeout=15, early=True)
+    return clients.of_quorum(n, asked)
 
 
 def statuses(result: Result) -> tuple[etcd.EndpointStatus, ...]:
@@ -188,7 +189,8 @@ def _planned(plan: Plan, member: etcd.Member) -> Node | None:
 
 def nodes_listing(n: Target) -> Command:
     """Return the command that lists the nodes, with this host's kubeconfig."""
-    return replace(clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=LISTING, early=True), large=True)
+    asked = clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=LISTING, early=True)
+    return replace(clients.of_quorum(n, asked), large=True)
 
 
 def is_down(said: str) -> bool:

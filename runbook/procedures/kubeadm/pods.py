@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from urllib.parse import urlsplit
 
 from runbook.base import untrusted
 from runbook.base.text import printable
@@ -41,19 +40,12 @@ def client_port(n: Target) -> int:
 
 def peer_port(n: Target) -> int:
     """The port on which this host's member listens for peers."""
-    return _port(n.node.peer_urls, 2380)
+    return clients.peer_port(n.node)
 
 
 def etcd_ports(n: Target) -> tuple[int, int]:
     """Both ports."""
     return client_port(n), peer_port(n)
-
-
-def _port(urls: Sequence[str], usual: int) -> int:
-    try:
-        return urlsplit(urls[0]).port or usual
-    except (IndexError, ValueError):
-        return usual
 
 
 def _manifests(n: Target) -> tuple[str, str]:

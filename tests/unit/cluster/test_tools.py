@@ -214,3 +214,25 @@ def test_nothing_waits_for_a_member_that_does_not_listen(host: Host) -> None:
     etcd, api = map(host.ask, questions)
     assert (etcd.out.split()[-1], etcd.code, timed_out(etcd)) == ("--command-timeout=500ms", 1, False)
     assert api.out.split()[-1] == "--request-timeout=1s"
+
+
+@pytest.mark.parametrize(
+    ("leader", "connected", "hurried"),
+    [("0", "127.0.0.1", True), ("0", "127.0.0.2", False), ("7", "127.0.0.1", False), ("", "127.0.0.1", False)],
+    ids=["alone", "an election", "a cluster of one", "no answer"],
+)
+def test_only_a_lone_member_without_a_leader_is_not_waited_for(
+    host: Host, leader: str, connected: str, hurried: bool
+) -> None:
+    host.program("bin/kubectl", 'echo "$*"')
+    status = f"""echo '"Leader" : {leader}'""" if leader else "exit 1"
+    cases = f'version) echo "etcdctl version: 3.5.24" ;; *fields) {status} ;; *) echo "$*" ;;'
+    host.program("bin/etcdctl", f'case "$*" in {cases} esac')
+    with socket.create_server(("127.0.0.1", 0)) as own, socket.create_server((connected, 0)) as peer:
+        client_url, peer_url = (f"https://127.0.0.1:{server.getsockname()[1]}" for server in (own, peer))
+        node = replace(host.target.node, client_urls=(client_url,), peer_urls=(peer_url,))
+        n = Target(replace(PLAN, nodes=(node,)), Binding(), node)
+        questions = (clients.etcdctl(n, "member", "list", early=True), clients.kubectl(n, "get", early=True))
+        with socket.create_connection(peer.getsockname(), source_address=("127.0.0.1", 0)):
+            last = [host.ask(clients.of_quorum(n, question)).out.split()[-1] for question in questions]
+    assert last == (["--command-timeout=500ms", "--request-timeout=1s"] if hurried else ["list", "get"])
