@@ -28,6 +28,7 @@ DOWN = (
     "connection refused",
     "was refused",
     "timeout",
+    "Client.Timeout",
     "timed out",
     "EOF",
     "deadline exceeded",
