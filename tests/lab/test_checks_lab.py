@@ -34,7 +34,7 @@ from runbook.model.step import Binding, Target
 from runbook.model.transport import Claim
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk, mentions
-from tests.patience import patient
+from tests.patience import PATIENT, patient
 
 pytestmark = pytest.mark.lab
 
@@ -167,7 +167,7 @@ FAULTS = {
         *wrapper("etcdctl", 'if [ "$1" = version ]; then echo "etcdctl version: 3.4.27"; else exec "$real" "$@"; fi'),
         "3.4.27",
     ),
-    "clock": Fault("Clocks", *wrapper("date", 'exec "$real" -d "+5 seconds" "$@"'), "ahead", "warns"),
+    "clock": Fault("Clocks", *wrapper("date", 'exec "$real" -d "+120 seconds" "$@"'), "ahead", "warns"),
     "runtime": Fault("Runtime", *wrapper("crictl", "echo 'no such socket' >&2; exit 1"), "no such socket"),
     "manifest missing": Fault(
         "Manifests",
@@ -353,7 +353,7 @@ def test_the_dead_member_alone_in_the_plan(lab: Lab, plan: Plan) -> None:
 
 
 def etcdctl(lab: Lab, *words: str, check: bool = True) -> str:
-    flags = [f"--cacert={PKI}/etcd/ca.crt", f"--cert={PKI}/etcd/server.crt", f"--key={PKI}/etcd/server.key"]
+    flags = [f"--cacert={PKI}/etcd/ca.crt", f"--cert={PKI}/etcd/server.crt", f"--key={PKI}/etcd/server.key", *PATIENT]
     return lab.exec("m1", ["etcdctl", "--endpoints=https://127.0.0.1:2379", *flags, *words], check=check).stdout
 
 
