@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-HEALTHY = 12
+HEALTHY = 18
 """Seconds for which the API of a small, healthy kubeadm cluster was down."""
-DEAD = 36
+DEAD = 26
 """Seconds from typing ``run`` to the first answer of that cluster, with all of its data destroyed."""
 IN_TESTS = f"{HEALTHY} s on a small, healthy test cluster; a dead one was back {DEAD} s after `run` began"
