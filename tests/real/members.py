@@ -64,7 +64,7 @@ def status(lab: Lab, host: Host) -> Status:
 def created(lab: Lab) -> dict[str, int]:
     """Each key of Kubernetes, with the revision that created it."""
     wanted = {"key": _encoded("/registry/"), "range_end": _encoded("/registry0"), "keys_only": True}
-    found = ask(lab, lab.nodes[0], "kv/range", wanted)["kvs"]
+    found = ask(lab, lab.nodes[0], "kv/range", wanted).get("kvs", [])
     return {base64.b64decode(each["key"]).decode(): int(each["create_revision"]) for each in found}
 
 
