@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.preflight import manifests, members, newest_data
+from runbook.checks.words import is_node
 from runbook.cluster.identity import EMPTY, OTHER
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import BY_TRIAGE, ChoiceWarning, Place, Plan, Recovery, Snapshot
@@ -112,7 +113,7 @@ def test_triage_is_not_advised_if_it_chose_the_source(tmp_path: Path) -> None:
 @pytest.mark.parametrize("slow", [members.members_listing, members.all_statuses])
 def test_a_running_member_outside_the_plan_blocks_also_if_the_first_answer_is_late(slow) -> None:
     def change(n: Target, command: Command, result: Result) -> Result:
-        if command == slow(n):
+        if is_node(n) and command == slow(n):
             return Result(124)
         return healthy(Target(PLAN, n.bound, n.node), command) if {"list", "--cluster"} & {*command.words()} else result
 
