@@ -42,7 +42,8 @@ def test_the_digest_covers_them_and_is_the_old_one_without_them() -> None:
     assert len({plan().digest(), *(plan(text).digest() for text in others)}) == 5
 
 
-def test_the_digest_of_a_webhook_with_only_a_url_is_the_released_one() -> None:
+def test_the_digest_of_a_webhook_with_only_a_url_is_the_released_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HOME", "/root")  # the digest covers the path of known_hosts
     assert plan(one()).digest() == "4abaf3d91c327a126228eff8b85b901f9c0af827ae7b61576ce18db511a930d2"
 
 
