@@ -231,7 +231,7 @@ def _counts(lost: Mapping[str, Any], past: Replay) -> bool:
 def _lost(lost: Mapping[str, Any], past: Replay) -> tuple[str, str]:
     """Return what is lost, and since when."""
     if lost["what"] == data_loss.REPAIR:
-        return "Nothing", "A repair keeps the data of the members that stay."
+        return aftercare.headline(lost), aftercare.loss(lost)
     if lost["what"] == data_loss.NOTHING:
         return "Nothing", "The cluster has its old data."
     if lost["what"] == data_loss.SINCE_RESTORE:

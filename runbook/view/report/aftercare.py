@@ -163,7 +163,7 @@ def _kept(found: Mapping[str, Any], past: Replay, plan: Plan | None) -> str:
 def headline(found: Mapping[str, Any]) -> str:
     """Return the loss since the snapshot in a few words, above the sentence of :func:`loss`."""
     if found["what"] == REPAIR:
-        return "Nothing"
+        return f"At most the writes that only {listed(found['dropped'])} had" if found["dropped"] else "Nothing"
     if found["created"] is None:
         return f"All changes since {stamp(found['taken']) if found['taken'] else 'the snapshot'}"
     if objects := found["created"] + found["changed"]:
@@ -175,8 +175,10 @@ def headline(found: Mapping[str, Any]) -> str:
 
 def loss(found: Mapping[str, Any]) -> str:
     """Return the lost changes in one sentence, from :func:`runbook.view.report.data_loss.lost`."""
+    if found["what"] == REPAIR and found["dropped"]:
+        return f"at most the writes that only {listed(found['dropped'])} had; runbook did not look for any"
     if found["what"] == REPAIR:
-        return "nothing that the cluster had: a repair keeps the data of the members that stay"
+        return "no object: this repair replaces no member's data"
     if found["what"] in (NOTHING, OPEN):
         return "nothing: the old data is complete"
     if found["what"] == SINCE_RESTORE:

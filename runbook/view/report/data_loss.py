@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.model.generation import OLD
+from runbook.model.repair import JOINING, LEAVING
 from runbook.model.states import FINISHED
 from runbook.runs.run_state import RECOVERED
 from runbook.snapshots.changes import VERBS
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
 SINCE_SNAPSHOT, SINCE_RESTORE, NOTHING, OPEN = "since-snapshot", "since-restore", "nothing", "open"
 """What is lost: all changes after the snapshot, all changes to the restored cluster, nothing; or not decided yet."""
 REPAIR = "repair"
-"""The run replaces no data of the cluster."""
+"""The run keeps the cluster's data. A member that it drops may have had other writes, which nobody counts."""
 
 
 def lost(lines: Sequence[Line], past: Replay) -> dict[str, Any]:
@@ -29,7 +30,8 @@ def lost(lines: Sequence[Line], past: Replay) -> dict[str, Any]:
     ``at_least``, ``why`` says what they lack. ``beside`` has the clusters that had started on empty disks, and
     ``access`` the accounts, bindings and Secrets that are back. ``taken`` is the snapshot's time, ``at`` that of the
     count. ``from`` and ``to`` are the time in which the discarded changes were made. Times are RFC 3339, "" if unknown.
-    ``saw`` has the details. ``revision`` is there only if the snapshot was built from a log.
+    ``saw`` has the details. ``revision`` is there only if the snapshot was built from a log. ``dropped`` is
+    there only for a repair, and names the members whose own data its plan gives up.
     """
     seen = [line for line in newest_findings.newest(lines) if line.get("check") == WhatIsLost.id()]
     newest = [line for line in seen if line["epoch"] == seen[-1]["epoch"]]
@@ -44,6 +46,7 @@ def lost(lines: Sequence[Line], past: Replay) -> dict[str, Any]:
     why = _lacking(figures, past, counted=counts["created"] is not None, early=not final)
     start, end = _served(past) if what == SINCE_RESTORE else ("", "")
     notes = [line for line, one in zip(newest, data, strict=True) if not final or "note" in one]
+    dropped = list(dict.fromkeys(one.target for one in past.repairs if one.verb in (*LEAVING, *JOINING)))
     return {
         "what": what,
         "at": past.loss["at"] if final else newest[0]["at"] if newest else "",
@@ -56,6 +59,7 @@ def lost(lines: Sequence[Line], past: Replay) -> dict[str, Any]:
         "access": _merged([_mapping(named.get(about)) for about in ("access-back", "access-changed")]),
         "list": str(past.loss.get("list", "")),
         **({"revision": past.header[RECOVERED].get("revision")} if RECOVERED in past.header else {}),
+        **({"dropped": dropped} if what == REPAIR else {}),
         "from": start,
         "to": end,
         "saw": list(dict.fromkeys(map(str, [*_list(figures.get("details")), *(n.get("saw", "") for n in notes)]))),

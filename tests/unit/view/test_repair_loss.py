@@ -1,0 +1,30 @@
+"""What the report and the page say that a repair has lost."""
+
+import pytest
+
+from runbook.view.board import content
+from runbook.view.report import aftercare
+from runbook.view.report.data_loss import lost
+from tests.unit.guidance.test_repairs import at
+
+
+def said(entries, last):
+    past = at(entries, last, to="DONE")
+    found = lost(past.lines, past)
+    return aftercare.headline(found), aftercare.loss(found), content._lost(found, past)
+
+
+@pytest.mark.parametrize(
+    ("entries", "last"),
+    [("replace: m2", "RemoveMember-1"), ("remove: m2", "RemoveMember-1"), ("add: m2", "Promote-1")],
+)
+def test_a_member_whose_data_is_dropped_may_have_had_writes_of_its_own(entries, last):
+    headline, sentence, page = said(entries, last)
+    assert headline == "At most the writes that only m2 had"
+    assert sentence.startswith("at most the writes that only m2 had")
+    assert page == (headline, sentence)
+
+
+def test_a_repair_that_drops_no_data_loses_no_object():
+    headline, sentence, page = said("renewCertificates: m1", "RestartClients-1")
+    assert (headline, sentence) == page == ("Nothing", "no object: this repair replaces no member's data")
