@@ -12,6 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from runbook import __version__
 from runbook.snapshots.sidecar import NoSidecar, Sidecar, Stored, is_name, new_name
 from tests.support.golden_errors import raises_golden
 
@@ -67,7 +68,7 @@ def changed(**keys: Any) -> str:
     ],
 )
 def test_what_is_no_sidecar(text: str) -> None:
-    with raises_golden(NoSidecar):
+    with raises_golden(NoSidecar, mask=re.escape(__version__)):
         Sidecar.from_json(text)
 
 

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from click.testing import CliRunner
 
+from runbook import __version__
 from runbook.cli.preview import preview
 from tests.support.golden import golden
 from tests.support.repair_plans import text
@@ -22,7 +23,7 @@ def shown(entries: str, directory: Path, *options: str) -> str:
 
 
 def test_a_replacement(tmp_path: Path) -> None:
-    golden(shown("replace: m2", tmp_path).rpartition("digest: ")[0])
+    golden(shown("replace: m2", tmp_path).rpartition("digest: ")[0].replace(__version__, "<VERSION>"))
 
 
 def test_every_form_has_the_same_digest_and_marks_what_has_no_undo(tmp_path: Path) -> None:
