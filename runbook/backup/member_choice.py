@@ -18,17 +18,18 @@ from runbook.base import untrusted
 from runbook.base.errors import HostLocked, NextStep, Refused
 from runbook.base.shell import load
 from runbook.base.text import plural
+from runbook.checks.commands import script, ssh_command
 from runbook.checks.preflight import certificates, client_access, etcd_tools, host_locks, workspace
-from runbook.checks.words import on, script
 from runbook.cluster import certificates as x509
 from runbook.cluster import clients as kube
-from runbook.cluster import etcd, static_pods, tools
+from runbook.cluster import etcd, tools
 from runbook.cluster.etcd import EndpointStatus
 from runbook.model import host_lock
 from runbook.model.backup_plan import Backup
 from runbook.model.plan import Node
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.transport import LOCK, Hosts
+from runbook.supervisors.static_pods import pod_manifest
 
 FACTS = load(__file__, "member_facts", "member_choice.FACTS")
 HEALTHY = 12.0
@@ -46,7 +47,7 @@ class Chosen:
     kubernetes: str
     fingerprints: Mapping[str, str]
     warnings: tuple[str, ...] = ()
-    prefix: str = static_pods.ETCD_PREFIX
+    prefix: str = pod_manifest.ETCD_PREFIX
     """The API server's ``--etcd-prefix``."""
     tools: Mapping[str, str] = field(default_factory=dict)
     """The paths of etcdctl and etcdutl on the host, which may be in etcd's image."""
@@ -101,7 +102,7 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
     if best.now and abs(skew := (best.now - now).total_seconds()) > SKEW:
         how = f"{abs(skew):.0f} s {'ahead of' if skew > 0 else 'behind'}"
         warns.append(f"the clock of {best.target.name} is {how} this machine's clock")
-    prefix = next((h.prefix for h in (best, *heard) if h.prefix), static_pods.ETCD_PREFIX)
+    prefix = next((h.prefix for h in (best, *heard) if h.prefix), pod_manifest.ETCD_PREFIX)
     return Chosen(best.target, best.status, best.kubernetes, best.fingerprints, tuple(warns), prefix, best.tools)
 
 
@@ -177,7 +178,7 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
     found = _Heard(target)
     silent = next((r for r in results if r.unknown), None)
     if silent:
-        found.why, found.do = silent.tail(), on(target.node, "true")
+        found.why, found.do = silent.tail(), ssh_command(target.node, "true")
         return found
     _, facts, certs, status, health, tls, _, place, *inventory = results
     lines = facts.out.splitlines()
@@ -189,7 +190,7 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
     path = target.node.paths.workspace
     loose = workspace.open_places(place, path)
     if loose is None:
-        found.why, found.do = f"the owner of {path} cannot be read", on(target.node, "ls", "-ld", path)
+        found.why, found.do = f"the owner of {path} cannot be read", ssh_command(target.node, "ls", "-ld", path)
     elif loose:  # root runs etcdctl from there
         found.why = f"users other than root can change programs that run as root in {path}: {', '.join(loose)}"
         found.do = workspace.MAKE_PRIVATE
@@ -207,15 +208,15 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
     return found
 
 
-def _api_server(text: str) -> static_pods.StaticPod | None:
+def _api_server(text: str) -> pod_manifest.StaticPod | None:
     """Parse the API server's manifest, given in base64."""
     try:
-        return static_pods.manifest(base64.b64decode(text, validate=True).decode())
+        return pod_manifest.manifest(base64.b64decode(text, validate=True).decode())
     except ValueError:  # invalid base64, UTF-8 or manifest
         return None
 
 
-def _kubernetes(api: static_pods.StaticPod | None) -> str:
+def _kubernetes(api: pod_manifest.StaticPod | None) -> str:
     """Return the Kubernetes version from the API server's image, "" if unknown."""
     return version[1] if api and (version := re.search(r":(v\d+\.\d+\.\d+[\w.-]*)(@.*)?$", api.image)) else ""
 
@@ -226,7 +227,7 @@ def _certificates(found: _Heard, result: Result) -> tuple[str, str]:
     try:
         seen = certificates.seen(result.out)
     except untrusted.ParseError as error:
-        return f"the certificates cannot be read: {error}", on(node, "ls", "-laR", certificates.pki(node))
+        return f"the certificates cannot be read: {error}", ssh_command(node, "ls", "-laR", certificates.pki(node))
     found.now = seen.now
     for path in _files(node):
         try:
@@ -250,12 +251,14 @@ def _renewal(node: Node, path: str) -> str:
         return "kubeadm does not renew a CA: replace it by hand"
     restart = f"mv {node.paths.manifests}/etcd.yaml /root/ && sleep 30 && mv /root/etcd.yaml {node.paths.manifests}/"
     if path != f"{certificates.beside(node)}/server.crt":
-        return on(node, "kubeadm", "certs", "renew", certificates.renewal(path))
-    return f"{on(node, 'kubeadm', 'certs', 'renew', 'etcd-server')}, then, on that host, restart etcd: {restart}"
+        return ssh_command(node, "kubeadm", "certs", "renew", certificates.renewal(path))
+    return (
+        f"{ssh_command(node, 'kubeadm', 'certs', 'renew', 'etcd-server')}, then, on that host, restart etcd: {restart}"
+    )
 
 
 def _etcd(found: _Heard, status: Result, health: Result, tried: Sequence[client_access.Tried]) -> None:
-    look = on(found.target.node, "crictl", "ps", "-a", "--name", "etcd")
+    look = ssh_command(found.target.node, "crictl", "ps", "-a", "--name", "etcd")
     try:
         found.status = next(iter(etcd.endpoint_status(status.out)), None) if status.out.strip() else None
     except untrusted.ParseError as error:

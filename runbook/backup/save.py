@@ -16,14 +16,14 @@ from runbook.backup.suspicion import Baseline
 from runbook.base import untrusted
 from runbook.base.errors import Refused
 from runbook.base.text import size
-from runbook.checks.words import script
+from runbook.checks.commands import script
 from runbook.cluster import etcd, key_listing
 from runbook.cluster.identity import Identity
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.connection import Link
-from runbook.hosts.fleet import connect
+from runbook.hosts.parallel import connect
 from runbook.model.backup_plan import Backup
 from runbook.model.step import Command, Result
 from runbook.model.transport import Claim

@@ -6,13 +6,13 @@ import importlib
 import inspect
 import pkgutil
 
-from runbook.checks import preflight, repair, verify
+from runbook.checks import preflight, repair, static_pods, verify
 from runbook.checks.base import REPAIR, REPAIRED, RETURN, Check
 
 
 def all_checks(group: str) -> tuple[Check, ...]:
     """Return all checks of a group in table order. The group ``return`` consists of checks from the other groups."""
-    for package in (preflight, verify, repair):
+    for package in (preflight, static_pods, verify, repair):
         for module in pkgutil.iter_modules(package.__path__):
             importlib.import_module(f"{package.__name__}.{module.name}")
     kinds: list[type[Check]] = _subclasses(Check)  # type: ignore[type-abstract]  # only its subclasses are used

@@ -17,10 +17,10 @@ from runbook.cli.login_options import logs_in
 from runbook.cli.options import OUTPUT
 from runbook.cli.time_options import parse_since
 from runbook.discovery.init import Request, login, tools_in
-from runbook.discovery.triage.run import run
 from runbook.model.login_options import LoginOptions
 from runbook.planfile import load as planfile
 from runbook.restore.prepare import for_preview
+from runbook.triage.run import run
 from runbook.view.progress import waiting
 
 

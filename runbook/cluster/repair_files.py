@@ -9,8 +9,6 @@ from runbook.model import repair_order
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, Repair
 
-EDITED = load(__file__, "edit_joining")
-SOURCE_OF = load(__file__, "repair_sources")
 CERTIFICATES = load(__file__, "renewable")
 
 

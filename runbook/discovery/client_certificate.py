@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from runbook.base import untrusted
+from runbook.checks.commands import script
 from runbook.checks.preflight import certificates
 from runbook.checks.preflight.client_access import Tried, handshakes, objection, pairs, verdicts
-from runbook.checks.words import script
 from runbook.cluster import certificates as x509
-from runbook.cluster import static_pods
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
+from runbook.supervisors.static_pods import pod_manifest
 
 Pair = tuple[str, str]
 """A certificate and its key, by their paths on the host."""
@@ -30,7 +30,7 @@ class Choice:
     why: str = ""
 
 
-def candidates(paths: Paths, api: static_pods.StaticPod | None) -> list[Pair]:
+def candidates(paths: Paths, api: pod_manifest.StaticPod | None) -> list[Pair]:
     """Return etcd's own pair, then the client pairs of kubeadm and of the API server."""
     found = pairs(paths)
     inside = [api.flag(flag) for flag in ("etcd-certfile", "etcd-keyfile")] if api else []
@@ -45,7 +45,7 @@ def questions(n: Target, tried: Sequence[Pair]) -> list[Command]:
     return [handshakes(n, tried), script(certificates.READ, n.node.paths.etcd_ca, *(p for pair in tried for p in pair))]
 
 
-def choose(tried: Sequence[Pair], ca: str, pod: static_pods.StaticPod | None, tls: Result, files: Result) -> Choice:
+def choose(tried: Sequence[Pair], ca: str, pod: pod_manifest.StaticPod | None, tls: Result, files: Result) -> Choice:
     """Choose by the handshakes of a running etcd; for a dead one, by its manifest and the certificates."""
     answers = verdicts(tls)
     try:
@@ -62,7 +62,7 @@ def choose(tried: Sequence[Pair], ca: str, pod: static_pods.StaticPod | None, tl
     return Choice(next((pair for pair in tried[1:] if not _why(pair, ca, pod, seen)), None), why)
 
 
-def _why(pair: Pair, ca: str, pod: static_pods.StaticPod | None, seen: certificates.Seen) -> str:
+def _why(pair: Pair, ca: str, pod: pod_manifest.StaticPod | None, seen: certificates.Seen) -> str:
     """Return the objection to a pair, judged by the files alone."""
     if any(seen.texts.get(path) is None for path in pair):
         return "the certificate or its key is missing"

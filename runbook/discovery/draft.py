@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed, printable
-from runbook.checks.words import on
+from runbook.checks.commands import ssh_command
 from runbook.cluster import kubernetes
 from runbook.cluster.member_database import Written
 from runbook.discovery.observations import Seen, host_of
@@ -323,7 +323,7 @@ def _put_aside(draft: Draft, s: Seen) -> None:
     if not s.holder:  # a run that has locked the host knows where it moved the file
         wal = s.paths.wal_dir or f"{s.paths.data_dir}/member/wal"
         part = f"{s.paths.manifests}/.etcd.yaml.part"
-        draft.put_back.append(on(s.place, "sh", "-c", PUT_BACK, wal, stray, part, place))
+        draft.put_back.append(ssh_command(s.place, "sh", "-c", PUT_BACK, wal, stray, part, place))
 
 
 def _api_like(other: Node, node: Node) -> ApiServer:

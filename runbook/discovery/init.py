@@ -30,10 +30,10 @@ from runbook.discovery.stored_nodes import NodeReader
 from runbook.discovery.validation import judge
 from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab
-from runbook.hosts.fleet import connect
 from runbook.hosts.host_argument import as_configured, targets_of
 from runbook.hosts.known_hosts import is_private_key
 from runbook.hosts.login import Unreachable
+from runbook.hosts.parallel import connect
 from runbook.hosts.settings import look_up
 from runbook.model.login_options import LoginOptions, as_options
 from runbook.model.plan import Plan, Snapshot, Ssh

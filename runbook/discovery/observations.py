@@ -13,10 +13,10 @@ from urllib.parse import urlsplit
 
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json, from_yaml
+from runbook.checks.commands import script
 from runbook.checks.preflight import etcd_tools
 from runbook.checks.preflight.members import statuses
-from runbook.checks.words import script
-from runbook.cluster import etcd, kubernetes, member_database, static_pods
+from runbook.cluster import etcd, kubernetes, member_database
 from runbook.cluster.member_database import Written
 from runbook.discovery import client_certificate
 from runbook.discovery import questions as asks
@@ -29,6 +29,7 @@ from runbook.model.sequels import ask_whole
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.transport import Hosts
 from runbook.snapshots.format import file_kind
+from runbook.supervisors.static_pods import pod_manifest
 
 CERTIFICATES = {"etcd_ca": "trusted-ca-file", "etcd_cert": "cert-file", "etcd_key": "key-file"}
 """etcd's flag for each field of :class:`Paths`."""
@@ -111,14 +112,14 @@ class Seen:
         return frozenset(k for k in self.looked.many.get("host-key", ()) if k)
 
     @property
-    def pod(self) -> static_pods.StaticPod | None:
+    def pod(self) -> pod_manifest.StaticPod | None:
         """Its etcd.yaml, from the manifests directory or from the place to which it was moved."""
         file = self.looked.files.get("etcd.yaml")
         pod = file.pod if file else self.looked.stray
         return pod if pod and pod.main.program == "etcd" else None
 
     @property
-    def api(self) -> static_pods.StaticPod | None:
+    def api(self) -> pod_manifest.StaticPod | None:
         """Its kube-apiserver.yaml."""
         file = self.looked.files.get("kube-apiserver.yaml")
         return file.pod if file and file.pod and file.pod.main.program == "kube-apiserver" else None

@@ -12,13 +12,14 @@ from dataclasses import dataclass, replace
 from runbook.base.shell import load
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, whole
-from runbook.checks.preflight import host_locks, manifests
-from runbook.checks.words import script
-from runbook.cluster import clients, distributions, etcd, static_pods, tools
+from runbook.checks.commands import script
+from runbook.checks.preflight import host_locks
+from runbook.cluster import clients, distributions, etcd, tools
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK
 from runbook.snapshots.format import file_kind
+from runbook.supervisors.static_pods import manifest_files, pod_manifest
 
 QUICK = 5.0
 """Seconds for one question: a running member or API server answers at once, and a dead one must not delay the rest."""
@@ -46,7 +47,7 @@ BACKUPS = load(__file__, "newest_snapshots", "questions.BACKUPS")
 def first() -> list[Command]:
     """Return the first questions to every host: its properties, its manifests, and the run that has locked it."""
     paths = Paths()
-    text = LOOK + manifests.READ
+    text = LOOK + manifest_files.READ
     return [
         replace(script(text, "|".join(distributions.SIGNS), paths.manifests, timeout=20), sequel=_elsewhere),
         script(host_locks.READ, LOCK, paths.workspace, timeout=QUICK),
@@ -54,7 +55,7 @@ def first() -> list[Command]:
 
 
 def _elsewhere(result: Result) -> Command | None:
-    return manifests.read_elsewhere(replace(result, out=result.out.partition(MANIFESTS)[2]))
+    return manifest_files.read_elsewhere(replace(result, out=result.out.partition(MANIFESTS)[2]))
 
 
 @dataclass(frozen=True)
@@ -63,7 +64,7 @@ class Looked:
 
     words: Mapping[str, str]
     many: Mapping[str, tuple[str, ...]]
-    files: Mapping[str, manifests.File]
+    files: Mapping[str, manifest_files.File]
     unread: str = ""
     """Why the manifests directory could not be read."""
 
@@ -74,10 +75,10 @@ class Looked:
         return {f"{kind} {name}": value for kind, (name, _, value) in rows}
 
     @property
-    def stray(self) -> static_pods.StaticPod | None:
+    def stray(self) -> pod_manifest.StaticPod | None:
         """An etcd.yaml outside the directory that the kubelet reads."""
         try:
-            return static_pods.manifest(base64.b64decode(self.words.get("stray-text", ""), validate=True).decode())
+            return pod_manifest.manifest(base64.b64decode(self.words.get("stray-text", ""), validate=True).decode())
         except ValueError:  # invalid base64, UTF-8 or manifest
             return None
 
@@ -93,7 +94,7 @@ def looked(result: Result) -> Looked | None:
         return None
     unread = "" if result.ok else printable(result.tail(1)) or f"exit code {result.code}"
     try:
-        files = manifests.files(tail) if result.ok else {}
+        files = manifest_files.files(tail) if result.ok else {}
     except ParseError as error:
         files, unread = {}, printable(error)
     return Looked({w: v[0] for w, v in many.items()}, {w: tuple(v) for w, v in many.items()}, files, unread)

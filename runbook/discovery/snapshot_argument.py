@@ -15,7 +15,7 @@ from pathlib import Path
 from urllib.parse import quote, unquote
 
 from runbook.base.errors import NextStep, Refused, UsageError
-from runbook.checks.words import on
+from runbook.checks.commands import ssh_command
 from runbook.cluster.member_database import Written, written
 from runbook.discovery.draft import Source
 from runbook.discovery.observations import Seen
@@ -99,7 +99,7 @@ class Named:
             else "no other possible snapshot was found"
         )
         folder = self.path if stat and stat.kind == "directory" else os.path.dirname(self.path)
-        look = NextStep(on(there.place, "ls", "-l", folder), "lists the files")
+        look = NextStep(ssh_command(there.place, "ls", "-l", folder), "lists the files")
         raise UsageError(
             f"--snapshot host://{self.node}{self.path}: {_instead(stat, name, there.place.host)}",
             reference="snapshot-not-found",
@@ -112,12 +112,14 @@ class Named:
         """Raises Refused if the file is not a snapshot, as for a local file; suggests how to unpack a packed one."""
         if there.odd is None:
             return
-        next_ = [NextStep(on(there.place, "ls", "-l", os.path.dirname(self.path)), "look for another snapshot")]
+        next_ = [
+            NextStep(ssh_command(there.place, "ls", "-l", os.path.dirname(self.path)), "look for another snapshot")
+        ]
         if there.odd.packed:
             command, unpacked = unpacking(self.path, there.odd.packed)
             url = f"host://{name}{unpacked}" if unpacked else f"host://{name}{os.path.dirname(self.path)}/FILE"
             then = NextStep(again(url), "" if unpacked else "replace FILE with the name of the unpacked file")
-            next_ = [NextStep(on(there.place, *command)), then] if command else [then]
+            next_ = [NextStep(ssh_command(there.place, *command)), then] if command else [then]
         raise Refused(
             f"--snapshot host://{self.node}{self.path}: {there.odd.found}. {there.odd.do}",
             reference="snapshot-invalid",

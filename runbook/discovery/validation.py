@@ -6,9 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from runbook.base.errors import HostLocked, NextStep, Refused
 from runbook.base.text import listed
-from runbook.checks.preflight.manifests import not_running
-from runbook.checks.words import on
-from runbook.cluster import distributions, etcd_pod
+from runbook.checks.commands import ssh_command
+from runbook.cluster import distributions
 from runbook.discovery import draft as drafting
 from runbook.discovery import settings
 from runbook.discovery.draft import UNLISTED, Draft, Source, StoredNodes, no_control_plane
@@ -20,6 +19,8 @@ from runbook.model.host_lock import described
 from runbook.model.network_address import loops_back
 from runbook.planfile.formats import plan_name
 from runbook.planfile.locations import etcd_url
+from runbook.supervisors.static_pods import etcd_pod
+from runbook.supervisors.static_pods.manifest_files import not_running
 from runbook.view.preview.quoting import grouped
 
 TRUE = "no host is changed, and no plan was written"
@@ -69,7 +70,7 @@ def _refuse(seen: Sequence[Seen]) -> None:
             reference="no-host-answers",
             true=TRUE,
             means="init needs the answers of at least one control plane",
-            next=tuple(on(s.place, "true") for s in seen[:1]),
+            next=tuple(ssh_command(s.place, "true") for s in seen[:1]),
         )
     # An API server may list every member. That is no external etcd, even if this host has lost its etcd.yaml.
     ours = {name for s in heard if s.api for name in s.called}
@@ -120,7 +121,7 @@ def _unreadable(heard: Sequence[Seen]) -> None:
         elif file and file.pod:
             unclear.append((s, not_running(file.pod, "etcd")))
     if unclear:
-        edit = on(unclear[0][0].place, "vi", f"{unclear[0][0].paths.manifests}/etcd.yaml")
+        edit = ssh_command(unclear[0][0].place, "vi", f"{unclear[0][0].paths.manifests}/etcd.yaml")
         raise Refused(
             "etcd.yaml is ambiguous: " + "; ".join(f"{s.word}: {why}" for s, why in unclear),
             reference="etcd-manifest-unreadable",
@@ -141,7 +142,7 @@ def _unreachable(members: Sequence[Seen]) -> None:
             if it and s.pod and any(bad(url) for url in s.pod.urls(flag)):
                 wrong.append((s, f"{it.by} is {it.value}"))
     if wrong:
-        edit = on(wrong[0][0].place, "vi", f"{wrong[0][0].paths.manifests}/etcd.yaml")
+        edit = ssh_command(wrong[0][0].place, "vi", f"{wrong[0][0].paths.manifests}/etcd.yaml")
         raise Refused(
             "members advertise addresses that other hosts cannot reach: "
             + "; ".join(f"{s.word}: {why}" for s, why in wrong),

@@ -16,7 +16,6 @@ from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.base.text import plural, printable
 from runbook.checks.base import Check
-from runbook.checks.preflight.manifests import read_all, read_elsewhere
 from runbook.checks.registry import all_checks
 from runbook.checks.runner import LOCAL
 from runbook.engine.executor import Executor
@@ -30,6 +29,7 @@ from runbook.model.states import FINISHED, Verdict, Views, complaint
 from runbook.model.step import Phase, Result, Target
 from runbook.model.transport import Hosts
 from runbook.runs.run_state import Replay
+from runbook.supervisors.static_pods.manifest_files import read_all, read_elsewhere
 
 SHOWN = 40
 """Maximum lines of a diff in a message; the rest is only counted."""

@@ -27,7 +27,7 @@ from runbook.model.recorded_words import words
 from runbook.model.states import READY, Verdict, View, Views, cause, failure, output
 from runbook.model.step import Action, Binding, Command, Irreversible, Phase, Probe, Result, Step, Target
 from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED
-from runbook.runs import evidence
+from runbook.runs import host_records
 from runbook.runs.journal import Journal
 
 FRESH = 2.0
@@ -259,11 +259,11 @@ class Executor:
         steps.
         """
         past = self.context.past
-        found = evidence.gather(commands, past, self.steps, len(self.nodes))
-        unknown = evidence.lines(found, past, self.steps)
+        found = host_records.gather(commands, past, self.steps, len(self.nodes))
+        unknown = host_records.lines(found, past, self.steps)
         for line in unknown:
             self.journal.append(line.event, line.fields, step=line.step)
-        for line in evidence.records(commands, self.context.past):
+        for line in host_records.records(commands, self.context.past):
             self.journal.append(line.event, line.fields, step=line.step, host=line.host)
         if not unknown:
             return

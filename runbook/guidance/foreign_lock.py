@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
+from runbook.checks.commands import script, ssh_command
 from runbook.checks.preflight.host_locks import READ
-from runbook.checks.words import on, script
 from runbook.guidance import run_commands
 from runbook.model.command_lines import adoption
 from runbook.model.host_lock import described, holder, holder_of
@@ -95,4 +95,4 @@ def advice(who: Holder, nodes: Sequence[Target]) -> list[str]:
 
 def _removal(n: Target, why: str = "removes the lock; first find out who created it") -> str:
     """The command that removes a lock of a closed run or of none. A person must first find out who made it."""
-    return NextStep(on(n.place, "rm", LOCK), why)
+    return NextStep(ssh_command(n.place, "rm", LOCK), why)

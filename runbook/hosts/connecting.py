@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from runbook.base.errors import UsageError
-from runbook.hosts import fleet as hosts
+from runbook.hosts import parallel as hosts
 from runbook.hosts import ssh_master
 from runbook.hosts.address import Address
-from runbook.hosts.fleet import connect
 from runbook.hosts.login import Unreachable
+from runbook.hosts.parallel import connect
 from runbook.hosts.route import Hop
 from runbook.hosts.settings import look_up
 from runbook.lab import Lab

@@ -1,4 +1,4 @@
-"""The engine's interface to the hosts, implemented by ``runbook.hosts.fleet`` and by the tests' fake.
+"""The engine's interface to the hosts, implemented by ``runbook.hosts.parallel`` and by the tests' fake.
 
 Every call goes to all its hosts in parallel, with a deadline for each, and returns an answer for each. A host that does
 not answer gives ``Result(code=None)``, never an exception, so that one dead host does not hide the others' answers.

@@ -22,7 +22,7 @@ from runbook.guidance import findings as finding_text
 from runbook.guidance.foreign_lock import by_another
 from runbook.guidance.survivors import save_and_restore
 from runbook.hosts.connecting import hosts_of, missing_files, targets
-from runbook.hosts.fleet import Fleet
+from runbook.hosts.parallel import Fleet
 from runbook.model.command_lines import typed
 from runbook.model.plan import Plan
 from runbook.model.reason import HOST_LOCKED, Reason

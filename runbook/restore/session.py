@@ -21,7 +21,7 @@ from runbook.engine.context import Review, RunContext
 from runbook.engine.engine import Engine
 from runbook.guidance import findings, next_steps
 from runbook.hosts.connecting import hosts_of, missing_files
-from runbook.hosts.fleet import Fleet
+from runbook.hosts.parallel import Fleet
 from runbook.model.plan import Plan
 from runbook.model.states import UNDER_WAY
 from runbook.model.step import Binding

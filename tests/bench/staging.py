@@ -17,7 +17,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from runbook.hosts.fleet import connect
+from runbook.hosts.parallel import connect
 from runbook.lab import Lab
 from runbook.model.plan import Node, Plan, Snapshot, Ssh
 from runbook.model.step import Action, Binding, Command, Result, Target, Upload

@@ -47,7 +47,7 @@ def trace(calls: list[Call]) -> None:
     """From now on every call to the hosts, and every pause of the engine, is appended to ``calls``."""
     from runbook.base.clock import RealClock
     from runbook.engine import executor, probing
-    from runbook.hosts.fleet import Fleet
+    from runbook.hosts.parallel import Fleet
     from runbook.model.states import YES
 
     def watched(kind: str, real: Callable[..., Any], hosts: Callable[[tuple[Any, ...], Any], Any]) -> Any:

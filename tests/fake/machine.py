@@ -15,11 +15,12 @@ from typing import TYPE_CHECKING
 
 from runbook.checks.preflight import host_locks
 from runbook.cluster import clients, tools
+from runbook.cluster.commands import STATIC_PODS
 from runbook.model.plan import Node
-from runbook.procedures.kubeadm import scripts
-from runbook.procedures.kubeadm.vocabulary import STATIC_PODS
+from runbook.procedures.etcd import scripts
 from runbook.snapshots.wal import remote_database, remote_reader
 from runbook.snapshots.wal.records import ADD_NODE
+from runbook.supervisors.static_pods import scripts as pod_scripts
 from tests.fake.files import TORN, Files, Program
 from tests.fake.shell import Shell, Step
 from tests.support.snapshot_file import keyspace
@@ -212,16 +213,16 @@ class FakeHost(Files):
             scripts.REVISION_NOW: self._now,
             scripts.COMPACTED: self._compacted,
             host_locks.READ: self._who_holds_it,
-            scripts.LAST_WORDS: self._last_words,
+            pod_scripts.LAST_WORDS: self._last_words,
             scripts.TAKE_SOURCE: self._take_source,
             scripts.UNTAKE: self._untake,
             scripts.UNTAKEN: self._untaken,
-            scripts.KEEP_SERVER: self._keep_server,
+            pod_scripts.KEEP_SERVER: self._keep_server,
             scripts.SOURCE_FIGURES: self._figures,
             remote_reader.LIST: self._list_log,
             remote_reader.PIECE: self._piece_of_log,
             remote_database.PIECE: self._piece_of_database,
-            scripts.BOTH: self._both,
+            pod_scripts.BOTH: self._both,
             scripts.WHILE_OPEN: self._once_allowed,
             clients.ONCE_ALLOWED: self._once_allowed,
             clients.WITHOUT_ETCD: self._once_allowed,

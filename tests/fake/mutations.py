@@ -11,13 +11,15 @@ from typing import Any
 from transitions import EventData
 
 from runbook.base.shell import Script
-from runbook.cluster import crictl
 from runbook.engine.lifecycle import StepRun
 from runbook.model.states import Verdict
 from runbook.model.step import Result
-from runbook.procedures.kubeadm import data, scripts
-from runbook.procedures.kubeadm.steps.outage import StartEtcd, SwapData
+from runbook.procedures.etcd import data, scripts
+from runbook.procedures.etcd.steps.outage import StartEtcd, SwapData
+from runbook.supervisors.static_pods import crictl
+from runbook.supervisors.static_pods import scripts as pod_scripts
 from tests.fake.hosts import FakeHosts
+from tests.support.step_scripts import HOMES, all_scripts
 
 
 def no_settling() -> None:
@@ -94,11 +96,11 @@ def no_compare() -> None:
 
 def containers_only() -> None:
     """A pod counts as gone when no container of it runs, although the kubelet may start another."""
-    at = next(i for i, line in enumerate(scripts.STOP.split("\n")) if "listed=$(crictl pods" in line)
-    lines = scripts.STOP.split("\n")
+    at = next(i for i, line in enumerate(pod_scripts.STOP.split("\n")) if "listed=$(crictl pods" in line)
+    lines = pod_scripts.STOP.split("\n")
     lines[at : at + 2] = ["""  listed='"items":'"""]
     text = "\n".join(lines).replace("first=yes", "first=")  # the watch would find it, too
-    scripts.STOP = Script("STOP", text)
+    pod_scripts.STOP = Script("STOP", text)
     vars(crictl)["sandboxes"] = lambda _: ()
 
 
@@ -112,16 +114,16 @@ def no_syncs() -> None:
     """Nothing is made durable before it is recorded."""
     # The fake answers these by their text.
     sources = (scripts.TAKE_SOURCE, scripts.UNTAKE, scripts.TAKEN, scripts.UNTAKEN, scripts.SOURCE_FIGURES)
-    known = (*sources, scripts.KEEP_SERVER)
-    for name, text in vars(scripts).items():
-        if name.isupper() and isinstance(text, str) and text not in known:
+    known = (*sources, pod_scripts.KEEP_SERVER)
+    for name, text in all_scripts().items():
+        if text not in known:
             kept = "\n".join(line for line in text.split("\n") if not line.strip().startswith("sync"))
-            setattr(scripts, name, Script(name, kept))
+            setattr(HOMES[name], name, Script(name, kept))
 
 
 def _cut(name: str, begins: str, *, lines: int) -> None:
     """Take lines out of a script, from the one that begins so."""
-    text: list[str] = getattr(scripts, name).split("\n")
+    text: list[str] = all_scripts()[name].split("\n")
     at = next(i for i, line in enumerate(text) if line.strip().startswith(begins))
     del text[at : at + lines]
-    setattr(scripts, name, Script(name, "\n".join(text)))
+    setattr(HOMES[name], name, Script(name, "\n".join(text)))

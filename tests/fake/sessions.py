@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from runbook.base.errors import RunbookError
+from runbook.cluster.commands import COMPONENTS, STATIC_PODS
 from runbook.engine.absent_nodes import declare
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
@@ -19,7 +20,6 @@ from runbook.model.plan import Node, Paths, Plan, Snapshot, default_client_urls
 from runbook.model.step import Binding, Target
 from runbook.model.transport import LOCK
 from runbook.procedures.kubeadm.procedure import PROCEDURE
-from runbook.procedures.kubeadm.vocabulary import COMPONENTS, STATIC_PODS
 from runbook.procedures.replay import replay
 from runbook.runs.journal import ZEROS, Journal, Line, now
 from tests.fake.hosts import EngineKilled, FakeHosts, Fuse

@@ -1,4 +1,4 @@
-"""A small shell, enough for the texts in ``procedures/kubeadm/scripts``, that can be stopped inside each command.
+"""A small shell, enough for the texts in the steps' scripts, that can be stopped inside each command.
 
 A text is parsed once and run as generators: a program yields wherever a crash would leave another state behind. What a
 program does is the business of ``Programs``, how a text is cut into words that of ``syntax.py``.

@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from runbook.cluster import etcd
+from runbook.cluster.commands import STATIC_PODS
 from runbook.model.plan import Node, Plan
-from runbook.procedures.kubeadm.vocabulary import STATIC_PODS
 from tests.fake.machine import ENTRIES, MANIFEST, OWNER, SNAPSHOT_REVISION, FakeHost
 from tests.fake.moving_host import MovingHost
 

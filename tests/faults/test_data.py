@@ -14,7 +14,7 @@ from runbook.engine.executor import FRESH
 from runbook.lab.fill import etcd_of
 from runbook.model.step import Binding, Target
 from runbook.planfile.load import load
-from runbook.procedures.kubeadm.proof import same_data_everywhere
+from runbook.procedures.etcd.proof import same_data_everywhere
 from runbook.snapshots.format.integrity import inspect_source
 from tests.faults.conftest import Fresh
 from tests.faults.kit import Row, reaches

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from runbook.hosts import ssh_master
-from runbook.hosts.fleet import Fleet, connect
+from runbook.hosts.parallel import Fleet, connect
 from runbook.lab import Lab
 from runbook.lab.guest import kernel
 from runbook.model.plan import Node, Plan, Snapshot, Ssh

@@ -1,6 +1,6 @@
 """What the lab tests of the procedure share: one run on a lab over real SSH, clusters restored by hand, a walk.
 
-``Rig`` asks and acts as the engine does, through ``runbook.hosts.fleet``. ``ByHand`` restores a lab's members with
+``Rig`` asks and acts as the engine does, through ``runbook.hosts.parallel``. ``ByHand`` restores a lab's members with
 etcdutl alone, so that the cross-member proof can be shown clusters which the procedure would never make.
 """
 
@@ -19,7 +19,7 @@ from typing import Any, TypeVar
 from runbook.base.clock import RealClock
 from runbook.cluster.member_view import planned
 from runbook.engine.probing import ask_once, ask_until
-from runbook.hosts.fleet import Fleet, connect
+from runbook.hosts.parallel import Fleet, connect
 from runbook.lab import Lab
 from runbook.lab.fill import etcd_of
 from runbook.model.plan import Node, Paths, Plan, Snapshot, Ssh, Worker

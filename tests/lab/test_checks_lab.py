@@ -26,7 +26,7 @@ from runbook.checks.preflight.data_loss import taken
 from runbook.checks.registry import all_checks
 from runbook.checks.runner import inspect
 from runbook.cluster.etcd_versions import BAD
-from runbook.hosts.fleet import connect
+from runbook.hosts.parallel import connect
 from runbook.lab import Lab
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Node, Plan, Snapshot, Ssh, Timeouts, Tools, Verify

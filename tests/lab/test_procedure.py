@@ -11,11 +11,10 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from runbook.model.step import Probe, Step, Target
-from runbook.procedures.kubeadm.cluster import api_ready
-from runbook.procedures.kubeadm.data import sweep
-from runbook.procedures.kubeadm.procedure import may_roll_back
-from runbook.procedures.kubeadm.proof import same_data_everywhere
-from runbook.procedures.kubeadm.steps.outage import (
+from runbook.procedures.etcd.cluster import api_ready
+from runbook.procedures.etcd.data import sweep
+from runbook.procedures.etcd.proof import same_data_everywhere
+from runbook.procedures.etcd.steps.outage import (
     StartApiServers,
     StartControllers,
     StartEtcd,
@@ -23,14 +22,15 @@ from runbook.procedures.kubeadm.steps.outage import (
     StopEtcd,
     SwapData,
 )
-from runbook.procedures.kubeadm.steps.prepare import (
+from runbook.procedures.etcd.steps.prepare import (
     CheckEverything,
     LockHosts,
     RestoreAside,
     SaveManifests,
     StageSnapshot,
 )
-from runbook.procedures.kubeadm.steps.verify import RestartKubelets, RestartWorkerKubelets, VerifyCluster
+from runbook.procedures.etcd.steps.verify import RestartKubelets, RestartWorkerKubelets, VerifyCluster
+from runbook.procedures.kubeadm.procedure import may_roll_back
 from tests.lab.proofkit import DATA, MANIFESTS, objection, on_all, said, sh, succeeded
 from tests.lab.walkkit import FORWARD, Walk, a_walk, all_object, index_of, key, keys_of, objected, put
 

@@ -11,14 +11,13 @@ from pathlib import Path
 import pytest
 
 from runbook.base.waits import WAITS
-from runbook.cluster import crictl
 from runbook.lab import Lab
 from runbook.model.plan import Timeouts
 from runbook.model.reason import BUMP_TOO_SMALL
-from runbook.procedures.kubeadm import pods
-from runbook.procedures.kubeadm.steps.outage import StartEtcd, StopApiServers, StopEtcd, SwapData
-from runbook.procedures.kubeadm.steps.prepare import LockHosts
-from runbook.procedures.kubeadm.steps.verify import RestartKubelets
+from runbook.procedures.etcd.steps.outage import StartEtcd, StopApiServers, StopEtcd, SwapData
+from runbook.procedures.etcd.steps.prepare import LockHosts
+from runbook.procedures.etcd.steps.verify import RestartKubelets
+from runbook.supervisors.static_pods import crictl, pods
 from tests.lab.conftest import NAME, eventually
 from tests.lab.kit import etcd_ids
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, on_all, said, sh, succeeded

@@ -13,7 +13,7 @@ from runbook.cluster import kept_server
 from runbook.lab import Lab
 from runbook.model.step import Target
 from runbook.procedures import kept_data
-from runbook.procedures.kubeadm import host, source
+from runbook.procedures.etcd import host, source
 from runbook.snapshots.wal.remote_reader import LogPlace, read_logs
 from runbook.snapshots.wal.source import Source, source_of
 from runbook.snapshots.wal.summary import Log, Tail

@@ -19,7 +19,7 @@ import pytest
 
 from runbook.hosts import remote_script, ssh_master
 from runbook.hosts import upload as transfer
-from runbook.hosts.fleet import Fleet, connect
+from runbook.hosts.parallel import Fleet, connect
 from runbook.hosts.script_output import script_output
 from runbook.hosts.session import Ended, Session
 from runbook.hosts.throughput import measure

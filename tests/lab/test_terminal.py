@@ -17,7 +17,7 @@ import pytest
 
 from runbook.base.waits import WAITS
 from runbook.hosts.connecting import targets
-from runbook.hosts.fleet import connect
+from runbook.hosts.parallel import connect
 from runbook.lab import Lab
 from runbook.model.step import Binding
 from runbook.model.transport import Claim

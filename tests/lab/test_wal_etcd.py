@@ -17,7 +17,7 @@ import pytest
 from runbook.lab import toolchain
 from runbook.model.step import Result
 from runbook.procedures import kept_data
-from runbook.procedures.kubeadm import scripts
+from runbook.procedures.etcd import scripts
 from runbook.snapshots.format import content
 from runbook.snapshots.format.integrity import inspect_file
 from runbook.snapshots.wal.reader import Reader

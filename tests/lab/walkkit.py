@@ -16,9 +16,9 @@ from runbook.lab import Lab
 from runbook.model.plan import Plan, Timeouts
 from runbook.model.states import Verdict
 from runbook.model.step import Action, Probe, Scope, Step, Target
-from runbook.procedures.kubeadm.steps import STEPS
-from runbook.procedures.kubeadm.steps.outage import StopEtcd, SwapData
-from runbook.procedures.kubeadm.steps.prepare import RestoreAside
+from runbook.procedures.etcd.steps import STEPS
+from runbook.procedures.etcd.steps.outage import StopEtcd, SwapData
+from runbook.procedures.etcd.steps.prepare import RestoreAside
 from tests.lab.conftest import NAME, eventually
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, on_all, plan_of, said, sh, succeeded
 from tests.patience import PATIENT

@@ -8,17 +8,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from runbook.checks.preflight import (
-    certificates,
-    data_directory,
-    disk_space,
-    host_locks,
-    manifests,
-    unlisted_members,
-)
+from runbook.checks.preflight import certificates, data_directory, disk_space, host_locks, unlisted_members
 from runbook.model.finding import Severity
 from runbook.model.plan import Snapshot
 from runbook.model.step import Result, Target
+from runbook.supervisors.static_pods import manifest_files
 from tests.support.healthy_cluster import (
     PLAN,
     Change,
@@ -48,7 +42,7 @@ def files(edit: Callable[[dict[str, str | None]], object], on: str = "m2") -> Ch
         edit(found)
         return Result(0, framed(found))
 
-    return where(manifests.READ, answer, on)
+    return where(manifest_files.READ, answer, on)
 
 
 def etcd_yaml(old: str, new: str) -> Change:

@@ -17,10 +17,11 @@ from typing import Any
 import yaml
 
 from runbook.base.shell import Script
-from runbook.checks.preflight import certificates, manifests
+from runbook.checks.preflight import certificates
 from runbook.model.finding import Finding, reference
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, Target
+from runbook.supervisors.static_pods import manifest_files
 from tests.support.healthy_cluster import PLAN, certificate, certificates_text, four, framed, plain, sample
 
 ANSWER = {"out", "err", "code", "sample", "replace", "append", "json", "add"}
@@ -46,7 +47,7 @@ class Case:
             for key in names & differences.get("answers", {}).keys():
                 self.asked.add((host, key))
                 healthy = _answer(differences["answers"][key], healthy)
-            if manifests.READ.name in names and "manifests" in differences:
+            if manifest_files.READ.name in names and "manifests" in differences:
                 files = four(n.node)
                 edited = {name: _file(files, name, edit) for name, edit in differences["manifests"].items()}
                 healthy = Result(0, framed({name: text for name, text in (files | edited).items() if text is not None}))

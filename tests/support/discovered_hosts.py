@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
 
-from runbook.checks.preflight import certificates, client_access, etcd_tools, host_locks, manifests
+from runbook.checks.preflight import certificates, client_access, etcd_tools, host_locks
 from runbook.cluster import member_database, tools
 from runbook.discovery import questions as asks
 from runbook.discovery.draft import Draft, Source
@@ -18,6 +18,7 @@ from runbook.discovery.validation import judge
 from runbook.model.plan import Node, Plan, Ssh
 from runbook.model.step import Command, Result
 from runbook.planfile import load as planfile
+from runbook.supervisors.static_pods import manifest_files
 from tests.support.healthy_cluster import (
     NODES,
     PLAN,
@@ -126,7 +127,7 @@ class Machine:
 
     def _script(self, text: str, words: Sequence[str]) -> Result:
         if text.startswith(asks.LOOK):
-            assert text.endswith(manifests.READ)
+            assert text.endswith(manifest_files.READ)
             return Result(0, self.look() + framed(self.files))
         if text == host_locks.READ:
             return Result(0, self.lock)

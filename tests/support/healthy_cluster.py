@@ -28,7 +28,6 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from runbook.base.shell import Script
 from runbook.checks.base import places
 from runbook.checks.preflight import (
-    api_servers,
     certificates,
     client_access,
     connectivity,
@@ -38,10 +37,6 @@ from runbook.checks.preflight import (
     encryption,
     etcd_tools,
     host_locks,
-    kubelets,
-    listeners,
-    manifests,
-    new_directory,
     newest_data,
     ownership,
     peer_network,
@@ -53,7 +48,8 @@ from runbook.checks.preflight import (
     workspace,
 )
 from runbook.checks.runner import inspect
-from runbook.checks.verify import etcd, manifest_links, workloads
+from runbook.checks.static_pods import api_servers, kubelets, listeners, manifest_links, new_directory
+from runbook.checks.verify import etcd, workloads
 from runbook.cluster import add_ons, identity, member_database, tools
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
@@ -66,6 +62,7 @@ from runbook.model.transport import Witness
 from runbook.snapshots.format.content import read
 from runbook.snapshots.format.integrity import inspect_file
 from runbook.snapshots.format.reader import Fetched, There
+from runbook.supervisors.static_pods import manifest_files
 
 SAMPLES = Path(__file__).parent / "samples"
 DB = SAMPLES / "etcd-3.5.16-kubernetes.db"
@@ -122,7 +119,7 @@ def manifest(node: Node, name: str) -> str:
 
 
 def framed(files: Mapping[str, str | None]) -> str:
-    """What ``manifests.READ`` prints; None is a directory."""
+    """What ``manifest_files.READ`` prints; None is a directory."""
 
     def b64(text: str) -> str:
         return base64.b64encode(text.encode()).decode()
@@ -296,7 +293,7 @@ def _script(n: Target, text: str) -> str:
         return ""
     if text == tools.WHERE:
         return TOOLS_FOUND
-    if text == manifests.READ:
+    if text == manifest_files.READ:
         return framed(four(n.node))
     if text == listeners.LOOK:
         return listening(n.node)

@@ -20,7 +20,7 @@ PAGE = Path(__file__).parents[2] / "CONTRIBUTING.md"
 CHECK = '''"""A check from scratch."""
 
 from runbook.checks.base import Check
-from runbook.checks.words import ask
+from runbook.checks.commands import ask
 
 
 class ToyCheck(Check):
@@ -93,9 +93,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from runbook.model.step import Action, Command, Phase, Probe, Step, Target, probe
-from runbook.procedures.kubeadm import host
+from runbook.procedures.etcd import host
 from runbook.procedures.kubeadm.procedure import PROCEDURE as KUBEADM
-from runbook.procedures.kubeadm.vocabulary import in_generation
+from runbook.cluster.commands import in_generation
 
 STEP
 
@@ -175,7 +175,7 @@ def test_a_check_is_one_file(copy: Copy) -> None:
 
 
 def test_a_step_is_one_class_in_its_phase(copy: Copy) -> None:
-    phase = copy.package / "procedures/kubeadm/steps/verify.py"
+    phase = copy.package / "procedures/etcd/steps/verify.py"
     text = phase.read_text().replace("VERIFY: tuple", STEP, 1)
     phase.write_text(text.replace("    VerifyCluster(),\n", "    VerifyCluster(),\n    ToyStep(),\n"))
     assert json.loads(copy.type("preview", "--output", "json", str(PLAN)))["steps"][-1]["id"] == "ToyStep"
@@ -214,7 +214,7 @@ def examples() -> list[str]:
 
 
 def add_after_stage_snapshot(copy: Copy, step: str) -> None:
-    phase = copy.package / "procedures/kubeadm/steps/prepare.py"
+    phase = copy.package / "procedures/etcd/steps/prepare.py"
     text = phase.read_text().replace("    StageSnapshot(),\n", "    StageSnapshot(),\n    LeaveNote(),\n")
     text = text.replace("PREPARE: tuple", f"{step}\n\nPREPARE: tuple").replace("import NOTHING,", IMPORTS, 1)
     text = text.replace("STATIC_PODS, in_run", "STATIC_PODS, in_generation, in_run", 1)

@@ -12,7 +12,6 @@ from urllib.parse import urlsplit
 
 from runbook.backup.member_choice import described, require_unlocked
 from runbook.base.shell import load
-from runbook.checks.preflight import manifests
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
@@ -22,6 +21,7 @@ from runbook.model.step import Command, Result, Target
 from runbook.snapshots.recovery.disks import HostDisk
 from runbook.snapshots.wal import remote_reader
 from runbook.snapshots.wal.remote_reader import Unreadable
+from runbook.supervisors.static_pods import manifest_files
 
 STATUS = load(__file__, "member_status", "member.STATUS")
 READ = load(__file__, "read_log", "member.READ")
@@ -69,9 +69,9 @@ class Member:
         Without a readable manifest, the last known directories stay.
         """
         node = self._target.node
-        asks = {node.name: [manifests.read_all(self._target)]}
+        asks = {node.name: [manifest_files.read_all(self._target)]}
         (result,) = ask_whole(lambda own: {node.name: self._ask(own[node.name])}, asks)[node.name]
-        file = (manifests.readable(result) or {}).get("etcd.yaml")
+        file = (manifest_files.readable(result) or {}).get("etcd.yaml")
         if file and (pod := file.pod) and pod.data_dir and pod.wal_dir is not None:
             paths = replace(node.paths, data_dir=pod.data_dir, wal_dir=pod.wal_dir)
             self._target = replace(self._target, place=replace(node, paths=paths))

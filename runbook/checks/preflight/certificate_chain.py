@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
 from runbook.checks.base import Answers
+from runbook.checks.commands import ssh_command
 from runbook.checks.preflight.certificates import OnFiles, all_seen, beside, pki
-from runbook.checks.words import on
 from runbook.cluster import certificates
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
@@ -93,7 +93,7 @@ class Chain(OnFiles):
                         wrong[vital].append(f"{path} was not signed by {ca}")
                 except untrusted.ParseError:
                     continue  # reported by the certificates check
-            look = on(node, "openssl", "x509", "-noout", "-issuer", "-in", "FILE")
+            look = ssh_command(node, "openssl", "x509", "-noout", "-issuer", "-in", "FILE")
             do = f"replace the certificate or the CA with the right one; to see which CA signed FILE: {look}"
             if wrong[True]:
                 yield self.blocks(node.name, listed(wrong[True]), do)

@@ -18,13 +18,15 @@ from urllib.parse import urlsplit
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
 from runbook.checks.base import Answers, Check, heard
-from runbook.checks.preflight.manifests import client_pair, etcd_pods, read_all
+from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.member_configs import etcd_pods
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, on, script
-from runbook.cluster import certificates, static_pods
+from runbook.cluster import certificates
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Target
+from runbook.supervisors.static_pods import pod_manifest
+from runbook.supervisors.static_pods.manifest_files import client_pair, read_all
 
 SOON = timedelta(days=30)
 ETCD_CA = "the etcd CA"
@@ -165,7 +167,7 @@ class Certificates(OnFiles):
         for node, (result, _) in heard(answers, plan.nodes):
             if node.name not in read:
                 saw = f"cannot read the certificates: {result.tail()}"
-                yield self.blocks(node.name, saw, f"check the files: {on(node, 'ls', '-laR', pki(node))}")
+                yield self.blocks(node.name, saw, f"check the files: {ssh_command(node, 'ls', '-laR', pki(node))}")
                 continue
             pod = pods.get(node.name)
             files = list(_used(node, pod))
@@ -199,7 +201,7 @@ class Certificates(OnFiles):
 
     def _dates(self, node: Node, file: _File, cert: certificates.Certificate, now: datetime) -> Iterator[Finding]:
         renew = (
-            on(node, "kubeadm", "certs", "renew", file.renew)
+            ssh_command(node, "kubeadm", "certs", "renew", file.renew)
             if file.renew
             else "replace the CA; kubeadm does not renew CAs"
         )
@@ -207,7 +209,7 @@ class Certificates(OnFiles):
             yield self.blocks(node.name, f"{file.path} expired on {cert.not_after:%F %T} UTC", renew)
         elif cert.not_before > now:
             saw = f"{file.path} is not valid before {cert.not_before:%F %T} UTC; the host's clock shows {now:%F %T}"
-            yield self.blocks(node.name, saw, f"check the clock: {on(node, 'timedatectl')}")
+            yield self.blocks(node.name, saw, f"check the clock: {ssh_command(node, 'timedatectl')}")
         elif cert.not_after - now < SOON:
             days = (cert.not_after - now).days
             yield self.warns(
@@ -219,27 +221,27 @@ class Certificates(OnFiles):
         lacks = [h for h in hosts if not covers(cert.names, h)]
         if lacks:
             saw = f"{file.path} is not valid for {listed(lacks)}, only for {listed(cert.names) or 'no name at all'}"
-            renew = on(node, "kubeadm", "certs", "renew", file.renew)
+            renew = ssh_command(node, "kubeadm", "certs", "renew", file.renew)
             yield self.blocks(node.name, saw, f"correct the URLs in the plan, or renew the certificate: {renew}")
 
-    def _elsewhere(self, node: Node, pod: static_pods.StaticPod | None, flag: str, what: str) -> Iterator[Finding]:
+    def _elsewhere(self, node: Node, pod: pod_manifest.StaticPod | None, flag: str, what: str) -> Iterator[Finding]:
         """Warn about an etcd certificate outside kubeadm's layout, because it was not checked."""
         outside = _named(pod, flag)
         if what == "server" and not (pod and client_pair(node, pod)):
             return  # an unexpected file is reported by the check of etcd.yaml
         if outside and outside not in {f.path for f in _files(node)}:
             saw = f"etcd's {what} certificate {outside} was not checked: it is not in kubeadm's usual place"
-            dates = on(node, "openssl", "x509", "-noout", "-dates", "-in", outside)
+            dates = ssh_command(node, "openssl", "x509", "-noout", "-dates", "-in", outside)
             yield self.warns(node.name, saw, f"check manually that the certificate has not expired: {dates}")
 
 
-def _named(pod: static_pods.StaticPod | None, flag: str) -> str:
+def _named(pod: pod_manifest.StaticPod | None, flag: str) -> str:
     """Return the host path of a file that etcd.yaml names; "" if unknown."""
     inside = pod.flag(flag) if pod else ""
     return (pod.on_host(inside) if pod and inside else None) or ""
 
 
-def _used(node: Node, pod: static_pods.StaticPod | None) -> Iterator[_File]:
+def _used(node: Node, pod: pod_manifest.StaticPod | None) -> Iterator[_File]:
     """Yield the files in use, without an unused server certificate. A client certificate may have any address."""
     server = _named(pod, "cert-file")
     for file in _files(node):

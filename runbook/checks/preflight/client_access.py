@@ -9,17 +9,18 @@ from dataclasses import dataclass, replace
 
 from runbook.base import untrusted
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.member_configs import etcd_pods
 from runbook.checks.preflight.certificates import OnFiles, all_seen, covers
-from runbook.checks.preflight.manifests import etcd_pods
 from runbook.checks.preflight.members import members_listing, nodes_listing, own_status, statuses
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, on, script
-from runbook.cluster import certificates, static_pods
-from runbook.cluster.container_flags import is_true
+from runbook.cluster import certificates
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Paths, Plan
 from runbook.model.step import SECOND_CHANCE, Binding, Command, Result, Target
 from runbook.model.timeouts import timed_out
+from runbook.supervisors.static_pods import pod_manifest
+from runbook.supervisors.static_pods.container_flags import is_true
 
 HANDSHAKE = 4.0
 """Seconds for one TLS handshake on the host itself."""
@@ -87,7 +88,7 @@ def verdicts(result: Result) -> list[Tried]:
     return found
 
 
-def objection(certificate: certificates.Certificate, pod: static_pods.StaticPod | None) -> str:
+def objection(certificate: certificates.Certificate, pod: pod_manifest.StaticPod | None) -> str:
     """Return why etcd would refuse the certificate, judged by its content and etcd's manifest; "" if it would not."""
     if pod is None or not (pod.flag("trusted-ca-file") or is_true(pod.flag("client-cert-auth", "false"))):
         return ""
@@ -149,7 +150,7 @@ def remedy(node: Node, tried: Sequence[Tried]) -> str:
     good = next((t.certificate for t in tried if t.verdict == "accepted"), "")
     if good:
         return f"set spec.paths.etcdCert: {good} and etcdKey: {keys[good]}; etcd accepts these two"
-    look = on(node, "openssl", "x509", "-noout", "-text", "-in", node.paths.etcd_cert)
+    look = ssh_command(node, "openssl", "x509", "-noout", "-text", "-in", node.paths.etcd_cert)
     hint = "" if tried and tried[-1].verdict == "refused" else f", for example {pairs(node.paths)[1][0]}"
     do = f"set spec.paths.etcdCert and etcdKey to a certificate and key that etcd accepts{hint}"
     return f"{do}; to see the current certificate: {look}"

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.checks.base import Answers, Check, heard
-from runbook.checks.preflight.manifests import etcd_pods, read_all
+from runbook.checks.commands import is_node
+from runbook.checks.member_configs import etcd_pods
 from runbook.checks.preflight.members import own_status, statuses
-from runbook.checks.words import is_node
 from runbook.cluster import etcd
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
+from runbook.supervisors.static_pods.manifest_files import read_all
 
 DEFAULT = "etcd-cluster"
 """etcd's own token if ``--initial-cluster-token`` is not set; kubeadm does not set it."""

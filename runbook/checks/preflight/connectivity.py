@@ -11,8 +11,8 @@ from urllib.parse import urlsplit
 from runbook.base.text import listed, plural
 from runbook.base.untrusted import brief, shown
 from runbook.checks.base import Answers, Check, heard, places
+from runbook.checks.commands import ask, is_node, script, ssh_command
 from runbook.checks.scripts import shell
-from runbook.checks.words import ask, is_node, on, script
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Binding, Command, Result, Target
@@ -21,7 +21,7 @@ from runbook.model.trouble import Cause, Trouble
 
 def _advice(place: Node | Worker, trouble: Trouble) -> str:
     """Return the advice for a failed connection: a plan key, and a command."""
-    known, attempt = place.ssh.known_hosts_file, on(place, "true")
+    known, attempt = place.ssh.known_hosts_file, ssh_command(place, "true")
     match trouble.cause:
         case Cause.SUDO_REFUSED:
             return (
@@ -172,7 +172,7 @@ class Clocks(Check):
                 continue
             # The host read its clock between `here` and the end of the round trip. Only a larger difference counts.
             if off < -self.limit or off - took > self.limit:
-                host = on(place, "timedatectl")
+                host = ssh_command(place, "timedatectl")
                 saw = f"the host's clock is {abs(off):.1f} s {'behind' if off < 0 else 'ahead of'} this machine's clock"
                 do = (
                     f"correct the wrong clock; to compare, type `timedatectl` on this machine, and for the host: {host}"

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 
 from runbook.base.text import listed
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, on, script
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Target
@@ -57,13 +57,15 @@ class DataDirectory(Check):
             seen = _directories(result.out)
             if not result.ok or len(seen) != (2 if node.paths.wal_dir else 1):
                 saw = f"cannot examine {node.paths.data_dir}: {result.tail()}"
-                yield self.blocks(node.name, saw, f"check the directory: {on(node, 'ls', '-la', node.paths.data_dir)}")
+                yield self.blocks(
+                    node.name, saw, f"check the directory: {ssh_command(node, 'ls', '-la', node.paths.data_dir)}"
+                )
                 continue
             bad = [text for d in seen for text in self._bad(node, d)]
             if bad:
                 do = (
                     "make `member` a real directory, not a link or mount point, on the same file system; to check: "
-                    f"{on(node, 'ls', '-la', node.paths.data_dir)}"
+                    f"{ssh_command(node, 'ls', '-la', node.paths.data_dir)}"
                 )
                 yield self.blocks(node.name, "; ".join(bad), do)
             else:

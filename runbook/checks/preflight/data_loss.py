@@ -15,8 +15,8 @@ from typing import Any
 from runbook.base.text import duration, plural
 from runbook.base.untrusted import whole
 from runbook.checks.base import Answers, heard
+from runbook.checks.commands import is_node, script
 from runbook.checks.preflight.snapshot_content import OfContent
-from runbook.checks.words import is_node, script
 from runbook.cluster import clients, key_listing
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 
 from runbook.base.text import listed, plural, size
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import ask, script, ssh_command
 from runbook.checks.scripts import shell
-from runbook.checks.words import ask, on, script
 from runbook.model import data_places
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
@@ -83,7 +83,7 @@ class DiskSpace(Check):
             needs[0] = (needs[0][0], (0 if staged else octets) + (int(kept) if _whole([kept]) else 0))
             if not room.ok or len(lines) != len(needs) or not all(len(w) == 6 and _whole(w) for w in lines):
                 saw = f"cannot read the free disk space: {room.tail()}"
-                yield self.blocks(node.name, saw, f"check the disks: {on(node, 'df', '-h')}")
+                yield self.blocks(node.name, saw, f"check the disks: {ssh_command(node, 'df', '-h')}")
                 continue
             yield from self._node(node, needs, [[int(w) for w in words] for words in lines])
 
@@ -98,7 +98,7 @@ class DiskSpace(Check):
         short = False
         for device, fs in systems.items():
             where, need, keep = listed(paths[device]), wanted[device], reserve(fs.total)
-            look = on(node, "df", "-h", *paths[device])
+            look = ssh_command(node, "df", "-h", *paths[device])
             do = f"free disk space on this host, but do not delete etcd's data; to see the free space: {look}"
             if fs.free < need + keep:
                 short = True

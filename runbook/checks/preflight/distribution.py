@@ -7,14 +7,15 @@ from collections.abc import Collection, Iterator, Sequence
 
 from runbook.base.text import listed
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.preflight.node_names import places_of
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, on, script
-from runbook.cluster import distributions, static_pods
+from runbook.cluster import distributions
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
+from runbook.supervisors.static_pods import pod_manifest
 
 LOOK = shell("signs_of_distributions", "distribution.LOOK")
 
@@ -53,7 +54,7 @@ def _own_etcd(lines: Sequence[str], members: Collection[str]) -> bool:
     """Return True if the API server's manifest names an etcd on its own host, or a member of the plan."""
     text = next((line.removeprefix("api ") for line in lines if line.startswith("api ")), "")
     try:
-        pod = static_pods.manifest(base64.b64decode(text, validate=True).decode())
+        pod = pod_manifest.manifest(base64.b64decode(text, validate=True).decode())
     except ValueError:  # from base64, UTF-8 and our own parser
         return False
     hosts = {address[0] for url in pod.urls("etcd-servers") if (address := host_and_port(url, 2379))}
@@ -81,7 +82,7 @@ class Distribution(Check):
                 yield self.blocks(
                     node.name,
                     f"cannot examine the host: {result.tail()}",
-                    f"check that /etc can be read: {on(node, 'ls', '/etc')}",
+                    f"check that /etc can be read: {ssh_command(node, 'ls', '/etc')}",
                 )
             else:
                 yield self.ok(node.name, "no sign of a distribution other than kubeadm")

@@ -14,15 +14,15 @@ from dataclasses import dataclass, field
 from runbook.base.text import listed, plural
 from runbook.base.untrusted import ParseError
 from runbook.checks.base import Answers, heard
-from runbook.checks.preflight.manifests import files, read_all
+from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, on, script
-from runbook.cluster.static_pods import StaticPod
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots.format.content import Content, Encrypted
+from runbook.supervisors.static_pods.manifest_files import files, read_all
+from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 FLAG = "encryption-provider-config"
 
@@ -135,12 +135,12 @@ class Encryption(OfContent):
             return self.ok(node.name, "neither the snapshot nor the API server uses encryption at rest")
         if path is None or path not in found:
             saw = f"--{FLAG} is {inside}, but that file does not exist ({path or 'no host path is mounted there'})"
-            look = on(node, "ls", "-l", path or inside)
+            look = ssh_command(node, "ls", "-l", path or inside)
             return self.blocks(node.name, saw, f"put the encryption configuration back; to check the path: {look}")
         names = found[path]
         if not names.known or names.odd or not names.providers:
             saw = f"runbook cannot parse {path} reliably; the snapshot uses {used or 'no encryption'}"
-            do = f"check manually that this file has the snapshot's keys: {on(node, 'less', path)}"
+            do = f"check manually that this file has the snapshot's keys: {ssh_command(node, 'less', path)}"
             if not content.encrypted:
                 return self.ok(node.name, f"nothing in the snapshot is encrypted; {path} was not parsed")
             return self.warns(node.name, saw, do)

@@ -6,12 +6,13 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.text import size
 from runbook.checks.base import Answers, heard
+from runbook.checks.commands import is_node, ssh_command
+from runbook.checks.member_configs import etcd_pods
 from runbook.checks.preflight.disk_space import DiskSpace, snapshot_size
-from runbook.checks.preflight.manifests import etcd_pods, read_all
-from runbook.checks.words import is_node, on
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
+from runbook.supervisors.static_pods.manifest_files import read_all
 
 DEFAULT = 2 << 30
 """Bytes: etcd's own quota if ``--quota-backend-bytes`` is not set, or 0."""
@@ -46,7 +47,7 @@ class Quota(DiskSpace):
             given = _number(setting.value) if setting else 0
             if given is None:
                 saw = f"--quota-backend-bytes is {setting.value if setting else ''}, which is not a number"
-                do = f"correct the flag in etcd.yaml: {on(node, 'vi', f'{node.paths.manifests}/etcd.yaml')}"
+                do = f"correct the flag in etcd.yaml: {ssh_command(node, 'vi', f'{node.paths.manifests}/etcd.yaml')}"
                 yield self.warns(node.name, saw, do)
                 continue
             if given < 0:
@@ -54,7 +55,7 @@ class Quota(DiskSpace):
                 continue
             quota = given or DEFAULT
             saw = f"the snapshot is {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
-            edit = on(node, "vi", f"{node.paths.manifests}/etcd.yaml")
+            edit = ssh_command(node, "vi", f"{node.paths.manifests}/etcd.yaml")
             do = f"raise --quota-backend-bytes in etcd.yaml (8 GiB at most): {edit}"
             if octets >= quota:
                 yield self.blocks(node.name, f"{saw}: the restored cluster would reject every write", do)

@@ -9,15 +9,16 @@ from dataclasses import dataclass
 from runbook.base import untrusted
 from runbook.base.text import listed, printable
 from runbook.checks.base import Answers, Check, heard, places
+from runbook.checks.commands import ask, is_node, script, ssh_command
 from runbook.checks.preflight.members import own_status
 from runbook.checks.scripts import shell
-from runbook.checks.words import ask, is_node, on, script
-from runbook.cluster import clients, static_pods, tools
+from runbook.cluster import clients, tools
 from runbook.cluster import etcd as parse
 from runbook.cluster.etcd_versions import BUMP_SINCE, Version, better, dots, faults, release
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
+from runbook.supervisors.static_pods import pod_manifest
 
 COMMON = {
     "sh": "dash",
@@ -114,7 +115,9 @@ class Tools(Check):
                 version, machine = _member_version(results[5]) or _image_version(results[4]), results[3].out.strip()
             if failed := next((r for r in asked if not r.ok), None):
                 saw = f"cannot find out which tools the host has: {failed.tail()}"
-                yield self.blocks(place.name, saw, f"check the host's PATH: {on(place, 'sh', '-c', 'echo $PATH')}")
+                yield self.blocks(
+                    place.name, saw, f"check the host's PATH: {ssh_command(place, 'sh', '-c', 'echo $PATH')}"
+                )
             elif lack := lacks(asked, tools.uploaded(plan, bound), version, machine):
                 yield self.blocks(place.name, f"missing on the host: {listed(lack.programs)}", lack.do)
             else:
@@ -238,8 +241,8 @@ class EtcdVersion(Check):
             own = (it.version for name, it in tools.found(where).items() if name in tools.of_hosts(plan, bound))
             used = [v for v in (*brought, *(_tool_version(f"etcd version: {it}") for it in own)) if v]
             if server is None:
-                look = on(node, plan.tools.etcdutl, "version")
-                look = f"{on(node, 'crictl', 'ps', '--name', 'etcd')}, and {look}"
+                look = ssh_command(node, plan.tools.etcdutl, "version")
+                look = f"{ssh_command(node, 'crictl', 'ps', '--name', 'etcd')}, and {look}"
                 do = f"compare the version in the etcd container's image with that of etcdutl: {look}"
                 saw = "etcd's version is unknown: neither the image in etcd.yaml nor the etcd member shows it"
                 yield self.warns(node.name, saw, do)
@@ -291,6 +294,6 @@ def _member_version(status: Result) -> Version | None:
 def _image_version(text: Result) -> Version | None:
     """Return the version in the image's tag: ``3.5.16-0`` is etcd 3.5.16."""
     try:
-        return parse.version(f"etcd version: {static_pods.manifest(text.out).version}")
+        return parse.version(f"etcd version: {pod_manifest.manifest(text.out).version}")
     except untrusted.ParseError:
         return None

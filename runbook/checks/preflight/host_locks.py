@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base import formats
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, on, script
 from runbook.model.command_lines import adoption
 from runbook.model.finding import Finding, Severity
 from runbook.model.host_lock import Holder, holder
@@ -37,7 +37,9 @@ class Locks(Check):
             found = holder(result.out)
             if not result.ok:
                 yield self.blocks(
-                    node.name, f"cannot read {LOCK}: {result.tail()}", f"check the file: {on(node, 'ls', '-l', LOCK)}"
+                    node.name,
+                    f"cannot read {LOCK}: {result.tail()}",
+                    f"check the file: {ssh_command(node, 'ls', '-l', LOCK)}",
                 )
             elif found is None:
                 yield self.ok(node.name, "not locked")
@@ -53,7 +55,7 @@ class Locks(Check):
             return self.held(node.name, saw, f"leave the lock there, and {formats.UPGRADE} to see whose run it is")
         if not found.run:
             saw = f"the lock file {LOCK} exists, but names no run: {found.holder or 'the file is empty'}"
-            do = f"find out who created the lock file, then remove it: {on(node, 'rm', LOCK)}"
+            do = f"find out who created the lock file, then remove it: {ssh_command(node, 'rm', LOCK)}"
             return self.held(node.name, saw, do)
         life = f"last activity {found.life}" if found.life else "no activity in the run's directory"
         saw = (

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.checks.base import Answers, Check, heard
-from runbook.checks.words import is_node
+from runbook.checks.commands import is_node
 from runbook.cluster.kept_server import ask_server, kept_version
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan

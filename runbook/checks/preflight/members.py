@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
 from runbook.checks.base import Answers, Check, heard
-from runbook.checks.words import is_node
+from runbook.checks.commands import is_node
 from runbook.cluster import clients, etcd, kubernetes
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan

@@ -9,9 +9,9 @@ from datetime import datetime
 from runbook.base.text import duration, utc
 from runbook.base.untrusted import whole
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, script
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, script
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target

@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from runbook.base import untrusted
-from runbook.checks.preflight.pod_names import KUBE_SYSTEM
-from runbook.cluster import crictl, kubernetes
+from runbook.cluster import kubernetes
 from runbook.model.network_address import host_and_port, host_key
 from runbook.model.plan import Node
 from runbook.model.step import Result
+from runbook.supervisors.static_pods import crictl
+from runbook.supervisors.static_pods.pods import KUBE_SYSTEM
 
 
 def places_of(node: Node) -> set[str]:

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.checks.base import Answers, Check, heard
-from runbook.checks.preflight.manifests import etcd_pods, read_all
+from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.member_configs import etcd_pods
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, on, script
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
+from runbook.supervisors.static_pods.manifest_files import read_all
 
 LOOK = shell("data_owner", "ownership.LOOK")
 
@@ -37,7 +38,7 @@ class Ownership(Check):
             if "no-chcon" in facts:
                 wrong = True
                 saw = f"SELinux is enabled ({facts.get('label')}), but the host has no chcon to label the new data"
-                look = on(node, "ls", "-lZ", path)
+                look = ssh_command(node, "ls", "-lZ", path)
                 do = f"install coreutils with SELinux support on the host; to see the labels: {look}"
                 yield self.blocks(node.name, saw, do)
             if len(owner) == 3 and owner[0] != str(runs_as) and runs_as != 0 and plan.owner == "keep":
@@ -51,7 +52,7 @@ class Ownership(Check):
             if mode and mode[0][-2:] != "00":
                 wrong = True
                 saw = f"{path} has mode {mode[0]} instead of 700, so other users can reach the cluster's Secrets"
-                do = f"correct the mode after the restore: {on(node, 'chmod', '700', path)}"
+                do = f"correct the mode after the restore: {ssh_command(node, 'chmod', '700', path)}"
                 yield self.warns(node.name, saw, do, LATER)
             if not wrong and facts:
                 label = f", label {facts['label']}" if "label" in facts else ""

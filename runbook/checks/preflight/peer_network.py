@@ -8,14 +8,14 @@ from urllib.parse import urlsplit
 
 from runbook.base.text import listed
 from runbook.checks.base import Answers, Check, heard, places
-from runbook.checks.preflight.manifests import read_all, readable
+from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, on, script
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
+from runbook.supervisors.static_pods.manifest_files import read_all, readable
 
 PATIENCE = 3
 """Seconds for a connection between two hosts of one control plane."""
@@ -77,7 +77,7 @@ class PeerPorts(Check):
                 shown = listed(f"{name} at {':'.join(pair)} ({why})" for name, pair, why in lost)
                 do = "open the port in the firewalls between the hosts"
                 do += "; if etcd was only restarting, try again" if REFUSED in {why for *_, why in lost} else ""
-                do += f"; to test the port: {on(node, 'nc', '-vz', *lost[0][1])}"
+                do += f"; to test the port: {ssh_command(node, 'nc', '-vz', *lost[0][1])}"
                 saw = (
                     f"this host cannot reach {shown}; after a restore, the etcd members could not connect to each other"
                 )

@@ -12,10 +12,10 @@ from pathlib import Path
 from runbook.base import untrusted
 from runbook.base.text import listed
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.preflight.snapshot_integrity import status_there
-from runbook.checks.words import is_node
 from runbook.cluster import etcd
 from runbook.model.finding import Finding
 from runbook.model.generation import HIGHEST

@@ -12,9 +12,9 @@ from collections.abc import Iterator, Sequence
 from runbook.base.text import listed, size
 from runbook.base.untrusted import whole
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.preflight.disk_space import WAL, DiskSpace, reserve, snapshot_size
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, on, script
 from runbook.model import data_places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
@@ -65,7 +65,7 @@ class WayBack(Check):
                 places = (data_places.hidden(Target(plan, bound, node)), node.paths.workspace.rpartition("/")[0] or "/")
                 do = (
                     "free disk space on this host before the run, but do not delete etcd's data; to see the free "
-                    f"space: {on(node, 'df', '-h', *dict.fromkeys(places))}"
+                    f"space: {ssh_command(node, 'df', '-h', *dict.fromkeys(places))}"
                 )
                 saw = f"there may not be enough disk space for a rollback after API servers have started: {short}"
                 yield self.warns(node.name, saw, do)

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, on, script
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
@@ -29,7 +29,7 @@ class OtherJobs(Check):
         """Two restores at once destroy each other's work. An interrupted backup leaves a file that looks new."""
         for node, (result,) in heard(answers, plan.nodes):
             if not result.ok:
-                do = f"check manually that no backup and no restore is running: {on(node, 'ps', '-ef')}"
+                do = f"check manually that no backup and no restore is running: {ssh_command(node, 'ps', '-ef')}"
                 yield self.warns(node.name, f"cannot list the running processes: {result.tail() or 'no answer'}", do)
                 continue
             found: dict[str, list[str]] = {}
@@ -37,7 +37,7 @@ class OtherJobs(Check):
                 kind, _, pid = line.partition(" ")
                 found.setdefault(kind, []).append(pid)
             for kind, pids in found.items():
-                look = on(node, "ps", "-fp", ",".join(pids))
+                look = ssh_command(node, "ps", "-fp", ",".join(pids))
                 if kind == "restore":
                     saw = f"a manual restore is running (PID {listed(pids)})"
                     do = f"wait until the manual restore has finished, or ask its owner to stop it; to see it: {look}"

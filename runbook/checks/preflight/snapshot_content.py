@@ -17,9 +17,8 @@ from runbook.base import untrusted
 from runbook.base.errors import RunbookError
 from runbook.base.text import listed, plural
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import ask, is_node
 from runbook.checks.preflight.members import own_status, statuses
-from runbook.checks.words import ask, is_node
-from runbook.cluster import static_pods
 from runbook.hosts.address import Address
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
@@ -28,6 +27,7 @@ from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import Changed, Content, NotWhole
 from runbook.snapshots.format.integrity import inspect_source
 from runbook.snapshots.format.reader import Fetched, There, begin, begin_there
+from runbook.supervisors.static_pods import pod_manifest
 
 NOT_WHOLE, DAMAGED, UNREAD, RESTLESS = 2, 3, 4, 5
 """Result codes of a failed ``look``. Another check reports an incomplete file."""
@@ -208,7 +208,7 @@ def _minor(text: str) -> tuple[int, int] | None:
 
 def _of_image(etcd_yaml: Result) -> tuple[int, int] | None:
     try:
-        return _minor(static_pods.manifest(etcd_yaml.out).version)
+        return _minor(pod_manifest.manifest(etcd_yaml.out).version)
     except untrusted.ParseError:
         return None
 

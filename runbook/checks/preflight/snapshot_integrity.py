@@ -13,9 +13,9 @@ from runbook.base.shell import Script
 from runbook.base.text import size
 from runbook.base.untrusted import whole
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import script, ssh_command
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.scripts import shell
-from runbook.checks.words import on, script
 from runbook.cluster import clients, etcd, tools
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
@@ -58,11 +58,12 @@ def save_there(n: Target) -> list[str]:
     """Return the commands to type that save a snapshot of this host's member, which needs no quorum."""
     _, *words = clients.etcdctl(n, "snapshot", "save", NEWEST, timeout=600).words()
     if not (n.plan.tools.upload and "etcdctl" in tools.in_directory(n.plan.tools.upload)):
-        return [on(n.node, "sh", "-c", OR_CONTAINERS, n.plan.tools.etcdctl, *words)]
-    copy = f"{on(n.node, 'dd', f'of={BROUGHT}', 'status=none')} < {shlex.quote(str(n.plan.tools.upload / 'etcdctl'))}"
+        return [ssh_command(n.node, "sh", "-c", OR_CONTAINERS, n.plan.tools.etcdctl, *words)]
+    receive = ssh_command(n.node, "dd", f"of={BROUGHT}", "status=none")
+    copy = f"{receive} < {shlex.quote(str(n.plan.tools.upload / 'etcdctl'))}"
     return [
-        f"{copy} && {on(n.node, 'chmod', '700', BROUGHT)}",
-        f"{on(n.node, BROUGHT, *words)} && {on(n.node, 'rm', BROUGHT)}",
+        f"{copy} && {ssh_command(n.node, 'chmod', '700', BROUGHT)}",
+        f"{ssh_command(n.node, BROUGHT, *words)} && {ssh_command(n.node, 'rm', BROUGHT)}",
     ]
 
 
@@ -142,7 +143,7 @@ class SnapshotWhole(Check):
             yield self.blocks(node.name, f"{path} is an incomplete snapshot (.part); a backup may be writing it", do)
             return
         if not read.ok:
-            look = on(node, "ls", "-la", str(plan.snapshot.path.parent))
+            look = ssh_command(node, "ls", "-la", str(plan.snapshot.path.parent))
             do = f"correct spec.snapshot.from in the plan; to see the files on the host: {look}"
             yield self.blocks(node.name, f"{path}: {read.tail()}", do)
             return
@@ -154,7 +155,7 @@ class SnapshotWhole(Check):
         facts = dict(line.split(" ", 1) for line in read.out.splitlines() if " " in line)
         if (odd := file_kind.told(facts)) and odd.packed:
             command, _ = file_kind.unpacking(path, odd.packed)
-            do = f"unpack the file on the host: {on(node, *command)}" if command else UNPACK
+            do = f"unpack the file on the host: {ssh_command(node, *command)}" if command else UNPACK
             yield self.blocks(node.name, f"{path}: {odd.found}. {odd.do}", do)
             return
         bad = _damage(plan, facts) or _no_keys(status)

@@ -14,19 +14,20 @@ from dataclasses import dataclass, field, replace
 from runbook.base import untrusted
 from runbook.base.text import listed
 from runbook.checks.base import Answers, Check, heard
-from runbook.checks.preflight.manifests import File, files, read_all
+from runbook.checks.commands import is_node, script
 from runbook.checks.preflight.members import ADD_MEMBER, NEVER_START, members_listing, own_status, statuses, take_in
 from runbook.checks.preflight.peer_network import PATIENCE, REACH
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, script
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
-from runbook.cluster import member_database, static_pods
+from runbook.cluster import member_database
 from runbook.model import data_places
 from runbook.model.finding import Finding
 from runbook.model.network_address import Address, host_and_port, loops_back
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
+from runbook.supervisors.static_pods import pod_manifest
+from runbook.supervisors.static_pods.manifest_files import File, files, read_all
 
 EACH = 4.0
 """Seconds for one peer to answer."""
@@ -101,7 +102,7 @@ class Seen:
             members = None
         return cls(node, found, statuses(status), members, tuple(data.out.splitlines()))
 
-    def pod(self, name: str) -> static_pods.StaticPod | None:
+    def pod(self, name: str) -> pod_manifest.StaticPod | None:
         """Return one of the host's static pods, or None."""
         file = self.files.get(name)
         return file.pod if file else None

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator, Sequence
 
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.scripts import shell
-from runbook.checks.words import is_node, on, script
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -38,7 +38,7 @@ class WorkspaceOwner(Check):
             loose = open_places(result, path)
             if loose is None:
                 saw = f"cannot read the owner of {path}: {result.tail()}"
-                yield self.blocks(node.name, saw, f"check the directory: {on(node, 'ls', '-ld', path)}")
+                yield self.blocks(node.name, saw, f"check the directory: {ssh_command(node, 'ls', '-ld', path)}")
                 continue
             if loose:
                 saw = f"users other than root can change the files of a run in {path}: {', '.join(loose)}"

@@ -9,22 +9,25 @@ from dataclasses import replace
 from runbook.base.shell import Script
 from runbook.base.text import duration, listed, size
 from runbook.base.untrusted import ParseError, whole
+from runbook.checks import member_configs
 from runbook.checks.base import REPAIR, Answers, Check, heard
-from runbook.checks.preflight import manifests
+from runbook.checks.commands import ask, script
 from runbook.checks.preflight.disk_space import ROOM
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.repair.walk import INTERRUPTS
 from runbook.checks.scripts import shell
-from runbook.checks.words import ask, script
-from runbook.cluster import etcd_pod, repair_files, static_pods, tools
+from runbook.checks.static_pods import manifests
+from runbook.cluster import repair_files, tools
 from runbook.cluster.certificates import BACKDATED
-from runbook.cluster.repair_files import CERTIFICATES, EDITED, SOURCE_OF
-from runbook.cluster.static_pods import StaticPod
+from runbook.cluster.repair_files import CERTIFICATES
 from runbook.model import repair_order
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
 from runbook.model.step import Binding, Command, Result, Target
+from runbook.supervisors.static_pods import etcd_pod, manifest_files, pod_manifest
+from runbook.supervisors.static_pods.pod_manifest import StaticPod
+from runbook.supervisors.static_pods.repair_scripts import EDITED, SOURCE_OF
 
 AS_REPAIRED = Script("repair.AS_REPAIRED", SOURCE_OF + EDITED + shell("etcd_as_repaired", ""))
 LACKS = Script("repair.LACKS", SOURCE_OF + CERTIFICATES + shell("repair_lacks", ""))
@@ -113,11 +116,11 @@ class RepairSettings(Check):
             return ()
         files = (repair_files.moved_manifest(n.plan, n.name), repair_files.config_file(n.plan, n.name))
         as_repaired = script(AS_REPAIRED, n.node.paths.manifests, *files, _joins(n.plan, n.name))
-        return [as_repaired, manifests.read_all(n), own_status(n)]
+        return [as_repaired, manifest_files.read_all(n), own_status(n)]
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """The other check reports a missing manifest."""
-        in_place = manifests.etcd_pods(plan, answers, 1)
+        in_place = member_configs.etcd_pods(plan, answers, 1)
         for node, (result, _, status) in heard(answers, plan.nodes):
             if result.code == NO_MANIFEST:
                 continue
@@ -141,10 +144,10 @@ def _both(result: Result, in_place: StaticPod | None, config_file: str) -> tuple
     if not result.ok or len(parts) != 4:
         raise ParseError(result.tail(1) if not result.ok else "the answer is incomplete")
     manifest, config, edited, _ = parts
-    known = in_place.main.elsewhere if in_place else static_pods.NOT_READ
+    known = in_place.main.elsewhere if in_place else pod_manifest.NOT_READ
     if not config_file:
-        return static_pods.manifest(manifest, known), static_pods.manifest(edited, known)
-    before, after = (static_pods.manifest(manifest, replace(known, config=text)) for text in (config, edited))
+        return pod_manifest.manifest(manifest, known), pod_manifest.manifest(edited, known)
+    before, after = (pod_manifest.manifest(manifest, replace(known, config=text)) for text in (config, edited))
     return before, after
 
 

@@ -8,17 +8,18 @@ from dataclasses import replace
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.base import REPAIRED, Answers, Check, heard
+from runbook.checks.commands import ask
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.preflight.node_names import kube_name
 from runbook.checks.repair.quorum import TRIAGE
-from runbook.checks.words import ask
-from runbook.cluster import clients, crictl, kubernetes, tools
-from runbook.cluster.static_pods import COMPONENTS
+from runbook.cluster import clients, kubernetes, tools
 from runbook.model import repair_order
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import Verb
 from runbook.model.step import Binding, Command, Result, Target
+from runbook.supervisors.static_pods import crictl
+from runbook.supervisors.static_pods.pod_manifest import COMPONENTS
 
 
 class Repaired(Check):

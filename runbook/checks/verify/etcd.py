@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.text import plural
 from runbook.checks.base import Answers, heard
+from runbook.checks.commands import script, ssh_command
 from runbook.checks.verify.workloads import OnCluster
-from runbook.checks.words import on, script
 from runbook.cluster import member_view
 from runbook.cluster.clients import HASHES, etcdctl
 from runbook.cluster.member_view import total
@@ -46,7 +46,7 @@ class EtcdHealthy(OnCluster):
             judges = (member_view.members, member_view.endpoints, member_view.alarms, _hashes)
             bad = [text for judge, one in zip(judges, results, strict=False) if (text := str(total(judge, n)(one)))]
             if bad:
-                look = on(node, "crictl", "ps", "-a", "--name", "etcd")
+                look = ssh_command(node, "crictl", "ps", "-a", "--name", "etcd")
                 do = f"on the host, check etcd's log with `crictl logs CONTAINER`; to find the container: {look}"
                 yield self.blocks(node.name, "; ".join(bad), do)
             else:

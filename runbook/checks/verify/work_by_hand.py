@@ -9,16 +9,16 @@ from dataclasses import replace
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.base import Answers, Check, heard
-from runbook.checks.preflight.manifests import read_all, readable
+from runbook.checks.commands import is_node
 from runbook.checks.preflight.node_names import places_of
 from runbook.checks.verify.workloads import LISTING
-from runbook.checks.words import is_node
 from runbook.cluster import add_ons
 from runbook.cluster.clients import etcdctl, kubectl
 from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import host_key, url_address
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
+from runbook.supervisors.static_pods.manifest_files import read_all, readable
 
 KUBE_PROXY, CNI, GITOPS, OLD_ADDRESSES = "kube_proxy", "cni", "gitops", "old_addresses"
 """The keys of the finding's data. Each has a list of names, or is missing if the question had no answer."""

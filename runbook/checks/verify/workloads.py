@@ -11,10 +11,9 @@ from urllib.parse import quote
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
 from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import ask, is_node, script, ssh_command
 from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime
-from runbook.checks.preflight.pod_names import KUBE_SYSTEM
 from runbook.checks.scripts import shell
-from runbook.checks.words import ask, is_node, on, script
 from runbook.cluster import etcd, kubernetes
 from runbook.cluster.clients import kubectl
 from runbook.cluster.tools import with_crictl
@@ -22,6 +21,7 @@ from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.runs.local_checks import WITHHELD, digest
+from runbook.supervisors.static_pods.pods import KUBE_SYSTEM
 
 QUICK = 10.0
 RBAC_LOADS = 5.0
@@ -115,7 +115,7 @@ class NodesReady(OnCluster):
             )
         elif waiting:
             known = next((n for n in plan.nodes if kube_name(n, tuple(nodes)) in waiting), None)
-            look = f": {on(known, 'journalctl', '-u', 'kubelet', '-n', '50')}" if known else ""
+            look = f": {ssh_command(known, 'journalctl', '-u', 'kubelet', '-n', '50')}" if known else ""
             saw = f"nodes not Ready: {listed(f'{name} ({why})' for name, why in waiting.items())}"
             yield self.blocks("", saw, f"check their kubelets' logs{look}")
         else:
@@ -208,7 +208,7 @@ class Pods(_FromApi):
                 elif pod.phase != "Running" or not pod.ready or pod.waiting:
                     bad.append(f"the pod {pod.name} is {pod.waiting or pod.phase or 'not started'}, not ready")
             if bad:
-                do = f"check the containers on this host: {on(node, 'crictl', 'ps', '-a')}"
+                do = f"check the containers on this host: {ssh_command(node, 'crictl', 'ps', '-a')}"
                 yield self.blocks(node.name, "; ".join(bad), do)
             else:
                 yield self.ok(node.name, "the control-plane pods on this host are ready")

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from runbook.cli.snapshot.output import tell
-from runbook.drill.fleet.pool import selected
+from runbook.fleet.pool import selected
 from runbook.model.fleet_plan import Inventory
 from runbook.planfile.load import load_fleet
 

@@ -12,8 +12,8 @@ from runbook.base.errors import RunbookError
 from runbook.cli.explained import explain
 from runbook.cli.fleet.options import inventory_of
 from runbook.cli.snapshot.output import show, tell
-from runbook.drill.fleet import pages, pool
 from runbook.drill.record import Json
+from runbook.fleet import pages, pool
 
 
 def run_and_show(

@@ -13,9 +13,9 @@ from runbook.cli.fleet.options import PAGE, SELECTOR, inventory_of
 from runbook.cli.fleet.output import show_page
 from runbook.cli.snapshot.options import ENDPOINT, REGION
 from runbook.cli.time_options import age
-from runbook.drill.fleet import pages
-from runbook.drill.fleet.report import report as read
 from runbook.drill.plan import store_of
+from runbook.fleet import pages
+from runbook.fleet.report import report as read
 from runbook.model.fleet_plan import FleetSchedule
 from runbook.model.plan import Place
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from runbook.model.procedure import Procedure, Roles
 from runbook.model.step import Probe, Target
-from runbook.procedures.kubeadm import data, manual, old_data, pods, serving
-from runbook.procedures.kubeadm.repair import sequence
-from runbook.procedures.kubeadm.steps import BACK_STEPS, STEPS
+from runbook.procedures.etcd import data, manual, old_data, serving
+from runbook.procedures.etcd.repair import sequence
+from runbook.procedures.etcd.steps import BACK_STEPS, STEPS
+from runbook.supervisors.static_pods import pods
 
 
 def may_roll_back(n: Target) -> Probe:

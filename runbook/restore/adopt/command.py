@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from runbook.base.errors import closing
 from runbook.guidance import explanation, run_commands
 from runbook.hosts.connecting import enter_lab
-from runbook.hosts.fleet import connect
+from runbook.hosts.parallel import connect
 from runbook.model.login_options import LoginOptions
 from runbook.model.step import Target
 from runbook.model.transport import Claim

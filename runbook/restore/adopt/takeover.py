@@ -28,7 +28,7 @@ from runbook.restore.adopt import host_copies, journal_choice
 from runbook.restore.adopt.host_copies import PLAN, SETTINGS, AdoptRequest, HostCopy, Seen
 from runbook.restore.adopt.journal_choice import Choice
 from runbook.runs import directory as runs
-from runbook.runs import evidence, local_checks, program_source, regular_files
+from runbook.runs import host_records, local_checks, program_source, regular_files
 from runbook.runs.journal import Journal, now
 from runbook.runs.replicas import JOURNAL, Copies
 from runbook.runs.run_state import ADOPTED, LEFT_OUT, Replay
@@ -78,8 +78,8 @@ def take_over(typed: AdoptRequest, ssh: Ssh, connect: Connect) -> Adopted:
     everyone = [t for t in _targets(run, plan) if t.name not in choice.past.header.get(LEFT_OUT, ())]
     commands = {name: h.commands for name, h in copies.items() if isinstance(h, HostCopy) and not h.here}
     steps = of_run(choice.past.header).steps_of(choice.past.back)
-    unknown = evidence.gather(commands, choice.past, steps)
-    found = [*evidence.lines(unknown, choice.past, steps), *_unproven(choice, steps)]
+    unknown = host_records.gather(commands, choice.past, steps)
+    found = [*host_records.lines(unknown, choice.past, steps), *_unproven(choice, steps)]
     choice = replace(choice, differs=(*choice.differs, *unknown.told()))
     past, shared = _write(_Found(run, choice, plan, settings, everyone), found, commands, connect)
     informed = tuple(name for name, result in shared.items() if result.ok)
@@ -138,7 +138,7 @@ def _base(choice: Choice) -> str:
     return choice.past.settings_base or str(choice.past.header.get("plan_base", "/"))
 
 
-def _unproven(choice: Choice, steps: Sequence[Step]) -> list[evidence.Found]:
+def _unproven(choice: Choice, steps: Sequence[Step]) -> list[host_records.Found]:
     """Return lines that repeat the last checks: a copy is not enough to show that the run is complete."""
     past = choice.past
     over = (past.finishing or past.closed) and choice.settled
@@ -149,8 +149,8 @@ def _unproven(choice: Choice, steps: Sequence[Step]) -> list[evidence.Found]:
     why = "a copy of the journal says that the run ended; the hosts must confirm it"
     fields = {"to": "UNKNOWN", "trigger": ADOPTED, "saw": {}}
     to = "rolling-back" if past.back.number else "verifying"
-    again = [evidence.Found("step", {"from": past.steps[step], **fields}, step) for step in last]
-    return [*again, evidence.Found("state", {"from": past.state, "to": to, "why": why})]
+    again = [host_records.Found("step", {"from": past.steps[step], **fields}, step) for step in last]
+    return [*again, host_records.Found("state", {"from": past.state, "to": to, "why": why})]
 
 
 def claims(done: Adopted) -> list[str]:
@@ -232,7 +232,7 @@ class _Found:
 
 
 def _write(
-    over: _Found, lines: Sequence[evidence.Found], commands: Mapping[str, Sequence[str]], connect: Connect
+    over: _Found, lines: Sequence[host_records.Found], commands: Mapping[str, Sequence[str]], connect: Connect
 ) -> tuple[Replay, dict[str, Result]]:
     """Write the run's directory here and the epoch on the hosts. Return state and answers. Raises Halted.
 
@@ -250,7 +250,7 @@ def _write(
         journal.append("adopted", said)
         for line in lines:
             journal.append(line.event, line.fields, step=line.step)
-        for line in evidence.records(commands, replay_run(run)):
+        for line in host_records.records(commands, replay_run(run)):
             journal.append(line.event, line.fields, step=line.step, host=line.host)
         if over.settings or choice.past.settings_base:
             text = over.settings or choice.plan

@@ -36,7 +36,7 @@ def test_a_script_without_a_command_is_refused(tmp_path: Path, text: str) -> Non
         loaded(tmp_path, text)
 
 
-@pytest.mark.parametrize("package", ["procedures.kubeadm", "diagnose"])
+@pytest.mark.parametrize("package", ["procedures.etcd", "supervisors.static_pods", "diagnose"])
 def test_every_script_in_the_folder_is_loaded(package: str) -> None:
     module = import_module(f"runbook.{package}.scripts")
     files = {path.stem.upper() for path in Path(str(module.__file__)).parent.glob("*.sh")}
@@ -45,7 +45,7 @@ def test_every_script_in_the_folder_is_loaded(package: str) -> None:
 
 
 def test_a_script_without_a_line_says_which_line_to_add(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    scripts = import_module("runbook.procedures.kubeadm.scripts")
+    scripts = import_module("runbook.procedures.etcd.scripts")
     with pytest.raises(AttributeError, match=r"toy\.sh") as caught:
         _ = scripts.TOY
     golden(caught.value)

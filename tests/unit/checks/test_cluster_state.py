@@ -9,13 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.preflight import manifests, members, newest_data
-from runbook.checks.words import is_node
+from runbook.checks.commands import is_node
+from runbook.checks.preflight import members, newest_data
 from runbook.cluster.identity import EMPTY, OTHER
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import BY_TRIAGE, ChoiceWarning, Place, Plan, Recovery, Snapshot
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots.recovery.moment import rfc3339
+from runbook.supervisors.static_pods import manifest_files
 from tests.support.cluster_data import CONFIG, OTHER_UID, Keys, empty, real, snapshot_of, without
 from tests.support.healthy_cluster import LIVING, PLAN, Change, findings, four, framed, healthy
 
@@ -68,7 +69,7 @@ def test_one_empty_member_is_named(tmp_path: Path) -> None:
 
 def test_the_prefix_is_the_api_servers(tmp_path: Path) -> None:
     def prefixed(n: Target, command: Command, result: Result) -> Result:
-        if manifests.READ not in command.words():
+        if manifest_files.READ not in command.words():
             return result
         files = four(n.node)
         api = str(files["kube-apiserver.yaml"]).replace(

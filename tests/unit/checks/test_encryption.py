@@ -14,10 +14,11 @@ import yaml
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from runbook.checks.preflight import encryption, manifests
+from runbook.checks.preflight import encryption
 from runbook.checks.preflight.encryption import configurations
 from runbook.model.finding import Severity
 from runbook.model.step import Result, Target
+from runbook.supervisors.static_pods import manifest_files
 from tests.examples import examples
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, Change, framed, manifest, says, where
@@ -79,7 +80,7 @@ def with_config(names: str) -> list[Change]:
         return Result(0, "\n".join(lines) + "\n")
 
     return [
-        where(manifests.READ, manifests_of, on=""),
+        where(manifest_files.READ, manifests_of, on=""),
         where(encryption.NAMES, says(good), on=""),
         where(encryption.NAMES, says(names)),
     ]

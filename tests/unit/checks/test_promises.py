@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from runbook.checks.base import RETURN, Check
-from runbook.checks.preflight import disk_space, manifests, members
+from runbook.checks.preflight import disk_space, members
 from runbook.checks.preflight.revision_bump import enough
 from runbook.checks.registry import all_checks
 from runbook.model.finding import Severity
@@ -19,6 +19,7 @@ from runbook.model.generation import OLD, Generation
 from runbook.model.plan import Plan, Snapshot, Tools
 from runbook.model.step import Result, Target
 from runbook.model.trouble import Cause, Trouble
+from runbook.supervisors.static_pods import manifest_files
 from tests.support.broken_clusters import files, lock, look, no_etcd, room
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
@@ -232,7 +233,7 @@ def test_the_preview_knows_every_further_question() -> None:
         if type(check).follow is not Check.follow:
             n = Target(PLAN, BOUND, NODES[1])
             answers = [healthy(n, command) for command in check.asks(n)]
-            changed = {manifests.read_all(n): Result(0, framed(found))}
+            changed = {manifest_files.read_all(n): Result(0, framed(found))}
             changed |= {members.members_listing(n): Result(124)} if check.id() == "Members" else {}
             answers = [changed.get(command, answer) for command, answer in zip(check.asks(n), answers, strict=True)]
             texts = [c.words()[2] for c in check.follow(n, answers)]

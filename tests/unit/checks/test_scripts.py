@@ -21,6 +21,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.untrusted import ParseError
+from runbook.checks.commands import script
 from runbook.checks.preflight import (
     certificates,
     connectivity,
@@ -28,21 +29,20 @@ from runbook.checks.preflight import (
     disk_space,
     etcd_tools,
     host_locks,
-    kubelets,
-    manifests,
     snapshot_integrity,
     unlisted_members,
     workspace,
 )
 from runbook.checks.runner import run_here
+from runbook.checks.static_pods import kubelets
 from runbook.checks.verify import etcd, workloads
-from runbook.checks.words import script
 from runbook.cluster import certificates as x509
 from runbook.model import host_lock
 from runbook.model.plan import Snapshot
 from runbook.model.step import Command, Result
 from runbook.snapshots.format import file_kind
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_file
+from runbook.supervisors.static_pods import manifest_files
 from tests.patience import patient
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, PLAN, four, hash_json, status_json
@@ -70,9 +70,9 @@ def test_manifests_are_read_whole_with_odd_names(tmp_path: Path) -> None:
     (tmp_path / "dir").mkdir()
     (tmp_path / "dangling").symlink_to("nowhere")
     (tmp_path / "link.yaml").symlink_to("etcd.yaml")
-    result = sh(manifests.READ, tmp_path)
+    result = sh(manifest_files.READ, tmp_path)
     assert result.ok
-    found = manifests.files(result.out)
+    found = manifest_files.files(result.out)
     assert set(found) == {*four(NODES[1]), odd, "-n", "dir", "dangling", "link.yaml"}
     assert found["etcd.yaml"].text == four(NODES[1])["etcd.yaml"]
     assert found["link.yaml"].pod == found["etcd.yaml"].pod
@@ -94,8 +94,8 @@ def test_the_way_up_from_a_workspace_follows_its_links(tmp_path: Path) -> None:
 
 
 def test_manifests_that_are_not_there(tmp_path: Path) -> None:
-    assert sh(manifests.READ, tmp_path / "none").code == 3
-    assert manifests.files(sh(manifests.READ, tmp_path).out) == {}
+    assert sh(manifest_files.READ, tmp_path / "none").code == 3
+    assert manifest_files.files(sh(manifest_files.READ, tmp_path).out) == {}
 
 
 def test_each_address_is_asked_and_only_what_answers_is_printed(tmp_path: Path) -> None:

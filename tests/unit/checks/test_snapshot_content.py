@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 from runbook.backup.verify import prove
+from runbook.checks.commands import script
 from runbook.checks.preflight import data_loss, snapshot_content
-from runbook.checks.words import script
 from runbook.cluster.key_listing import LIST
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Plan, Snapshot, Verify

@@ -10,8 +10,9 @@ import pytest
 import yaml
 
 from runbook.checks.base import RETURN
-from runbook.checks.preflight import api_servers, listeners, peer_network, unlisted_members
+from runbook.checks.preflight import peer_network, unlisted_members
 from runbook.checks.preflight.members import ADD_MEMBER, NEVER_START
+from runbook.checks.static_pods import api_servers, listeners
 from runbook.cluster import member_database
 from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD, Generation
@@ -33,7 +34,7 @@ from tests.support.healthy_cluster import (
     status_json,
     where,
 )
-from tests.unit.cluster.test_container_flags import BOOLEANS_IN_TWO_WORDS, FORMS, SPELLINGS, Pod, command
+from tests.unit.supervisors.test_container_flags import BOOLEANS_IN_TWO_WORDS, FORMS, SPELLINGS, Pod, command
 
 OK, WARNS, BLOCKS = Severity.OK, Severity.WARNS, Severity.BLOCKS
 PEER, CLIENT = "https://10.0.1.13:2380", "https://10.0.1.13:2379"

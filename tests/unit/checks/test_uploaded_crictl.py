@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from runbook.checks.preflight import etcd_tools, listeners
+from runbook.checks.preflight import etcd_tools
+from runbook.checks.static_pods import listeners
 from runbook.cluster import kept_server
 from runbook.model.finding import Severity
 from runbook.model.plan import Tools

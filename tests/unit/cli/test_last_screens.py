@@ -22,7 +22,7 @@ from tests.screens import Terminal
 from tests.support import healthy_cluster
 from tests.support.golden import golden
 from tests.support.patching import everywhere
-from tests.unit.discovery.triage import test_decision
+from tests.unit.triage import test_decision
 from tests.unit.view.test_question import CASES
 
 pytestmark = pytest.mark.slow

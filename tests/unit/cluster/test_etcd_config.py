@@ -13,15 +13,14 @@ from typing import Any
 import pytest
 import yaml
 
-from runbook.checks.preflight import manifests
-from runbook.checks.preflight.new_directory import HostPath
-from runbook.cluster import etcd_pod
-from runbook.cluster.container_flags import Word, etcd_settings
-from runbook.cluster.static_pods import Elsewhere, StaticPod, manifest
+from runbook.checks.static_pods.new_directory import HostPath
 from runbook.model.finding import Severity
 from runbook.model.plan import ApiServer, Paths
 from runbook.model.sequels import ask_whole
 from runbook.model.step import Binding, Command, Result, Target
+from runbook.supervisors.static_pods import etcd_pod, manifest_files
+from runbook.supervisors.static_pods.container_flags import Word, etcd_settings
+from runbook.supervisors.static_pods.pod_manifest import Elsewhere, StaticPod, manifest
 from tests.support import healthy_cluster
 from tests.support.etcd_settings import into_config_file, into_variables
 from tests.support.healthy_cluster import NODES, PLAN
@@ -41,7 +40,7 @@ def read(root: Path, pod: dict[str, Any]) -> StaticPod:
         done = subprocess.run(asks["m1"][0].words(), env=env, capture_output=True, text=True, check=False)
         return {"m1": [Result(done.returncode, done.stdout, done.stderr)]}
 
-    (name,) = found = manifests.files(ask_whole(ask, {"m1": [manifests.read_all(n)]})["m1"][0].out)
+    (name,) = found = manifest_files.files(ask_whole(ask, {"m1": [manifest_files.read_all(n)]})["m1"][0].out)
     parsed = found[name].pod
     assert parsed
     return parsed
@@ -67,7 +66,7 @@ def test_a_new_directory_would_lack_a_configuration_file_that_is_in_the_old_one(
     config = into_config_file(pod)
     pod["spec"]["containers"][0]["command"] = ["etcd", "--config-file=/var/lib/etcd/etcd.yml"]
     text = yaml.safe_dump(pod)
-    file = manifests.File("etcd.yaml", "file", text, manifest(text, Elsewhere(config)))
+    file = manifest_files.File("etcd.yaml", "file", text, manifest(text, Elsewhere(config)))
     (finding,) = HostPath().host(PLAN, NODES[0], {"etcd.yaml": file})
     assert finding.severity is Severity.BLOCKS
     assert "/var/lib/etcd/etcd.yml" in finding.saw

@@ -15,8 +15,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from runbook.base.untrusted import ParseError
-from runbook.cluster import certificates, crictl, kubernetes, static_pods
+from runbook.cluster import certificates, kubernetes
 from runbook.cluster import etcd as parse
+from runbook.supervisors.static_pods import crictl, pod_manifest
 from tests.examples import examples
 from tests.support.golden import golden
 from tests.support.healthy_cluster import certificate
@@ -191,7 +192,7 @@ def test_readyz() -> None:
 
 
 def test_etcd_manifest() -> None:
-    pod = static_pods.manifest(sample("kubeadm-1.30-etcd-m2.yaml"))
+    pod = pod_manifest.manifest(sample("kubeadm-1.30-etcd-m2.yaml"))
     assert (pod.name, pod.namespace, pod.container) == ("etcd", "kube-system", "etcd")
     assert pod.flag("name") == "m2"
     assert pod.urls("initial-advertise-peer-urls") == ("https://10.0.1.11:2380",)
@@ -207,7 +208,7 @@ def test_etcd_manifest() -> None:
 
 
 def test_apiserver_manifest() -> None:
-    pod = static_pods.manifest(sample("kubeadm-1.30-kube-apiserver-m1.yaml"))
+    pod = pod_manifest.manifest(sample("kubeadm-1.30-kube-apiserver-m1.yaml"))
     assert pod.flag("secure-port") == "6443"
     assert pod.urls("etcd-servers") == ("https://127.0.0.1:2379",)
     assert pod.runs("kube-apiserver")
@@ -236,7 +237,7 @@ spec:
 
 
 def test_manifest_in_other_spellings() -> None:
-    pod = static_pods.manifest(POD)
+    pod = pod_manifest.manifest(POD)
     assert pod.namespace == "default"
     assert {name: it.value for name, it in pod.settings.items()} == {
         "data-dir": "/data/member-of",
@@ -268,7 +269,7 @@ def test_manifest_in_other_spellings() -> None:
 )
 def test_no_manifest(text: str) -> None:
     with pytest.raises(ParseError) as caught:
-        static_pods.manifest(text)
+        pod_manifest.manifest(text)
     golden("".join(str(caught.value).partition("YAML")[:2]))  # the rest is PyYAML's
 
 
@@ -312,7 +313,7 @@ PARSERS: dict[str, tuple[Callable[[str], Any], str]] = {
     "snapshot_status": (parse.snapshot_status, "etcd-3.6.5-snapshot-status.json"),
     "nodes": (kubernetes.nodes, "kube-1.32-nodes.json"),
     "pods": (kubernetes.pods, "kube-1.32-pods.json"),
-    "manifest": (static_pods.manifest, "kubeadm-1.30-etcd-m1.yaml"),
+    "manifest": (pod_manifest.manifest, "kubeadm-1.30-etcd-m1.yaml"),
 }
 TEXTS: dict[str, tuple[Callable[[str], Any], str]] = {
     **PARSERS,

@@ -65,7 +65,7 @@ class Desk:
         self.known.touch()
         shutil.copy(DB, home / "etcd.db")
         (home / "etcd.db").chmod(0o600)
-        everywhere(monkeypatch, "runbook.hosts.fleet.connect", self.connect)
+        everywhere(monkeypatch, "runbook.hosts.parallel.connect", self.connect)
         monkeypatch.setattr("runbook.discovery.stored_nodes.HostDisk", partial(Disk, self.files, self.downloads))
         monkeypatch.chdir(home)
 
@@ -177,7 +177,7 @@ def test_a_file_that_comes_meanwhile_is_not_written_over(desk: Desk, monkeypatch
         desk.out.write_text("another's")
         return meanwhile(targets, claim)
 
-    everywhere(monkeypatch, "runbook.hosts.fleet.connect", connect)
+    everywhere(monkeypatch, "runbook.hosts.parallel.connect", connect)
     done = desk.init(*ALL, "-o", "plan.yaml", code=2)
     golden(done.stderr)
     assert "kind: EtcdRestore" in done.stdout, "the hosts may not answer a second time"

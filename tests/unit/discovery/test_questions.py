@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.preflight import manifests
 from runbook.cluster import distributions, member_database, tools
 from runbook.discovery import questions
 from runbook.discovery.questions import Backup, Looked, Stat
 from runbook.model.step import Result
+from runbook.supervisors.static_pods import manifest_files
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, four
 
@@ -41,7 +41,7 @@ def sh(root: Path, text: str, *words: str) -> Result:
 
 
 def look(root: Path, signs: str = "") -> Looked:
-    found = questions.looked(sh(root, questions.LOOK + manifests.READ, signs, f"{root}/etc/kubernetes/manifests"))
+    found = questions.looked(sh(root, questions.LOOK + manifest_files.READ, signs, f"{root}/etc/kubernetes/manifests"))
     assert found
     return found
 
@@ -108,7 +108,7 @@ def test_the_clusters_name_without_its_key(host: Path) -> None:
     text = "apiVersion: v1\nclusters:\n- cluster:\n    server: https://x:6443\n  name: eu-1\ncontexts:\n- context: {}\n"
     text += "  name: admin\nusers:\n- user:\n    client-key-data: S3CRET\n"
     (host / "etc/kubernetes/admin.conf").write_text(text)
-    result = sh(host, questions.LOOK + manifests.READ, "", str(host))
+    result = sh(host, questions.LOOK + manifest_files.READ, "", str(host))
     assert "S3CRET" not in result.out
     found = questions.looked(result)
     assert found

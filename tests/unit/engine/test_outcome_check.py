@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 
 from runbook.model.step import Phase
-from runbook.procedures.kubeadm import steps as kubeadm
+from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.replay import replay
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import Life, plan
 from tests.fake.sweep import no_checks
-from tests.unit.runs.test_evidence import moments
+from tests.unit.runs.test_host_records import moments
 
 pytestmark = pytest.mark.slow
 LAST = [s.id() for s in kubeadm.STEPS if s.phase is Phase.VERIFY]

@@ -8,12 +8,12 @@ from dataclasses import replace
 import pytest
 
 from runbook.base.errors import Halted, Refused, RunbookError
+from runbook.cluster.commands import COMPONENTS
 from runbook.model.generation import OLD, Options
 from runbook.model.step import Result, Target
 from runbook.model.transport import LOCK
-from runbook.procedures.kubeadm.manual import by_hand, put_back
-from runbook.procedures.kubeadm.proof import same_data_everywhere
-from runbook.procedures.kubeadm.vocabulary import COMPONENTS
+from runbook.procedures.etcd.manual import by_hand, put_back
+from runbook.procedures.etcd.proof import same_data_everywhere
 from runbook.procedures.replay import replay
 from runbook.view import status
 from tests.fake.hosts import Fuse

@@ -18,9 +18,9 @@ from typing import Any
 import pytest
 
 from runbook.model.transport import LOCK
-from runbook.procedures.kubeadm import scripts
-from runbook.procedures.kubeadm.steps.outage import StartEtcd
-from runbook.procedures.kubeadm.steps.prepare import RestoreAside
+from runbook.procedures.etcd.steps.outage import StartEtcd
+from runbook.procedures.etcd.steps.prepare import RestoreAside
+from runbook.supervisors.static_pods import scripts as pod_scripts
 from tests.fake import mutations
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, plan
@@ -350,7 +350,7 @@ def test_the_sweep_notices(mutation: Mutation, cases: Callable[[], list[Case]], 
 
 
 def test_the_sweep_notices_that_nothing_is_compared(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(scripts, "STOP", scripts.STOP)  # put back afterwards
+    monkeypatch.setattr(pod_scripts, "STOP", pod_scripts.STOP)  # put back afterwards
     mutations.no_compare()
     life = edited_after_saving("kube-scheduler.yaml")
     life.session("forward")
@@ -363,7 +363,7 @@ def test_the_sweep_notices_that_nothing_is_compared(monkeypatch: pytest.MonkeyPa
     host.put(f"{host.node.paths.manifests}/etcd.yaml", text)
     golden(life.session("backward"))  # what is asked before anything is undone compares too
     assert not life.world.violations
-    monkeypatch.setattr(scripts, "UNCHANGED", "set -u\n:\n")
+    monkeypatch.setattr(pod_scripts, "UNCHANGED", "set -u\n:\n")
     golden(life.session("backward"))  # and so does the look at changed manifests
     everywhere(monkeypatch, "runbook.engine.changed_manifests.settle", lambda *_args, **_kwargs: None)
     life.session("backward")

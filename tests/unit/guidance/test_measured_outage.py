@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from runbook.discovery.triage.decision import RESTORE_OUTAGE
 from runbook.guidance.measured_outage import DEAD, HEALTHY
+from runbook.triage.decision import RESTORE_OUTAGE
 from runbook.view.preview.consent import OUTAGE
 
 FIGURES = Path(__file__).parents[3] / "docs/dev/figures.md"

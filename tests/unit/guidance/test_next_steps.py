@@ -12,7 +12,7 @@ from runbook.base.errors import RunbookError
 from runbook.guidance import explanation, host_facts, next_steps, run_commands
 from runbook.model.reason import BUMP_TOO_SMALL, NOT_DONE, Reason
 from runbook.model.states import RUN_STATES, Verdict, View
-from runbook.procedures.kubeadm.steps import STEPS
+from runbook.procedures.etcd.steps import STEPS
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.runs.run_state import Replay

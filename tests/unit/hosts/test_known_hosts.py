@@ -107,7 +107,9 @@ def test_sudo(user: str, sudo: str, elevates: bool) -> None:
 
 
 def test_importing_the_package_does_not_import_fabric() -> None:
-    code = "import runbook.hosts.fleet, sys; sys.exit(any(m in sys.modules for m in ('fabric', 'paramiko', 'invoke')))"
+    code = (
+        "import runbook.hosts.parallel, sys; sys.exit(any(m in sys.modules for m in ('fabric', 'paramiko', 'invoke')))"
+    )
     root = str(Path(__file__).resolve().parents[3])
     assert subprocess.run([sys.executable, "-c", code], check=False, cwd=root).returncode == 0
 

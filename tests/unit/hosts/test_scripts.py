@@ -28,7 +28,7 @@ from runbook.hosts import scripts as texts
 from runbook.hosts.framing import Frames, Piece
 from runbook.model.step import Command
 from runbook.model.transport import Claim
-from runbook.procedures.kubeadm import scripts
+from runbook.procedures.etcd import scripts
 from tests.examples import examples
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden

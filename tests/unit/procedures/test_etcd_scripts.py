@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.procedures.kubeadm import scripts
+from runbook.procedures.etcd import scripts
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow

@@ -16,11 +16,11 @@ from pathlib import Path
 
 import pytest
 
-from runbook.procedures.kubeadm import scripts
-from runbook.procedures.kubeadm.data import INTO_DATA, INTO_WAL
+from runbook.procedures.etcd.data import INTO_DATA, INTO_WAL
 from tests.fake.files import Files
 from tests.fake.shell import Shell, Step, parse
 from tests.fake.syntax import Unsupported, tokens
+from tests.support.step_scripts import all_scripts
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not sys.platform.startswith("linux"), reason="GNU tools")]
 
@@ -270,7 +270,7 @@ IDS = [f"{name}-{index}" for index, (name, *_) in enumerate(CASES)]
 def test_the_fake_does_what_the_real_shell_does(
     name: str, trees: Sequence[Tree], words: list[str], tmp_path: Path
 ) -> None:
-    text = getattr(scripts, name)
+    text = all_scripts()[name]
     root = tmp_path / "root"
     there = [word.format(root) for word in words]
     step = max(1, len(trees) // 36)
@@ -293,7 +293,7 @@ def redo(root: Path, tree: Tree, text: str, words: list[str]) -> tuple[int, str,
     return really(root, tree, text, [str(tool), *words[1:]], "sh")
 
 
-TEXTS = {name: text for name, text in vars(scripts).items() if name.isupper() and isinstance(text, str)}
+TEXTS = all_scripts()
 
 
 @pytest.mark.parametrize("name", TEXTS)

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from runbook.cluster.commands import STATIC_PODS, swap_words
 from runbook.model.step import Target
-from runbook.procedures.kubeadm import scripts
-from runbook.procedures.kubeadm.manual import by_hand
-from runbook.procedures.kubeadm.vocabulary import STATIC_PODS, swap_words
+from runbook.procedures.etcd import scripts
+from runbook.procedures.etcd.manual import by_hand
 from tests.fake.sessions import BOUND, RUN, plan
 from tests.support.golden import golden
 

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from runbook.cluster import static_pods
 from runbook.lab.layout import Host
 from runbook.lab.manifests import manifests
 from runbook.lab.pki import Authority
-from runbook.procedures.kubeadm.repair import scripts
+from runbook.procedures.etcd.repair import scripts
+from runbook.supervisors.static_pods import pod_manifest, repair_scripts
 
 MEMBERS = r"a=https://[fd00::1]:2380,b&|\1=https://b:2380"
 HOST = Host("m1", "cp1", "10.0.1.10", False)
@@ -30,9 +30,9 @@ def sh(script: str, *words: object, **more: str) -> int:
 def test_the_edit_changes_only_how_etcd_joins(flag: str, tmp_path: Path) -> None:
     text = manifests(HOST, [HOST])["etcd.yaml"].replace("    - --name=", f"    - {flag}\n    - --name=")
     (file := tmp_path / "etcd.yaml").write_text(text)
-    assert [sh(scripts.EDIT, tmp_path, "", MEMBERS) for _ in range(2)] == [0, 0]
+    assert [sh(repair_scripts.EDIT, tmp_path, "", MEMBERS) for _ in range(2)] == [0, 0]
     before, after = (
-        {k: v.value for k, v in static_pods.manifest(t).settings.items()} for t in (text, file.read_text())
+        {k: v.value for k, v in pod_manifest.manifest(t).settings.items()} for t in (text, file.read_text())
     )
     del before["force-new-cluster"]
     assert after == before | {"initial-cluster": MEMBERS, "initial-cluster-state": "existing"}
@@ -42,7 +42,7 @@ def test_the_edit_changes_only_how_etcd_joins(flag: str, tmp_path: Path) -> None
 def test_a_configuration_file_is_edited_in_place(tmp_path: Path) -> None:
     kept = "initial-cluster-token: t\npeer-transport-security:\n  initial-cluster: nested\n"
     (file := tmp_path / "etcd.conf").write_text(f"force-new-cluster: true\ninitial-cluster: a=b\n{kept}data-dir: /d")
-    assert sh(scripts.EDIT, tmp_path, file, "c=d") == 0
+    assert sh(repair_scripts.EDIT, tmp_path, file, "c=d") == 0
     assert file.read_text() == f"{kept}initial-cluster: c=d\ninitial-cluster-state: existing\ndata-dir: /d\n"
 
 

@@ -15,8 +15,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.procedures.kubeadm import scripts
-from runbook.procedures.kubeadm.data import INTO_DATA, INTO_WAL
+from runbook.procedures.etcd import scripts
+from runbook.procedures.etcd.data import INTO_DATA, INTO_WAL
 
 pytestmark = pytest.mark.skipif(
     not sys.platform.startswith("linux") or os.geteuid() != 0, reason="changes owners, as root on Linux"

@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from runbook.procedures.kubeadm import scripts
+from runbook.procedures.etcd import scripts
 
 GREP = """#!/bin/sh
 /bin/grep "$@"

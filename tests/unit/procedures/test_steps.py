@@ -16,18 +16,20 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from runbook.cluster import clients, tools
+from runbook.cluster.commands import COMPONENTS
 from runbook.model.plan import Cluster, Node, Paths, Plan, Snapshot, Tools, Verify, Worker
 from runbook.model.step import Action, Binding, Command, Irreversible, Phase, Probe, Scope, Step, Target, Upload
 from runbook.model.transport import LOCK
-from runbook.procedures.kubeadm import data, scripts
-from runbook.procedures.kubeadm import steps as kubeadm
-from runbook.procedures.kubeadm.steps.outage import CONTROLLERS, StopApiServers
-from runbook.procedures.kubeadm.vocabulary import COMPONENTS
+from runbook.procedures.etcd import data, scripts
+from runbook.procedures.etcd import steps as kubeadm
+from runbook.procedures.etcd.steps.outage import CONTROLLERS, StopApiServers
+from runbook.supervisors.static_pods import scripts as pod_scripts
 from tests.examples import examples
 from tests.fake.sessions import BOUND, RUN, plan
+from tests.support.step_scripts import HOMES, all_scripts
 
 STEPS = kubeadm.STEPS
-TEXTS = {text for name, text in vars(scripts).items() if name.isupper() and isinstance(text, str)}
+TEXTS = set(all_scripts().values())
 TEXTS |= {'"$@" > /dev/null', clients.ONCE_ALLOWED, clients.WITHOUT_ETCD}
 TEXTS |= {tools.RUN, tools.GATHER, tools.WITH_CRICTL}
 """The shell texts that a command may hold: constants, every one."""
@@ -226,7 +228,7 @@ def test_what_changes_a_host_before_it_serves_again_can_be_undone(step: Step) ->
 
 def stopped_by(actions: Sequence[Action]) -> set[str]:
     """The components that these actions stop."""
-    told = [a.words()[8:] for a in actions if isinstance(a, Command) and scripts.STOP in a.argv]
+    told = [a.words()[8:] for a in actions if isinstance(a, Command) and pod_scripts.STOP in a.argv]
     return {word.partition("/")[0] for words in told for word in words}
 
 
@@ -312,18 +314,18 @@ def test_going_back_waits_for_what_served_before() -> None:
         undo_ = StopApiServers().undo(n)
         assert not isinstance(undo_, Irreversible)
         first, start, last, others, kubelet = (a.words() for a in undo_ if isinstance(a, Command))
-        wanted = (scripts.AWAIT, scripts.START, scripts.AWAIT, scripts.START)
+        wanted = (scripts.AWAIT, pod_scripts.START, scripts.AWAIT, pod_scripts.START)
         assert (first[2], start[2], last[2], others[2]) == wanted
         assert (start[-1], others[-2:]) == ("kube-apiserver", CONTROLLERS)
         assert note[4] == last[4] == f"{n.run_dir}/api-answered"
         assert first[4] == f"{n.run_dir}/etcd-answered"
-        assert (kubelet[2], kubelet[4]) == (scripts.WAKE_KUBELET, f"{n.run_dir}/api-answered")
+        assert (kubelet[2], kubelet[4]) == (pod_scripts.WAKE_KUBELET, f"{n.run_dir}/api-answered")
 
 
-@pytest.mark.parametrize("name", sorted(n for n, t in vars(scripts).items() if n.isupper() and isinstance(t, str)))
+@pytest.mark.parametrize("name", sorted(HOMES))
 def test_a_script_stops_at_an_unset_word(name: str) -> None:
     """A forgotten argument must never become an empty path."""
-    text: str = getattr(scripts, name)
+    text: str = all_scripts()[name]
     if name == "DIGEST":
         return  # read-only, one word
     assert text.lstrip().startswith(("set -eu", "set -u"))

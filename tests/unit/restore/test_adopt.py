@@ -26,7 +26,7 @@ from runbook.model.plan import Ssh
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK, Claim, Copy
 from runbook.model.trouble import Cause, Trouble
-from runbook.procedures.kubeadm import steps as kubeadm
+from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.replay import replay
 from runbook.restore.adopt import host_copies as adopt
 from runbook.restore.adopt import journal_choice, takeover
@@ -653,7 +653,7 @@ def typed(place: Place, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.
     def type_(*words: str) -> click.testing.Result:
         return CliRunner().invoke(cli, ["adopt", *words], prog_name="runbook")
 
-    everywhere(monkeypatch, "runbook.hosts.fleet.connect", place.connect)
+    everywhere(monkeypatch, "runbook.hosts.parallel.connect", place.connect)
     return type_
 
 

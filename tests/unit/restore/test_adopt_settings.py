@@ -218,7 +218,7 @@ def test_an_edited_copy_of_the_settings_is_not_used(place: Place) -> None:
 
 @pytest.fixture
 def typed(place: Place, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
-    everywhere(monkeypatch, "runbook.hosts.fleet.connect", place.connect)
+    everywhere(monkeypatch, "runbook.hosts.parallel.connect", place.connect)
     return lambda *words: CliRunner().invoke(cli, words, prog_name="runbook")
 
 

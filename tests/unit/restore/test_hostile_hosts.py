@@ -24,13 +24,13 @@ from runbook.model.plan import Ssh
 from runbook.model.reason import NOT_DONE, Reason
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.transport import LOCK
-from runbook.procedures.kubeadm import steps as kubeadm
+from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.replay import replay_run
 from runbook.restore.adopt import host_copies, journal_choice, takeover
 from runbook.restore.adopt.host_copies import PLAN, AdoptRequest
 from runbook.restore.adopt.journal_choice import Contradiction
 from runbook.runs import directory as runs
-from runbook.runs import evidence
+from runbook.runs import host_records
 from runbook.runs.journal import ZEROS, sha
 from runbook.runs.replicas import JOURNAL
 from runbook.runs.signing import PUBLIC
@@ -217,10 +217,10 @@ def test_a_listing_without_end_is_judged_quickly() -> None:
     claims = [host_copies.Claimed(1, "a1", a_key().public)]
     honest = host_copies.held({JOURNAL: raw, PLAN: b""}, 1, "a1", claims=claims)
 
-    def judged() -> evidence.Evidence:
+    def judged() -> host_records.Evidence:
         hostile = host_copies._held({JOURNAL: raw}, words)
         past = journal_choice.choose({"m1": honest, "m2": honest, "m3": hostile}, RUN, AdoptRequest()).past
-        return evidence.gather({"m1": (), "m2": (), "m3": hostile.commands}, past, kubeadm.STEPS)
+        return host_records.gather({"m1": (), "m2": (), "m3": hostile.commands}, past, kubeadm.STEPS)
 
     assert not cheaply(judged).begun
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from runbook.model.finding import Finding, Severity
-from runbook.procedures.kubeadm import scripts
+from runbook.procedures.etcd import scripts
 from runbook.runs.directory import all_runs
 from tests.compat import shapes
 from tests.compat.releases import SECOND

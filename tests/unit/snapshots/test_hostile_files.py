@@ -19,9 +19,9 @@ from hypothesis import strategies as st
 
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, from_yaml, load, number, shown, whole
 from runbook.checks.base import Check
-from runbook.checks.preflight import data_loss, manifests
+from runbook.checks.preflight import data_loss
 from runbook.checks.registry import all_checks
-from runbook.cluster import container_logs, crictl, etcd, key_listing, kubernetes, static_pods
+from runbook.cluster import etcd, key_listing, kubernetes
 from runbook.discovery import questions
 from runbook.hosts import remote_command
 from runbook.hosts.session import Frame
@@ -31,6 +31,7 @@ from runbook.model.step import Binding, Command, Question, Result, Target
 from runbook.planfile import load as planfile
 from runbook.snapshots.format import remote_reader
 from runbook.snapshots.sidecar import NoSidecar, Sidecar
+from runbook.supervisors.static_pods import container_logs, crictl, manifest_files, pod_manifest
 from tests.examples import examples
 from tests.fake.sessions import plan
 from tests.support.golden_errors import raises_golden
@@ -94,14 +95,14 @@ BOMBS = {
 def test_a_hostile_manifest_is_refused_quickly(text: str) -> None:
     def work() -> None:
         with pytest.raises(ParseError) as refused:
-            static_pods.manifest(text)
+            pod_manifest.manifest(text)
         assert len(str(refused.value)) < 1000
 
     cheaply(work, seconds=5)
 
 
 def test_a_manifest_with_a_few_aliases_is_read() -> None:
-    pod = static_pods.manifest(POD + "  - name: &n etcd\n    command: [*n, --name=m1]\n    image: *n\n")
+    pod = pod_manifest.manifest(POD + "  - name: &n etcd\n    command: [*n, --name=m1]\n    image: *n\n")
     assert pod.command == ("etcd", "--name=m1")
     assert from_yaml("a: &a [1, 2]\nb: [*a, *a]") == {"a": ["1", "2"], "b": [["1", "2"], ["1", "2"]]}
 
@@ -297,8 +298,8 @@ def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> N
     for check in all_checks("preflight"):
         asked = [command.words() for command in check.asks(target)]
         alone = type(check).local is Check.local and type(check).look is Check.look
-        if alone and any(manifests.READ in words for words in asked):
-            answers = [Result(0, text) if manifests.READ in words else Result(1, "", "refused") for words in asked]
+        if alone and any(manifest_files.READ in words for words in asked):
+            answers = [Result(0, text) if manifest_files.READ in words else Result(1, "", "refused") for words in asked]
             concerned.append((check, answers))
     assert len(concerned) > 5
 
@@ -328,7 +329,7 @@ def test_any_text_of_a_host_is_read_or_refused(text: str) -> None:
         except (ParseError, NoSidecar):
             continue
     with contextlib.suppress(ParseError):
-        static_pods.manifest(text)
+        pod_manifest.manifest(text)
 
 
 @pytest.mark.parametrize("name", ["x" * 256, "ä" * 130, "a/" + "x" * 300 + ".db", "/".join(["x" * 250] * 5)])

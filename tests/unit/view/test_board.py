@@ -12,8 +12,8 @@ from selectolax.lexbor import LexborHTMLParser
 
 from runbook.base.text import printable
 from runbook.model.states import STEP_STATES
-from runbook.procedures.kubeadm.steps.outage import StartEtcd
-from runbook.procedures.kubeadm.steps.verify import RestartWorkerKubelets
+from runbook.procedures.etcd.steps.outage import StartEtcd
+from runbook.procedures.etcd.steps.verify import RestartWorkerKubelets
 from runbook.procedures.replay import replay
 from runbook.view.board import content as board
 from runbook.view.board.content import Content, content, follow

@@ -37,7 +37,7 @@ START |= {"steps": [{"id": "StopEtcd", "title": "Stop etcd", "phase": "outage"}]
 
 def appended() -> set[str]:
     """The events that the program's source writes into a journal."""
-    found = {"begun", "evidence"}  # runbook/runs/evidence.py returns these lines to its callers
+    found = {"begun", "evidence"}  # runbook/runs/host_records.py returns these lines to its callers
     for path in Path(runbook.__file__).parent.rglob("*.py"):
         for node in ast.walk(ast.parse(path.read_text())):
             if isinstance(node, ast.Call) and ast.unparse(node.func).endswith("journal.append"):

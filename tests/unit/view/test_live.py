@@ -16,7 +16,7 @@ from runbook.hosts.traffic import Upload
 from runbook.model.plan import Plan, Worker
 from runbook.model.recorded_words import words
 from runbook.model.step import Binding, Target
-from runbook.procedures.kubeadm.steps.outage import StartEtcd, StopEtcd
+from runbook.procedures.etcd.steps.outage import StartEtcd, StopEtcd
 from runbook.procedures.replay import replay
 from runbook.view.progress.activity import activity, if_interrupted, phase, sending
 from runbook.view.progress.layout import Fold, fold

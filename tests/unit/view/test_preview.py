@@ -17,6 +17,7 @@ from hypothesis import strategies as st
 
 from runbook.base.redaction.secret import Secret
 from runbook.base.shell import Script
+from runbook.cluster.commands import script
 from runbook.model.plan import Node, OwnCheck, Paths, Plan, Tools, Verify, Worker
 from runbook.model.procedure import Procedure
 from runbook.model.step import (
@@ -33,8 +34,7 @@ from runbook.model.step import (
     Upload,
     probe,
 )
-from runbook.procedures.kubeadm import scripts
-from runbook.procedures.kubeadm.vocabulary import script
+from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
 from runbook.view.preview.follow_up import follow_up
@@ -151,7 +151,7 @@ class Small(Step):
 
     def do(self, n: Target) -> Sequence[Action]:
         return [
-            script(scripts.SAVE, "/a dir", n.run_dir, "f", timeout=1),
+            script(pod_scripts.SAVE, "/a dir", n.run_dir, "f", timeout=1),
             Upload(f"{n.run_dir}/x", n.bound.sha256, source="/my file"),
             Command(("touch", f"/for-{n.name}" if n.name == "m1" else "/for-others")),
         ]

@@ -13,7 +13,7 @@ from runbook.base.shell import Script
 from runbook.model.plan import OwnCheck, Plan, Recovery, Snapshot, Ssh, Tools, Verify, Worker
 from runbook.model.procedure import Procedure
 from runbook.model.step import Binding, Command, Step
-from runbook.procedures.kubeadm import steps as kubeadm
+from runbook.procedures.etcd import steps as kubeadm
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
 from tests.fake.sessions import PROCEDURE, plan

@@ -19,12 +19,12 @@ from runbook.model.plan import Verify, Worker
 from runbook.model.reason import PREPARING_FAILED
 from runbook.model.recorded_words import words
 from runbook.model.step import Binding, Command, Irreversible, Result, Target
-from runbook.procedures.kubeadm import scripts
-from runbook.procedures.kubeadm.steps.outage import StartControllers, StartEtcd, StopApiServers
-from runbook.procedures.kubeadm.steps.prepare import SnapshotKeptData
-from runbook.procedures.kubeadm.steps.verify import RestartWorkerKubelets
+from runbook.procedures.etcd.steps.outage import StartControllers, StartEtcd, StopApiServers
+from runbook.procedures.etcd.steps.prepare import SnapshotKeptData
+from runbook.procedures.etcd.steps.verify import RestartWorkerKubelets
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
+from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.view.progress import factory, json_lines
 from runbook.view.progress import listener as progress
 from runbook.view.progress import plain as plain_lines
@@ -275,7 +275,7 @@ def test_every_stop_of_the_procedure_says_what_it_waits_for() -> None:
             n = Target(plan(1), Binding(RUN), node)
             undo = one.undo(n)
             for action in (*one.do(n), *(() if isinstance(undo, Irreversible) else undo)):
-                stops = isinstance(action, Command) and scripts.STOP in action.argv
+                stops = isinstance(action, Command) and pod_scripts.STOP in action.argv
                 assert bool(isinstance(action, Command) and action.waits) is stops, words(action)
                 found += stops
     assert found >= 6

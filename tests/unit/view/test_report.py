@@ -274,7 +274,7 @@ def test_a_host_that_came_back_joins_those_that_saw_the_proof() -> None:
 
 def test_the_proofs_clauses_are_those_of_the_step() -> None:
     from runbook.model.step import Binding, Target
-    from runbook.procedures.kubeadm.proof import same_data_everywhere
+    from runbook.procedures.etcd.proof import same_data_everywhere
 
     whole = plan(3)
     asked = same_data_everywhere(Target(whole, Binding(), whole.nodes[0])).questions

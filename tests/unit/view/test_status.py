@@ -12,7 +12,7 @@ from runbook.model.generation import FORWARD, OLD, Generation
 from runbook.model.host_lock import foreign
 from runbook.model.states import Verdict, View
 from runbook.model.step import Scope
-from runbook.procedures.kubeadm import steps as kubeadm
+from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.kubeadm.procedure import PROCEDURE
 from runbook.procedures.replay import replay
 from runbook.runs.directory import AtWork

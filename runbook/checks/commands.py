@@ -1,0 +1,47 @@
+"""Shorthands for writing checks."""
+
+from __future__ import annotations
+
+import shlex
+
+from runbook.hosts.known_hosts import known_hosts_option
+from runbook.model.plan import Node, Ssh, Worker
+from runbook.model.step import Command, Target
+
+ASK = 20.0
+"""Seconds for a query that a healthy host answers at once."""
+
+
+def script(text: str, *words: str, timeout: float = ASK) -> Command:
+    """Return a constant read-only shell text with its positional arguments."""
+    return Command(("sh", "-c", text, "runbook", *words), timeout, changes=False)
+
+
+def ask(*argv: str, timeout: float = ASK) -> Command:
+    """Return a read-only command."""
+    return Command(argv, timeout, changes=False)
+
+
+def is_node(n: Target) -> bool:
+    """Return True for a control-plane host, False for a worker."""
+    return isinstance(n.place, Node)
+
+
+def ssh_command(place: Node | Worker, *words: str) -> str:
+    """Return a command line for the responder: runs ``words`` as root on that host, with the plan's SSH settings."""
+    ssh, usual = place.ssh, Ssh()
+    # The usual file is never named, because that would hide one that the SSH configuration names.
+    own_file = ssh.known_hosts_file.expanduser() != usual.known_hosts_file.expanduser()
+    options = {
+        "-p": str(ssh.port) if ssh.port != usual.port else "",
+        "-i": str(ssh.identity_file or ""),
+        "-o": known_hosts_option(ssh.known_hosts_file) if own_file else "",
+        "-J": ssh.jump or "",
+    }
+    sudo = () if ssh.user == "root" or ssh.sudo == "never" else ("sudo",)
+    plain = " ".join((*sudo, *words))
+    there = shlex.join((*sudo, *words))
+    # ssh joins its arguments with spaces for the remote shell, so anything quoted there must be quoted here again.
+    command = there if there == plain else shlex.quote(there)
+    given = [word for flag, value in options.items() if value for word in (flag, value)]
+    return f"{shlex.join(['ssh', *given, f'{ssh.user}@{place.host}'])} {command}"

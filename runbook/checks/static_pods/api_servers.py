@@ -1,0 +1,137 @@
+"""Check that each API server listens where the steps expect it, and uses the etcd that is restored."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from runbook.base.text import listed
+from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.scripts import shell
+from runbook.checks.static_pods.manifests import OnManifests
+from runbook.model.finding import Finding
+from runbook.model.network_address import Address, host_and_port, host_key, url_address
+from runbook.model.plan import ApiServer, Node, Plan
+from runbook.model.step import Command, Result, Target
+from runbook.supervisors.static_pods.manifest_files import File, readable
+from runbook.supervisors.static_pods.pod_manifest import StaticPod
+
+CLIENT_PORT = 2379
+LOCAL = ("127.0.0.1", "localhost", "::1")
+NEEDED = ("etcd-servers", "secure-port", "bind-address", "etcd-prefix", "encryption-provider-config")
+"""Flags that the checks rely on."""
+
+
+ADDRESSES = shell("resolve_names", "apiservers.ADDRESSES")
+
+
+class ApiServerManifest(OnManifests):
+    """Each API server has the planned port and its host's etcd."""
+
+    advice = "Correct the node's `apiServer` in the plan, or `kube-apiserver.yaml` on the host."
+    order = 28
+
+    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+        """Resolve the names in ``--etcd-servers``: the plan may know these members by address."""
+        found = readable(results[0]) or {}
+        pod = _pod(found, "kube-apiserver")
+        at = [host_and_port(url, CLIENT_PORT) for url in pod.urls("etcd-servers")] if pod else []
+        names = dict.fromkeys(a[0] for a in at if a and a[0] not in LOCAL and not url_address(a[0]))
+        return [script(ADDRESSES, *names)] if names else ()
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """Return the same command for names that only the manifest has."""
+        return [script(ADDRESSES, "$NAMES")] if is_node(n) else ()
+
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+        """Block on another port than the plan's, and on an external etcd, which this procedure does not support."""
+        pod = _pod(found, "kube-apiserver")
+        if pod is None:
+            return  # reported by the check of the four manifests
+        correct = "correct this setting in kube-apiserver.yaml on the host"
+        bad = [(saw, correct) for saw in _unknown(pod)] or list(_listening(node, pod, correct))
+        yield from (self.blocks(node.name, saw, do) for saw, do in bad)
+        servers = pod.urls("etcd-servers")
+        if not servers:
+            yield self.blocks(node.name, "--etcd-servers is not set", "set --etcd-servers in kube-apiserver.yaml")
+            return
+        if pod.settings["etcd-servers"].filled:
+            return  # already reported
+        own, others = _members(plan, node, _pod(found, "etcd"))
+        at = {url: _addresses(url, more) for url in servers}
+        foreign = [url for url, addresses in at.items() if not addresses & (own | others)]
+        shared = [url for url, addresses in at.items() if addresses & others and not addresses & own]
+        if foreign:
+            saw = (
+                f"--etcd-servers names {listed(foreign)}, which is not an etcd member in the plan; runbook does not "
+                "support an external etcd"
+            )
+            do = "restore an external etcd with its own tools, or correct --etcd-servers in kube-apiserver.yaml"
+            yield self.blocks(node.name, saw, do)
+        elif shared:
+            saw = f"--etcd-servers names etcd members on other hosts: {listed(shared)}"
+            do = "no action needed: runbook stops, restores and starts all members together"
+            yield self.warns(node.name, saw, do)
+        yield from self._elsewhere(node, pod)
+        if not foreign and not shared and not bad:
+            yield self.ok(node.name, f"the API server uses port {node.api_server.secure_port} and the etcd on its host")
+
+    def _elsewhere(self, node: Node, pod: StaticPod) -> Iterator[Finding]:
+        """Warn about objects outside ``/registry`` or in another etcd, which checks and steps do not see."""
+        look = ssh_command(node, "less", f"{node.paths.manifests}/kube-apiserver.yaml")
+        prefix = pod.etcd_prefix
+        if prefix != "/registry":
+            saw = f"--etcd-prefix is {prefix}, but runbook checks only objects below /registry"
+            do = f"check manually that the snapshot contains your objects; to see the setting: {look}"
+            yield self.warns(node.name, saw, do)
+        if overrides := pod.flag("etcd-servers-overrides"):
+            saw = f"--etcd-servers-overrides is {overrides}: runbook does not restore the objects in that other etcd"
+            do = f"if you need these objects, restore the other etcd separately; to see the setting: {look}"
+            yield self.warns(node.name, saw, do)
+
+
+def _pod(found: Mapping[str, File], program: str) -> StaticPod | None:
+    """Return the static pod of a kubeadm component, if its manifest is readable and runs that program."""
+    file = found.get(f"{program}.yaml")
+    return file.pod if file and file.pod and file.pod.main.program == program else None
+
+
+def _addresses(url: str, more: Sequence[Result]) -> set[Address]:
+    """Return the addresses of a URL: as written, and as the host resolves its name."""
+    at = host_and_port(url, CLIENT_PORT)
+    if at is None:
+        return set()
+    rows = [line.split() for result in more for line in result.out.splitlines()]
+    return {at, *((host_key(row[1]), at[1]) for row in rows if len(row) == 2 and row[0] == at[0])}
+
+
+def _unknown(pod: StaticPod) -> Iterator[str]:
+    for name in NEEDED:
+        it = pod.settings.get(name)
+        if it and it.filled:
+            yield f"{it.by} is {it.value}, which only the kubelet can resolve; runbook needs a plain value"
+    yield from pod.main.settings.faults
+
+
+def _listening(node: Node, pod: StaticPod, correct: str) -> Iterator[tuple[str, str]]:
+    """Yield the difference from the plan, with its advice. A plan without an address reaches 127.0.0.1."""
+    at, planned = pod.api_server, node.api_server
+    flags = listed(f"--{name}={pod.flag(name)}" for name in ("bind-address", "secure-port") if name in pod.settings)
+    if at is None:
+        yield f"{flags} is no valid address and port", correct
+    elif at != planned and (planned.bind_address or at != ApiServer("127.0.0.1", planned.secure_port)):
+        saw = f"kube-apiserver.yaml has {flags or 'no address and no port'}, but the plan has {planned.socket}"
+        keys = f'apiServer: {{bindAddress: "{at.bind_address}", securePort: {at.secure_port}}}'
+        yield saw, f"set `{keys}` for {node.name} in spec.nodes, or let `runbook init` write the plan"
+
+
+def _members(plan: Plan, node: Node, etcd: StaticPod | None) -> tuple[set[Address], set[Address]]:
+    """Return the client addresses of this host's member, under all its names, and those of the other members."""
+    listens = etcd.urls("listen-client-urls") if etcd else ()
+    planned = {n.name: {a for url in n.client_urls if (a := host_and_port(url, CLIENT_PORT))} for n in plan.nodes}
+    ports = {n.name: {port for _, port in planned[n.name]} for n in plan.nodes}
+    mine = {a for url in listens if (a := host_and_port(url, CLIENT_PORT))} | planned[node.name]
+    hosts = {*LOCAL, host_key(node.host), node.name, *(host for host, _ in mine)}
+    own = {(host, port) for host in hosts for port in {port for _, port in mine}}
+    others = {a for n in plan.nodes if n.name != node.name for a in planned[n.name]}
+    others |= {(host_key(n.host), port) for n in plan.nodes if n.name != node.name for port in ports[n.name]}
+    return own, others

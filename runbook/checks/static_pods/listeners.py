@@ -1,0 +1,185 @@
+"""Check that the processes on the ports of etcd and the API server are the containers that the steps stop.
+
+The steps remove the manifests, then wait until crictl's runtime has no such container and the ports are closed. A
+process of another runtime, or of systemd, would keep its port, and the run would halt halfway.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from runbook.base.text import listed, printable
+from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.member_configs import etcd_pods
+from runbook.checks.scripts import shell
+from runbook.model.finding import Finding
+from runbook.model.network_address import host_and_port
+from runbook.model.plan import Node, Plan
+from runbook.model.step import Binding, Command, Target
+from runbook.supervisors.static_pods.manifest_files import read_all
+
+ETCD, API = "etcd", "kube-apiserver"
+METRICS_PORT = 2381
+"""kubeadm's port for etcd's metrics. The steps do not wait for it, but etcd cannot start if another process uses it."""
+SETTLING = 15.0
+"""Seconds for a container to restart: its process may change between two queries."""
+
+LOOK = shell("listening_processes", "listeners.LOOK")
+
+RUNTIMES = ("containerd.service", "docker.service", "crio.service", "cri-docker.service", "kubelet.service")
+
+_PROCESS = re.compile(r'\("([^"]*)",pid=(\d+),')
+_UNIT = re.compile(r"/([^/ ]+\.service)(?=[/ ]|$)")
+_CONTAINER = re.compile(r"[0-9a-f]{64}")
+
+
+@dataclass(frozen=True)
+class Socket:
+    """A listening socket, with its processes as (name, ID)."""
+
+    address: str
+    port: int
+    processes: tuple[tuple[str, int], ...]
+
+
+@dataclass
+class Seen:
+    """The parsed output of :data:`LOOK`. ``parents`` and ``groups`` are keyed by process ID."""
+
+    sockets: list[Socket] = field(default_factory=list)
+    containers: dict[str, list[tuple[str, int]]] = field(default_factory=dict)
+    parents: dict[int, set[int]] = field(default_factory=dict)
+    groups: dict[int, str] = field(default_factory=dict)
+    runtime: bool = True
+
+    def is_container(self, pid: int, name: str) -> bool:
+        """Return True if the process belongs to a container of that name, by its ancestors or its control group."""
+        mine = self.containers.get(name, [])
+        above = self.parents.get(pid, {pid})
+        return any(first in above or id_ in self.groups.get(pid, "") for id_, first in mine)
+
+    def shown(self, name: str, pid: int) -> str:
+        """Describe a process, with its unit and container, for a message."""
+        group = self.groups.get(pid, "")
+        facts = [f"process {pid}"]
+        if units := _UNIT.findall(group):
+            facts.append(f"unit {units[-1]}")
+        if container := _CONTAINER.search(group):
+            facts.append(f"container {container[0][:13]}")
+        return f"{printable(name)} ({', '.join(facts)})"
+
+    def unit(self, pid: int) -> str:
+        """Return the systemd service that can be stopped to end the process; "" if there is no safe one.
+
+        The service of a container runtime runs all containers, and a user's services do not belong to the system.
+        """
+        units = _UNIT.findall(self.groups.get(pid, ""))
+        own = units and units[-1] not in RUNTIMES and not any(u.startswith("user@") for u in units)
+        return units[-1] if own else ""
+
+
+def seen(text: str) -> Seen:
+    """Parse the output of :data:`LOOK`; unknown lines are skipped."""
+    found = Seen()
+    for line in text.splitlines():
+        kind, _, rest = line.partition(" ")
+        words = rest.split()
+        if kind == "listen" and len(words) > 3:
+            address, _, port = words[3].rpartition(":")
+            pairs = tuple((name, int(pid)) for name, pid in _PROCESS.findall(rest) if len(pid) < 10)
+            if port.isdecimal() and len(port) < 6:
+                found.sockets.append(Socket(address, int(port), pairs))
+        elif kind == "runtime":
+            found.runtime = False
+        elif kind == "container" and len(words) > 1:
+            pid = words[2] if len(words) == 3 else ""  # some runtimes return "<no value>"
+            entry = (words[1], int(pid) if pid.isdecimal() and len(pid) < 10 else -1)
+            found.containers.setdefault(words[0], []).append(entry)
+        elif kind == "process" and len(words) > 1 and words[0].isdecimal() and len(words[0]) < 10:
+            chain = {int(p) for p in words[1].split(",") if p.isdecimal() and len(p) < 10}
+            found.parents[int(words[0])], found.groups[int(words[0])] = chain, " ".join(words[2:])
+    return found
+
+
+def ports(node: Node) -> Mapping[int, str]:
+    """Return the ports that the steps wait for, each with its container."""
+    urls = [*((url, 2379) for url in node.client_urls), *((url, 2380) for url in node.peer_urls)]
+    etcd = {address[1]: ETCD for url, usual in urls if (address := host_and_port(url, usual))}
+    return {**etcd, node.api_server.secure_port: API}
+
+
+class Listeners(Check):
+    """Only kubeadm's containers use the ports of etcd and API server."""
+
+    advice = "Stop the other process on the port."
+    order = 36
+
+    def within(self, plan: Plan) -> float:
+        """A container may be restarting."""
+        return SETTLING
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The listening sockets and the runtime's containers, both with their processes."""
+        if not is_node(n):
+            return ()
+        return [script(LOOK, "|".join(map(str, [*ports(n.node), METRICS_PORT])), ETCD, API), read_all(n)]
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """Judge each socket separately: programs may share a port on different addresses. A dead cluster has none."""
+        pods = etcd_pods(plan, answers, 1)
+        for node, (result, _) in heard(answers, plan.nodes):
+            if not result.ok:
+                do = f"correct the error, so that this command works: {ssh_command(node, 'ss', '-ltnp')}"
+                saw = f"cannot list the processes that use the ports of etcd and the API server: {result.tail()}"
+                yield self.blocks(node.name, saw, do)
+                continue
+            found = seen(result.out)
+            if not found.runtime:
+                continue  # reported by the check of the runtime
+            mine, api = ports(node), node.api_server
+            found.sockets = [s for s in found.sockets if s.port != api.secure_port or api.collides(s.address)]
+            metrics = pods[node.name].urls("listen-metrics-urls") if node.name in pods else ()
+            if any(a and a[1] == METRICS_PORT for a in (host_and_port(url, 0) for url in metrics)):
+                mine = {METRICS_PORT: ETCD, **mine}
+            odd = [(s, name) for s in found.sockets if (name := mine.get(s.port)) and _strange(found, s, name)]
+            if odd:
+                yield from self._odd(node, found, odd)
+            else:
+                there = listed(sorted({s.port for s in found.sockets}))
+                saw = (
+                    f"only kubeadm's containers use the ports {there}"
+                    if there
+                    else "nothing listens on the ports of etcd and the API server"
+                )
+                yield self.ok(node.name, saw)
+
+    def _odd(self, node: Node, found: Seen, odd: Sequence[tuple[Socket, str]]) -> Iterator[Finding]:
+        used = []
+        for socket, name in odd:
+            who = (
+                listed(found.shown(*process) for process in socket.processes) or "an unknown process (not shown by ss)"
+            )
+            runs = "is not running" if name not in found.containers else "is also running"
+            used.append(
+                f"{socket.address}:{socket.port} is used by {who}, not by kubeadm's container {name}, which {runs} "
+                "according to crictl"
+            )
+        processes = [process for socket, _ in odd for process in socket.processes]
+        units = list(dict.fromkeys(u for _, pid in processes if (u := found.unit(pid))))
+        pids = ",".join(dict.fromkeys(str(pid) for _, pid in processes))
+        look = ssh_command(node, "ps", "-fp", pids) if pids else ssh_command(node, "ss", "-ltnp")
+        do = f"stop the other process, or set its container runtime in /etc/crictl.yaml; to see the process: {look}"
+        if units:
+            stop = ssh_command(node, "systemctl", "disable", "--now", units[0])
+            do = f"stop the other process, then check whether the cluster works again without a restore: {stop}"
+        yield self.blocks(node.name, "; ".join(used), f"a restore does not free the port; {do}")
+
+
+def _strange(found: Seen, socket: Socket, name: str) -> bool:
+    """Return True if no process of the socket belongs to the container; without a process, if no container runs."""
+    if not socket.processes:
+        return name not in found.containers
+    return not any(found.is_container(pid, name) for _, pid in socket.processes)

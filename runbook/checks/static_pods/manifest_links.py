@@ -1,0 +1,40 @@
+"""After the restore, check that manifests that were symbolic links are links again."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.scripts import shell
+from runbook.model.finding import LATER, Finding, Severity
+from runbook.model.plan import Plan
+from runbook.model.step import Binding, Command, Target
+from runbook.supervisors.static_pods.manifest_files import FOUR
+
+REPLACED = shell("replaced_links", "manifest_links.REPLACED")
+
+
+class ManifestLinks(Check):
+    """No manifest that was a link has become a plain file."""
+
+    advice = "Make the target of the link equal to the manifest, then create the link again."
+    group, severity, order = "verify", Severity.WARNS, 70
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The links that the run has saved and not put back."""
+        return [script(REPLACED, n.node.paths.manifests, f"{n.run_dir}/manifests", *FOUR)] if is_node(n) else ()
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """A link returns only if its target has the saved content; otherwise the saved content returns as a file."""
+        for node, (result,) in heard(answers, plan.nodes):
+            rows = (line.partition(" ") for line in result.out.splitlines())
+            replaced = {name: target for name, _, target in rows if name in FOUR}
+            for name, target in replaced.items():
+                path = f"{node.paths.manifests}/{name}"
+                saw = f"{path} was a link to {target}, and is a plain file now, because their contents differ"
+                link = ssh_command(node, "ln", "-sf", "--", target, path)
+                do = f"make {target} equal to {path}, then create the link again: {link}"
+                yield self.warns(node.name, saw, do, LATER)
+            if result.ok and not replaced:
+                yield self.ok(node.name, "no link was replaced by a file")

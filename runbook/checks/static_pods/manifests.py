@@ -1,0 +1,197 @@
+"""Check that each host has its static pod manifests, and that they agree with the plan."""
+
+from __future__ import annotations
+
+import posixpath
+from abc import abstractmethod
+from collections.abc import Iterator, Mapping, Sequence
+
+from runbook.base.text import listed
+from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, ssh_command
+from runbook.model.finding import Finding
+from runbook.model.network_address import host_and_port, loops_back
+from runbook.model.plan import Node, Plan
+from runbook.model.step import Binding, Command, Result, Target
+from runbook.supervisors.static_pods import pod_manifest
+from runbook.supervisors.static_pods.manifest_files import FOUR, File, client_pair, not_running, read_all, readable
+
+EVERYWHERE = ("", "0.0.0.0", "::")  # noqa: S104 - only compared
+"""Hosts in a listen URL that stand for all addresses."""
+
+
+class OnManifests(Check):
+    """A check that only needs the manifests."""
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The whole manifests directory."""
+        return [read_all(n)] if is_node(n) else ()
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """Judge each host separately."""
+        for node, (result, *more) in heard(answers, plan.nodes):
+            found = readable(result)
+            if found is not None:
+                yield from self.host(plan, node, found, *more)
+            elif isinstance(self, Manifests):
+                saw = f"cannot read {node.paths.manifests}: {result.tail() or 'the listing is incomplete'}"
+                do = "set spec.paths.manifests to the kubelet's staticPodPath; if it is that already, "
+                do += f"look at the files: {ssh_command(node, 'ls', '-la', node.paths.manifests)}"
+                yield self.blocks(node.name, saw, do)
+
+    @abstractmethod
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+        """Yield findings from one host's files. ``more``: the results of :meth:`follow`."""
+
+
+class Manifests(OnManifests):
+    """The four static pod manifests exist and are readable."""
+
+    advice = "Put kubeadm's manifests back, or correct `spec.paths.manifests`."
+    order = 25
+
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+        """Each of the four must run its program: the steps move these files away and back."""
+        bad: dict[str, str] = {}
+        for name, program in FOUR.items():
+            file = found.get(name)
+            if file is None:
+                bad[name] = f"{name} is missing"
+            elif file.pod is None:
+                bad[name] = f"{name}: {file.why}"
+            elif file.pod.main.program != program:
+                bad[name] = f"{name} {not_running(file.pod, program)}"
+        if bad:
+            other = [name for name in FOUR if (file := found.get(name)) and file.pod]
+            look = ssh_command(node, "ls", "-la", node.paths.manifests)
+            do = f"put kubeadm's manifests back, or correct spec.paths.manifests; to see the directory: {look}"
+            if len(other) == len(FOUR):  # all are present, but one starts its program in another way
+                name = next(iter(bad))
+                edit = ssh_command(node, "vi", f"{node.paths.manifests}/{name}")
+                do = f"change {name} so that it starts {FOUR[name]} directly, without a shell: {edit}"
+            yield self.blocks(node.name, f"{node.paths.manifests}: {'; '.join(bad.values())}", do)
+        else:
+            yield self.ok(node.name, f"all four manifests are in {node.paths.manifests}")
+            if plan.moves and found["etcd.yaml"].kind == "link":
+                saw = "etcd.yaml is a symbolic link; new-directory replaces it with an edited plain file"
+                yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
+
+
+class OtherManifests(OnManifests):
+    """No other manifest runs etcd or an API server."""
+
+    advice = "Move the other manifest out of the directory."
+    order = 26
+
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+        """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
+        second: dict[str, str] = {}
+        extra: dict[str, str] = {}
+        for file in found.values():
+            if file.name in FOUR or file.kind == "directory":
+                continue
+            if file.pod is None:
+                # The kubelet's parser may accept more than ours, so a file that mentions etcd counts as a second etcd.
+                smells = any(word in file.text for word in ("etcd", "kube-apiserver"))
+                (second if smells else extra)[file.name] = f"{file.name} ({file.why})"
+            elif file.pod.runs("etcd") or file.pod.runs("kube-apiserver"):
+                second[file.name] = f"{file.name} ({file.pod.container})"
+            else:
+                extra[file.name] = f"{file.name} (pod {file.pod.name})"
+        if second:
+            saw = f"{node.paths.manifests} has another manifest for etcd or an API server: {listed(second.values())}"
+            name = next(iter(second))
+            move = ssh_command(node, "mv", f"{node.paths.manifests}/{name}", "/root/")
+            do = f"move this file to another directory: {move}"
+            yield self.blocks(node.name, saw, do)
+        if extra:
+            saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(extra.values())}"
+            do = "make sure that these pods need neither etcd nor the API server, which are down during the restore"
+            yield self.warns(node.name, saw, do)
+        if not second and not extra:
+            yield self.ok(node.name, "no other static pod")
+
+
+class EtcdManifest(OnManifests):
+    """Each etcd.yaml matches the plan."""
+
+    advice = "Correct the plan, or `etcd.yaml` on the host."
+    order = 27
+
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+        """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
+        file = found.get("etcd.yaml")
+        if file is None or file.pod is None or file.pod.main.program != "etcd":
+            return  # reported by the check of the four manifests
+        if list(file.pod.settings) == ["config-file"]:
+            return  # the file could not be read; reported by the check of etcd's flags
+        differ = list(differences(node, file.pod, alone=len(plan.nodes) == 1))
+        if differ:
+            yield self.blocks(
+                node.name, "; ".join(differ), f"correct the plan, or {file.pod.config_file or 'etcd.yaml'} on the host"
+            )
+        else:
+            yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}")
+
+
+def differences(node: Node, pod: pod_manifest.StaticPod, *, alone: bool) -> Iterator[str]:
+    """Yield what etcd's settings say otherwise than the plan. ``alone``: the member has no peers."""
+
+    def differs(what: str, manifest: object, plan: object) -> str:
+        place = pod.config_file or "etcd.yaml"
+        return f"{what} is {manifest or 'not set'} in {place}, but {plan or 'not set'} in the plan"
+
+    if pod.flag("name") != node.name:
+        yield differs("--name", pod.flag("name"), node.name)
+    if sorted(pod.urls("initial-advertise-peer-urls")) != sorted(node.peer_urls):
+        yield differs(
+            "--initial-advertise-peer-urls", pod.flag("initial-advertise-peer-urls"), ",".join(node.peer_urls)
+        )
+    here = [] if alone else [url for url in pod.urls("advertise-client-urls") if loops_back(url)]
+    if here:
+        yield f"--advertise-client-urls has {listed(here)}, a loopback address: other hosts cannot reach this member"
+    elif not set(node.client_urls) <= set(pod.urls("advertise-client-urls")):
+        yield differs("--advertise-client-urls", pod.flag("advertise-client-urls"), ",".join(node.client_urls))
+    yield from _unheard(pod, "listen-client-urls", node.client_urls)
+    yield from _unheard(pod, "listen-peer-urls", node.peer_urls, alone=alone)
+    yield from _directories(node, pod)
+    certificates = [("trusted-ca-file", node.paths.etcd_ca)]
+    if not client_pair(node, pod):
+        certificates = [("cert-file", node.paths.etcd_cert), ("key-file", node.paths.etcd_key), *certificates]
+    for flag, planned in certificates:
+        inside = pod.flag(flag)
+        outside = pod.on_host(inside) if inside else None
+        if outside is None and inside:
+            yield f"--{flag} is {inside}, but no host path is mounted there"
+        elif outside != planned:
+            yield differs(f"the host path of --{flag}", outside, planned)
+
+
+def _unheard(pod: pod_manifest.StaticPod, flag: str, urls: Sequence[str], *, alone: bool = False) -> Iterator[str]:
+    """Yield planned URLs at which etcd does not listen. ``alone``: without peers, only the port must be open."""
+    at = [(url, address) for url in pod.urls(flag) if (address := host_and_port(url, 0))]
+    planned = {address: url for url in urls if (address := host_and_port(url, 0))}
+    for (host, port), url in planned.items():
+        listens = [(other, address[0]) for other, address in at if address[1] == port]
+        only_here = all(loops_back(other) and name not in EVERYWHERE for other, name in listens)
+        if not listens:
+            listens_at = pod.flag(flag) or "not set"
+            yield f"--{flag} is {listens_at}, but the plan has port {port}, on which the restore waits for etcd"
+        elif only_here and not alone and not loops_back(url):
+            yield f"--{flag} is {pod.flag(flag)}, so etcd does not listen on {host}, the address in the plan"
+
+
+def _directories(node: Node, pod: pod_manifest.StaticPod) -> Iterator[str]:
+    pairs = (
+        ("--data-dir", pod.flag("data-dir"), pod.data_dir, node.paths.data_dir, "dataDir"),
+        ("--wal-dir", pod.flag("wal-dir"), pod.wal_dir, node.paths.wal_dir, "walDir"),
+    )
+    for flag, inside, outside, planned, key in pairs:
+        if outside is None:
+            place = f", on {pod.volume_at(inside)}" if inside else ""
+            yield f"{flag} is {inside or 'not set'}{place}, so the data is lost when the container ends"
+        elif outside != (posixpath.normpath(planned) if planned else ""):
+            yield (
+                f"the host path of {flag} is {outside or 'not set'} in etcd.yaml, but {planned or 'not set'} in the "
+                f"plan (spec.paths.{key})"
+            )

@@ -1,0 +1,86 @@
+"""Check what ``strategy: new-directory`` needs: one hostPath to edit, and a data directory that can be set aside."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import astuple
+
+from runbook.base.text import listed
+from runbook.checks.base import Answers, Check, heard
+from runbook.checks.commands import is_node, script
+from runbook.checks.scripts import shell
+from runbook.checks.static_pods.manifests import OnManifests
+from runbook.model.data_places import host_path_pattern
+from runbook.model.finding import Finding
+from runbook.model.plan import Node, Plan
+from runbook.model.step import Binding, Command, Result, Target
+from runbook.supervisors.static_pods import pod_manifest
+from runbook.supervisors.static_pods.manifest_files import File
+
+CONTENT = shell("directory_content", "new_directory.CONTENT")
+USE_SWAP = "set spec.restore.strategy to swap"
+
+
+class HostPath(OnManifests):
+    """One line of etcd.yaml sets the data directory (new-directory only)."""
+
+    advice = "Use `strategy: swap`."
+    order = 61
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if the manifest is edited."""
+        return plan.moves
+
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+        """Make the edit that the swap will make, and parse the result."""
+        file, data = found.get("etcd.yaml"), node.paths.data_dir
+        if file is None or file.pod is None or file.pod.data_dir != data:
+            return  # reported by the checks of the manifests
+        edited, count = re.subn(host_path_pattern(data), r"\1-new\3", file.text)
+        if around := [path for _, path in file.pod.mounted() if data.startswith(f"{path.rstrip('/')}/")]:
+            saw = f"etcd's container mounts {listed(around)}, and would see the file that blocks {data}"
+            yield self.blocks(node.name, saw, USE_SWAP)
+        elif (config := file.pod.config_file) and config.startswith(f"{data}/"):
+            saw = f"etcd's configuration file {config} is in the data directory, so the new directory would lack it"
+            yield self.blocks(node.name, saw, USE_SWAP)
+        elif count == 1 and pod_manifest.manifest(edited, file.pod.main.elsewhere).data_dir == f"{data}-new":
+            yield self.ok(node.name, f"one line of etcd.yaml has the hostPath {data}")
+        else:
+            saw = f"etcd.yaml has `path: {data}` {count} times; it must be there once, as the hostPath of --data-dir"
+            yield self.blocks(node.name, saw, USE_SWAP)
+
+
+class OldDirectory(Check):
+    """The whole data directory can be set aside (new-directory only)."""
+
+    advice = "Move other files out of the data directory, or use `strategy: swap`."
+    order = 62
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if the directory is renamed."""
+        return plan.moves
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The entries of the data directory, and the mount points in it."""
+        return [script(CONTENT, n.node.paths.data_dir)] if is_node(n) else ()
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """Everything in the directory moves with it, and `finish` removes it."""
+        for node, (result,) in heard(answers, plan.nodes):
+            data, lines = node.paths.data_dir, [line.partition(" ") for line in result.out.splitlines()]
+            needed = [path for path in astuple(node.paths) if path.startswith(f"{data}/")]
+            needed += [path for word, _, path in lines if word == "mount"]
+            others = [path for word, _, path in lines if word == "entry"]
+            if not result.ok:
+                yield self.blocks(node.name, f"cannot examine {data}: {result.tail()}", USE_SWAP)
+            elif needed:
+                yield self.blocks(node.name, f"{data} cannot be set aside: it contains {listed(needed)}", USE_SWAP)
+            elif result.out.strip() == "fixed":
+                saw = f"{data} is a mount point or a link: the new directory will be on the disk of its parent"
+                yield self.warns(node.name, saw, f"to keep etcd on its own disk, {USE_SWAP}")
+            elif others:
+                saw = f"`runbook finish` would remove these together with the old data: {listed(others)}"
+                yield self.blocks(node.name, saw, f"finish earlier runs and move other files away, or {USE_SWAP}")
+            else:
+                yield self.ok(node.name, f"{data} has only etcd's data")

@@ -1,0 +1,60 @@
+"""The building blocks of the steps' commands and probes: shell scripts, judges and paths."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from runbook.model import data_places
+from runbook.model.step import Command, Probe, Result, Target, probe
+
+COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+STATIC_PODS = tuple(f"{name}.yaml" for name in COMPONENTS)
+"""kubeadm's static pods: manifest and container are named after the component."""
+
+
+def script(text: str, *words: str, timeout: float, changes: bool = True, optional: bool = False) -> Command:
+    """A command that runs a constant shell script with positional arguments."""
+    return Command(("sh", "-c", text, "runbook", *words), timeout, changes=changes, optional=optional)
+
+
+def yes(result: Result) -> str:
+    """Judge by the exit code alone."""
+    return "" if result.ok else (result.tail() or f"exit code {result.code}")
+
+
+def look(
+    says: str, text: str, *words: str, timeout: float, judge: Callable[[Result], str] = yes, slow: bool = False
+) -> Probe:
+    """A probe that runs a constant, read-only shell script."""
+    return probe(says, script(text, *words, timeout=timeout, changes=False), judge, slow=slow)
+
+
+def silent(result: Result) -> str:
+    """Judge by the output: no output means yes."""
+    return " / ".join(result.out.splitlines()) or ("" if result.ok else result.tail())
+
+
+def in_run(n: Target, name: str) -> str:
+    """The path of a file in the run's directory on the host, which all generations share."""
+    return f"{n.run_dir}/{name}"
+
+
+def in_generation(n: Target, name: str) -> str:
+    """The path of a file in this generation's directory on the host."""
+    return f"{n.generation_dir}/{name}"
+
+
+def data_words(n: Target) -> tuple[str, str, str]:
+    """Staging directory, WAL directory or "", and the tag of this generation's hidden directories."""
+    return data_places.staging(n), n.node.paths.wal_dir, n.data_tag
+
+
+def restore_words(n: Target) -> tuple[str, ...]:
+    """Generation directory, data directory, WAL directory or "", tag of the hidden directories."""
+    return n.generation_dir, *data_words(n)
+
+
+def swap_words(n: Target, data_dir: str = "") -> tuple[str, ...]:
+    """Data or else staging directory, WAL directory or "", tag of the hidden names, generation directory."""
+    staging, *others = data_words(n)
+    return data_dir or staging, *others, n.generation_dir

@@ -1,0 +1,122 @@
+"""The results of a fleet for people: one table, as text or as one HTML page."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from importlib import resources
+
+from runbook.base.text import columns, duration, plural, printable, stamp, utc
+from runbook.drill.evidence.audit import FIGURES
+from runbook.drill.record import Json
+from runbook.view.report.html import environment
+
+OUTCOMES = {0: "passed", 1: "error", 2: "error", 3: "failed", 7: "missed-target", 8: "unavailable"}
+"""By exit code."""
+HEADINGS = {"rpo_seconds": "Data age (RPO)", "rto_seconds": "Recovery (RTO)"}
+
+
+@dataclass(frozen=True)
+class Page:
+    """``rows`` have their cells by heading. ``good``: no cluster needs attention."""
+
+    title: str
+    good: bool
+    notes: Sequence[str]
+    rows: Sequence[Mapping[str, str]]
+
+    @property
+    def head(self) -> list[str]:
+        """The headings of the columns that are not empty."""
+        return [name for first in self.rows[:1] for name in first if any(row[name] for row in self.rows)]
+
+    def text(self) -> str:
+        """Return the table with the summary below, where a terminal still shows it after 500 rows."""
+        head = self.head
+        cells = [
+            [name.upper() for name in head],
+            *([printable(row[name]) or "-" for name in head] for row in self.rows),
+        ]
+        return "\n".join([*columns(cells), "", self.title, *map(printable, self.notes)]).lstrip()
+
+    def html(self) -> str:
+        """Return a page that needs no other file."""
+        templates = resources.files("runbook.fleet") / "templates"
+        template = environment(lambda name: (templates / name).read_text("utf-8")).get_template("fleet.html")
+        return template.render(page=self, head=self.head).encode("ascii", "xmlcharrefreplace").decode()
+
+
+def pairs(labels: Mapping[str, str]) -> list[str]:
+    """Return each label as ``KEY=VALUE``."""
+    return [f"{key}={value}" for key, value in labels.items()]
+
+
+def of_results(fleet: str, verb: str, results: Sequence[Json]) -> Page:
+    """Return the page of `fleet drill` or `fleet verify`, with the failures first."""
+    rows = [
+        {
+            "Cluster": one["cluster"],
+            "State": OUTCOMES[one["exit_code"]],
+            **_figures(one),
+            "Labels": " ".join(pairs(one["labels"])),
+            "Warnings": " ".join(one["warnings"]),
+            "Finding": f"{one['error']} [{one['reference']}]" if one["exit_code"] else "",
+        }
+        for one in sorted(results, key=lambda one: not one["exit_code"])
+    ]
+    passed = sum(not one["exit_code"] for one in results)
+    done = "Drilled" if verb == "drill" else "Verified, without a restore,"
+    title = f"{fleet}: {passed} of {plural(len(rows), 'cluster')} passed"
+    return Page(title, passed == len(rows), [f"{done} at {utc(datetime.now(UTC))}."], rows)
+
+
+def of_report(report: Json) -> Page:
+    """Return the page of `fleet report`. A report without any cluster is not good."""
+    rows, proven = [_row(one) for one in report["clusters"]], report["counts"]["proven"]
+    others = ", ".join(f"{count} {state}" for state, count in report["counts"].items() if count and state != "proven")
+    notes = [f"Not proven: {others}."] if others else []
+    if not report["signatures_checked"]:
+        notes.append("No signature was checked, so nothing is proven. Give --allowed-signers.")
+    if not report["fleet"]:
+        notes.append("A cluster without any evidence is not listed. Give the inventory to see such clusters.")
+    if ignored := report["ignored"]:
+        notes.append(f"Renamed statements were ignored: {len(ignored)}, such as {ignored[0]}.")
+    limit = duration(report["overdue_seconds"])
+    notes.append(f"Read from {report['store']} at {stamp(report['at'])}. A drill is overdue after {limit}.")
+    title = f"{report['fleet'] or 'Fleet'}: {proven} of {plural(len(rows), 'cluster')} proven restorable"
+    return Page(title, 0 < proven == len(rows), notes, rows)
+
+
+def _row(one: Json) -> dict[str, str]:
+    proven = one["last_proven"] or {}
+    also_late = proven and one["overdue"] and one["state"] != "overdue"
+    return {
+        "Cluster": one["cluster"],
+        "State": one["state"] + (", overdue" if also_late else ""),
+        "Last proven drill": stamp(proven.get("finished", "")),
+        "Level": proven.get("level", ""),
+        **_figures(proven),
+        "Trend": _trend(one["trend"]) if one["trend"] else "",
+        "Labels": " ".join(pairs(one["labels"])),
+        "Finding": _finding(one["newest"]) if one["newest"] else "no drill at the inventory's level",
+    }
+
+
+def _figures(facts: Json) -> dict[str, str]:
+    return {HEADINGS[key]: "" if facts.get(key) is None else duration(facts[key]) for key in FIGURES}
+
+
+def _trend(trend: Json) -> str:
+    changes = (("RPO", trend["rpo_seconds"]), ("RTO", trend["rto_seconds"]))
+    return ", ".join(f"{name} {'-' if by < 0 else '+'}{duration(abs(by))}" for name, by in changes if by is not None)
+
+
+def _finding(newest: Json) -> str:
+    if "reference" in newest:
+        checks = newest.get("failed") or newest.get("missed") or ()
+        return " ".join([f"{newest['file']} [{newest['reference']}]", *checks])
+    if not newest["proven"]:
+        rpo, rto = (figure or "unknown" for figure in _figures(newest).values())
+        return f"claims to have passed at {stamp(newest['finished'])}, with RPO {rpo} and RTO {rto}"
+    return "passed with warnings" if newest["result"] == "WARNED" else ""

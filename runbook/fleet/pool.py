@@ -1,0 +1,95 @@
+"""Drill or verify many clusters. Each gets a new process, so memory stays flat and a crash affects one cluster."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import pickle
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from dataclasses import replace
+from typing import IO, cast
+
+from runbook.base.background import Beside
+from runbook.base.errors import Refused, RunbookError, Unavailable, Unverified, UsageError
+from runbook.base.text import duration
+from runbook.drill.record import Json
+from runbook.fleet import pages, worker
+from runbook.model.drill_plan import Drill
+from runbook.model.fleet_plan import FleetCluster, Inventory
+
+WORKER = (sys.executable, "-P", "-m", worker.__name__)
+GRACE = 10.0
+"""Seconds for a worker to clean up. After that it is killed, and its janitor cleans up."""
+ERRORS = {kind.code: kind for kind in (RunbookError, UsageError, Refused, Unverified, Unavailable)}
+
+
+def selected(inventory: Inventory, labels: Sequence[str], index: int | None) -> Inventory:
+    """Keep the clusters with this index and with all these labels, each ``KEY=VALUE``. Raises UsageError."""
+    clusters = inventory.clusters
+    if index is not None and not 0 <= index < len(clusters):
+        said = f"--index: found {index}; allowed for {inventory.file}: 0 to {len(clusters) - 1}"
+        raise UsageError(said, reference="fleet-no-cluster")
+    kept = tuple(one for one in clusters if index in (None, one.index) and set(labels) <= set(pages.pairs(one.labels)))
+    if not kept:
+        said = f"--selector: no cluster matches {' and '.join(labels)}; allowed: KEY=VALUE from {inventory.file}"
+        raise UsageError(said, reference="fleet-no-cluster")
+    return replace(inventory, clusters=kept)
+
+
+def run(inventory: Inventory, verb: str, jobs: int, tell: Callable[[str], None]) -> list[Json]:
+    """Do ``verb``, drill or verify, for ``jobs`` clusters at a time. Return the results in the inventory's order."""
+    stop, pool = threading.Event(), ThreadPoolExecutor(jobs)
+
+    def one(cluster: FleetCluster) -> Json:
+        try:
+            ended = _in_a_worker(verb, cluster.drill, inventory.timeout, stop)
+        except OSError as error:
+            ended = worker.result(Unavailable(f"cannot start a worker: {error}", reference="drill-machine-failed"))
+        return {"cluster": cluster.drill.name, "index": cluster.index, "labels": dict(cluster.labels), **ended}
+
+    try:
+        futures = [pool.submit(one, cluster) for cluster in inventory.clusters]
+        for count, future in enumerate(as_completed(futures), 1):
+            ended = future.result()
+            tell(f"{count}/{len(futures)} {ended['cluster']}: {pages.OUTCOMES[ended['exit_code']]}")
+        return [future.result() for future in futures]
+    finally:
+        pool.shutdown(wait=False, cancel_futures=True)
+        stop.set()
+        pool.shutdown()
+
+
+def _in_a_worker(verb: str, drill: Drill, seconds: float, stop: threading.Event) -> Json:
+    limit = time.monotonic() + seconds
+    # In its own session, the worker does not get the terminal's Ctrl-C as a second signal.
+    with subprocess.Popen(WORKER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as process:
+        answer = Beside(cast("IO[bytes]", process.stdout).read)
+        with cast("IO[bytes]", process.stdin) as task:
+            pickle.dump((verb, drill), task)
+            task.flush()
+            while not answer.ended(0.1):
+                if stop.is_set() or time.monotonic() > limit:
+                    break
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            process.wait(GRACE)
+        process.kill()
+        if process.wait() == 0:
+            return dict(json.loads(answer.result()))
+    if time.monotonic() > limit:
+        return worker.result(Unavailable(f"stopped after {duration(seconds)}", reference="fleet-timeout"))
+    said = f"the worker ended with status {process.returncode}, perhaps for lack of memory"
+    return worker.result(Unavailable(said, reference="drill-machine-failed"))
+
+
+def failure(results: Sequence[Json]) -> RunbookError | None:
+    """Return the error with the lowest exit code. So 8, "retry", never hides a bad backup."""
+    if not (bad := [one for one in results if one["exit_code"]]):
+        return None
+    worst = min(bad, key=lambda one: one["exit_code"])
+    count = f"{len(bad)} of {len(results)} clusters did not pass; " if len(results) > 1 else ""
+    return ERRORS[worst["exit_code"]](f"{count}{worst['cluster']}: {worst['error']}", reference=worst["reference"])

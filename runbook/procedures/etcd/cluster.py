@@ -1,0 +1,137 @@
+"""Commands and probes for running services: etcd, the API servers, the kubelets."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.base import untrusted
+from runbook.base.waits import WAITS
+from runbook.cluster import kubernetes
+from runbook.cluster.clients import etcdctl, kubectl
+from runbook.cluster.commands import in_generation, in_run, script, yes
+from runbook.model.step import Command, Probe, Result, Target, probe
+from runbook.procedures.etcd import scripts
+from runbook.supervisors.static_pods import scripts as pod_scripts
+from runbook.supervisors.static_pods.pods import client_port, peer_port
+
+
+def leader_last(n: Target, *, note: bool) -> Command:
+    """If this member leads, wait until the others have stopped; ``note``: record for a rollback that it served."""
+    status = etcdctl(n, "endpoint", "status", "-w", "json", timeout=5).words()
+    wait = WAITS.followers_stop
+    words = (n.generation_dir if note else "", str(client_port(n)), str(peer_port(n)), str(wait), *status)
+    return script(scripts.LEADER_LAST, *words, timeout=wait + 15, optional=True)
+
+
+def note_api(n: Target) -> Command:
+    """Note whether this API server is ready, for the commands that stop it and start it again."""
+    ask = kubectl(n, "get", "--raw", "/readyz", timeout=5, early=True).words()
+    words = (in_generation(n, "api-answered"), in_run(n, "api-unready"), str(n.node.api_server.secure_port), *ask)
+    return script(scripts.ANSWERED, *words, timeout=n.plan.timeouts.command, optional=True)
+
+
+def await_api(n: Target) -> Command:
+    """Wait until this API server is ready, if it was before this run stopped it."""
+    wait = n.plan.timeouts.api_server
+    ask = kubectl(n, "get", "--raw", "/readyz", timeout=5).words()
+    words = (in_generation(n, "api-answered"), str(int(wait)), *ask)
+    return script(scripts.AWAIT, *words, timeout=wait + 15, optional=True)
+
+
+def await_etcd(n: Target) -> Command:
+    """Wait until this member serves, if it did before this run stopped it."""
+    wait = n.plan.timeouts.quorum
+    ask = etcdctl(n, "endpoint", "health", timeout=5).words()
+    words = (in_generation(n, "etcd-answered"), str(int(wait)), *ask)
+    return script(scripts.AWAIT, *words, timeout=wait + 15, optional=True)
+
+
+def keep_discarded(n: Target) -> Sequence[Command]:
+    """In a rollback, on the first node: save the data that will be discarded as a snapshot; best effort.
+
+    This works only while the node's member answers. A marker file makes a second attempt save what the first could not.
+    """
+    if not _saves_discarded(n):
+        return []
+    mark, wait = in_generation(n, "to-discard"), n.plan.timeouts.restore
+    ask = etcdctl(n, "endpoint", "status", timeout=5).words()
+    words = (mark, "", str(client_port(n)), *ask)
+    asked = script(scripts.ANSWERED, *words, timeout=n.plan.timeouts.command, optional=True)
+    client = etcdctl(n, "snapshot", "save", timeout=max(5.0, wait - 15)).words()
+    save = ("sh", "-c", scripts.WHILE_OPEN, "runbook", str(client_port(n)), *client)
+    return [asked, script(scripts.KEEP_DISCARDED, mark, _discarded_db(n), *save, timeout=wait, optional=True)]
+
+
+def remove_discarded(n: Target) -> Sequence[Command]:
+    """Undo :func:`keep_discarded`: the data stays in use, and its snapshot has every Secret of the cluster.
+
+    The snapshot stays if the member does not serve: it may be the only good copy of that data.
+    """
+    if not _saves_discarded(n):
+        return []
+    ask = etcdctl(n, "endpoint", "health", timeout=5).words()
+    words = (in_generation(n, "to-discard"), _discarded_db(n), *ask)
+    return [script(scripts.DROP_DISCARDED, *words, timeout=n.plan.timeouts.command, optional=True)]
+
+
+def _saves_discarded(n: Target) -> bool:
+    """Return True in a rollback, on the first participating node."""
+    return bool(n.bound.back.number) and n.name == n.present[0].name
+
+
+def _discarded_db(n: Target) -> str:
+    """Return the path of the snapshot of the discarded data; the first rollback's is in the run's own directory."""
+    return in_generation(n, "discarded.db") if n.bound.back.base else in_run(n, "discarded.db")
+
+
+def api_ready(n: Target) -> Probe:
+    """This host's API server reports that it is ready."""
+
+    def judge(result: Result) -> str:
+        if result.ok:
+            return ""
+        try:
+            failing = kubernetes.readyz(result.out + "\n" + result.err)
+        except untrusted.ParseError:  # no list of checks: refused, timed out, unauthorized, or a proxy's answer
+            return f"the API server does not answer: {result.tail(1)}"
+        return f"the API server is not ready: {', '.join(failing) or result.tail(1)}"
+
+    ask = kubectl(n, "get", "--raw", "/readyz?verbose", timeout=10)
+    return probe("the API server is ready", ask, judge, slow=True)
+
+
+def secrets_readable(n: Target) -> Probe:
+    """The plan's Secrets can be read through this host's API server; their values never leave the host."""
+    found = Probe()
+    for name in n.plan.verify.secrets:
+        namespace, secret = name.split("/", 1)
+        ask = kubectl(n, "get", "--raw", f"/api/v1/namespaces/{namespace}/secrets/{secret}", timeout=10)
+        found &= probe(f"Secret {name} can be read", quiet(ask), yes)
+    return found
+
+
+def quiet(ask: Command) -> Command:
+    """The same command with its standard output discarded on the host, for output that may contain a Secret."""
+    return Command(("sh", "-c", '"$@" > /dev/null', "runbook", *ask.argv), ask.timeout, changes=False)
+
+
+def restart_kubelet(n: Target) -> Command:
+    """Restart the kubelet, and note that in the run's directory so that it happens only once."""
+    return script(pod_scripts.RESTART_KUBELET, in_generation(n, "kubelet-restarted"), timeout=n.plan.timeouts.command)
+
+
+def wake_kubelet(n: Target) -> Command:
+    """Restart the kubelet if :func:`await_api` found the API server ready again."""
+    marks = (in_generation(n, "api-answered"), in_generation(n, "kubelet-woken"))
+    return script(pod_scripts.WAKE_KUBELET, *marks, timeout=n.plan.timeouts.command, optional=True)
+
+
+def kubelet_restarted(n: Target) -> Probe:
+    """The kubelet was restarted by this run and is active."""
+    marker = Command(("test", "-e", in_generation(n, "kubelet-restarted")), n.plan.timeouts.command)
+    active = Command(("systemctl", "is-active", "kubelet"), n.plan.timeouts.command)
+    return probe(
+        "this run restarted the kubelet", marker, lambda r: "" if r.ok else "the kubelet was not restarted yet"
+    ) & probe(
+        "the kubelet is active", active, lambda r: "" if r.ok else f"the kubelet is {r.out.strip() or 'not active'}"
+    )

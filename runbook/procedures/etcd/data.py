@@ -1,0 +1,191 @@
+"""Commands and probes for the data: the snapshot's figures, the restored data, and the swap."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from runbook.base import untrusted
+from runbook.cluster import etcd, tools
+from runbook.cluster.clients import client_port, etcdctl
+from runbook.cluster.commands import (
+    data_words,
+    in_generation,
+    look,
+    restore_words,
+    script,
+    silent,
+    swap_words,
+)
+from runbook.model import data_places
+from runbook.model.plan import Node
+from runbook.model.step import Command, Probe, Result, Target, probe
+from runbook.procedures.etcd import new_directory, scripts
+
+INTO_DATA, INTO_WAL = "/proc/self/fd/7/data", "/proc/self/fd/8/data"
+"""Output directories of etcdutl. ``scripts.RESTORE`` holds them open, so that replacing them by name has no effect."""
+
+
+def etcdutl(n: Target) -> str:
+    """The path of this run's etcdutl on the host."""
+    return tools.staged(n, "etcdutl")
+
+
+def keep_figures(n: Target) -> Command:
+    """Save the snapshot's revision and size, as etcdutl reads them, next to it; and the running etcd's status."""
+    status = etcdctl(n, "endpoint", "status", "-w", "json", timeout=5).words()
+    if_open = ("sh", "-c", scripts.IF_OPEN, "runbook", str(client_port(n.node)), *status)
+    return script(scripts.FIGURES, etcdutl(n), n.generation_dir, *if_open, timeout=n.plan.timeouts.restore)
+
+
+def figures(n: Target) -> Probe:
+    """The snapshot's figures exist, and it is not empty."""
+
+    def judge(result: Result) -> str:
+        if not result.ok:
+            return result.tail()
+        try:
+            status = etcd.snapshot_status(result.out)
+        except untrusted.ParseError as error:
+            return str(error)
+        return "" if status.total_key > 0 else "the snapshot has no keys"
+
+    ask = Command(("cat", "--", in_generation(n, "snapshot.json")), n.plan.timeouts.command)
+    return probe("the snapshot has keys", ask, judge)
+
+
+def restore(n: Target) -> Command:
+    """Restore the staged snapshot next to the data in place, gently, as a new cluster of the plan's members."""
+    cluster = n.plan.cluster
+    words = [
+        *("nice", "-n", "10", "ionice", "-c", "2", "-n", "7"),
+        *(etcdutl(n), "snapshot", "restore", in_generation(n, "snapshot.db")),
+        *("--name", n.node.name, "--data-dir", INTO_DATA),
+        *("--initial-cluster", n.plan.initial_cluster, "--initial-cluster-token", n.token),
+        *("--initial-advertise-peer-urls", ",".join(n.node.peer_urls)),
+    ]
+    if n.node.paths.wal_dir:
+        words += ["--wal-dir", INTO_WAL]
+    if cluster.bump_revision:
+        words += ["--bump-revision", str(cluster.bump_revision), "--mark-compacted"]
+    if n.plan.snapshot.allow_missing_trailer:
+        words += ["--skip-hash-check"]
+    before = (*restore_words(n), n.bound.sha256, n.plan.owner)
+    _, data_dir, _, tag = restore_words(n)
+    copies = in_generation(n, "snapshot.db"), f"{data_dir}/.{tag}.restoring/data/member/snap/db"
+    return replace(script(scripts.RESTORE, *before, *words, timeout=n.plan.timeouts.restore), copies=copies)
+
+
+def restored(n: Target) -> Probe:
+    """The restored data is complete, as its marker says."""
+    words = (*restore_words(n), n.bound.sha256)
+    return look("the restored data is complete", scripts.RESTORED, *words, timeout=n.plan.timeouts.command)
+
+
+def swapped(n: Target) -> Probe:
+    """The restored data is in the place that etcd reads."""
+    return look(
+        "etcd's data directory has the restored data",
+        scripts.SWAPPED,
+        *swap_words(n, data_places.after_swap(n)),
+        timeout=n.plan.timeouts.command,
+    ) & new_directory.moved(n)
+
+
+def unrestore(n: Target) -> Command:
+    """Remove the restored data that is not in place, complete or not."""
+    return script(scripts.UNRESTORE, *restore_words(n), timeout=n.plan.timeouts.restore)
+
+
+def unrestored(n: Target) -> Probe:
+    """No restored data is left next to the data in place."""
+    data, wal, run = data_words(n)
+    names = ("restored", "restoring")
+    hidden = [f"{place}/.{run}.{name}" for place in (data, wal) if place for name in names]
+    says = "no restored data is left next to the current data"
+    return look(says, scripts.ABSENT, f"{n.generation_dir}/restored", *hidden, timeout=n.plan.timeouts.command)
+
+
+def swap(n: Target) -> Command:
+    """Set the data in place aside, and put the restored data there."""
+    return script(scripts.SWAP, *swap_words(n), timeout=n.plan.timeouts.command)
+
+
+def swap_back(n: Target) -> Command:
+    """Set the data in place aside and keep it, then put the old data back."""
+    return script(scripts.SWAP_BACK, *swap_words(n), timeout=n.plan.timeouts.command)
+
+
+def unswapped(n: Target) -> Probe:
+    """The old data is in the place that etcd reads."""
+    return look(
+        "etcd's data directory has the old data", scripts.UNSWAPPED, *swap_words(n), timeout=n.plan.timeouts.command
+    )
+
+
+def mine(n: Target) -> Probe:
+    """The data in place does not come from a later run."""
+    return _no_later(n, data_places.after_swap(n), n.data_tag, n.generation_dir)
+
+
+def replaceable(n: Target) -> Probe:
+    """The same for a generation that has not swapped yet: the data that this run put in place before is still there."""
+    return _no_later(n, data_places.before_swap(n), *n.base)
+
+
+def _no_later(n: Target, data_dir: str, tag: str, directory: str) -> Probe:
+    says, words = "no later run has replaced this run's data", (data_dir, tag, directory)
+    text = scripts.LATER_IF_MOVED if n.plan.moves else scripts.LATER
+    return look(says, text, *words, timeout=n.plan.timeouts.command, judge=silent)
+
+
+def kept(n: Target) -> Probe:
+    """The old data is still in the directory to which this run moved it."""
+    return look(
+        "the old data is still on the host", scripts.KEPT, *swap_words(n), timeout=n.plan.timeouts.command, judge=silent
+    ) & new_directory.kept(n)
+
+
+def ours(n: Target) -> Probe:
+    """The data in place is the directory that this run put there."""
+    return look(
+        "etcd's data directory has this run's data",
+        scripts.OURS,
+        *swap_words(n, data_places.after_swap(n)),
+        timeout=n.plan.timeouts.command,
+    )
+
+
+def old(n: Target) -> Probe:
+    """The data in place is older than the run."""
+    says = "etcd's data directory has the data from before the run"
+    return look(says, scripts.OLD, *swap_words(n, data_places.before_swap(n)), timeout=n.plan.timeouts.command)
+
+
+def swept(n: Target) -> Probe:
+    """Nothing of the run is left on the host: no run directory, no hidden data directory."""
+    return _swept(n, "no files of the run are left", n.run_dir)
+
+
+def emptied(n: Target) -> Probe:
+    """The run has no copy of the data left on the host; its directory may still exist."""
+    return _swept(n, "no copy of the data is left", "")
+
+
+def _swept(n: Target, says: str, run_dir: str) -> Probe:
+    words = (run_dir, n.node.paths.data_dir, n.node.paths.wal_dir, n.bound.run, *_parent(n))
+    text = scripts.SWEPT_WITH_PARENT if _parent(n) else scripts.SWEPT
+    return look(says, text, *words, timeout=n.plan.timeouts.command)
+
+
+def _parent(n: Target) -> tuple[str, ...]:
+    """The parent of the data directory, if the run has hidden directories there."""
+    return (data_places.hidden(n),) if n.plan.moves and isinstance(n.place, Node) else ()
+
+
+def sweep(n: Target) -> Sequence[Command]:
+    """The commands of `finish`: remove the run's directory and its hidden data directories, and nothing else."""
+    places = (n.node.paths.data_dir, n.node.paths.wal_dir) if isinstance(n.place, Node) else ("", "")
+    words = (*places, n.bound.run, n.run_dir, *_parent(n))
+    text = scripts.SWEEP_WITH_PARENT if _parent(n) else scripts.SWEEP
+    return [Command(("sh", "-c", text, "runbook", *words), n.plan.timeouts.restore, bare=True)]

@@ -1,0 +1,130 @@
+"""Commands and probes for a run's lock, directory and files on a host."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from runbook.base import formats
+from runbook.cluster import tools
+from runbook.cluster.commands import in_generation, in_run, look, script
+from runbook.model.host_lock import foreign
+from runbook.model.reason import Reason
+from runbook.model.step import Action, Command, Probe, Result, Target, Upload, probe
+from runbook.model.transport import LOCK
+from runbook.procedures.etcd import scripts
+
+
+def make_run_dir(n: Target) -> Command:
+    """Create the run's directory, for root only; ``bare``, because the wrapper is in that directory."""
+    words = (n.place.paths.workspace, n.run_dir, in_run(n, "commands"))
+    return replace(script(scripts.MAKE_DIR, *words, timeout=n.plan.timeouts.command), bare=True)
+
+
+def make_generation_dir(n: Target) -> Command:
+    """Create this generation's directory; for the original restore, this is the run's directory."""
+    return script(scripts.MAKE_DIR, n.generation_dir, timeout=n.plan.timeouts.command)
+
+
+def generation_dir(n: Target) -> Probe:
+    """This generation's directory exists."""
+    ask = Command(("test", "-d", n.generation_dir), n.plan.timeouts.command)
+    says = "the directory for the rollback's files exists"
+    return probe(says, ask, lambda r: "" if r.ok else f"{n.generation_dir} is missing")
+
+
+def make_dir(n: Target, name: str) -> Command:
+    """Create a directory in the run's directory."""
+    return script(scripts.MAKE_DIR, in_run(n, name), timeout=n.plan.timeouts.command)
+
+
+def lock(n: Target) -> Command:
+    """Lock the host for this run; fail if another run has locked it."""
+    words = (LOCK, n.bound.run, n.bound.holder, n.run_dir, str(formats.HOST_LOCK))
+    return script(scripts.LOCK, *words, timeout=n.plan.timeouts.command)
+
+
+def unlock(n: Target) -> Command:
+    """Release the lock if it is this run's."""
+    return script(scripts.UNLOCK, LOCK, n.bound.run, timeout=n.plan.timeouts.command)
+
+
+def locked(n: Target) -> Probe:
+    """The lock names this run."""
+
+    def judge(result: Result) -> str | Reason:
+        if f'"run": "{n.bound.run}"' in result.out:
+            return ""
+        found = result.out.strip()
+        return foreign(found) if found else f"{LOCK} is missing"
+
+    return probe("this run has locked the host", Command(("cat", "--", LOCK), n.plan.timeouts.command), judge)
+
+
+def unlocked(n: Target) -> Probe:
+    """The host is not locked, or locked by another run."""
+
+    def judge(result: Result) -> str:
+        return f"{LOCK} still names this run" if f'"run": "{n.bound.run}"' in result.out else ""
+
+    return probe("this run has not locked the host", Command(("cat", "--", LOCK), n.plan.timeouts.command), judge)
+
+
+def same_file(n: Target, name: str, sha256: str) -> Probe:
+    """A small file of the run has this SHA-256."""
+    return _of_sha256(n, sha256, scripts.DIGEST, in_run(n, name))
+
+
+def proven_file(n: Target, name: str, sha256: str) -> Probe:
+    """A large file has this SHA-256. It is read only if it was touched, or the host was down, since the upload.
+
+    It is always read if it has no checksum that the restore itself would verify.
+    """
+    if n.plan.snapshot.allow_missing_trailer:
+        return _of_sha256(n, sha256, scripts.DIGEST, in_generation(n, name), slow=True)
+    return _of_sha256(n, sha256, scripts.PROVEN, in_generation(n, name), sha256, slow=True)
+
+
+def _of_sha256(n: Target, sha256: str, text: str, path: str, *words: str, slow: bool = False) -> Probe:
+    def judge(result: Result) -> str:
+        if not result.ok:
+            return result.tail()
+        seen = result.out.split()[0] if result.out.split() else ""
+        return "" if seen == sha256 else f"{path} has the sha256 {seen}, not {sha256}"
+
+    says, wait = f"{path.rpartition('/')[2]} has the expected sha256", n.plan.timeouts.restore
+    return look(says, text, path, *words, timeout=wait, judge=judge, slow=slow)
+
+
+def absent(n: Target, *names: str) -> Probe:
+    """None of these files is in this generation's directory."""
+    paths = [in_generation(n, name) for name in names]
+    return look(f"{', '.join(names)} removed", scripts.ABSENT, *paths, timeout=n.plan.timeouts.command)
+
+
+def remove(n: Target, *names: str) -> Command:
+    """Remove files from this generation's directory."""
+    return script(scripts.REMOVE, *(in_generation(n, name) for name in names), timeout=n.plan.timeouts.command)
+
+
+def stage_tools(n: Target) -> list[Action]:
+    """Put the tools into the run's directory, executable by root: first the uploads, then the host's or the image's."""
+    sums, source = tools.checksums(n.bound), n.plan.tools.upload
+    actions: list[Action] = [
+        Upload(f"{tools.directory(n)}/{name}", sums[name], source=f"{source}/{name}", mode=0o700)
+        for name in tools.uploaded(n.plan, n.bound)
+    ]
+    actions += [tools.with_crictl(n, command) for command in tools.gather(n)]
+    return [make_dir(n, "tools"), *actions] if actions else []
+
+
+def bring_snapshot(n: Target) -> Upload:
+    """Upload the snapshot to this generation's directory, from this machine or from the node that has it."""
+    source = n.plan.snapshot
+    return Upload(
+        in_generation(n, "snapshot.db"),
+        n.bound.sha256,
+        source=str(source.path) if source.node else source.sent,
+        source_node=source.node,
+        timeout=n.plan.timeouts.restore,
+        named=source.shown if source.supplied else "",
+    )

@@ -1,0 +1,97 @@
+"""Manual commands for a host on which a rollback cannot continue. They do the same as the undo steps.
+
+Each line can be repeated, and does nothing if its work is done. After that, a rollback detects the new state and
+continues from there.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+
+from runbook.model import data_places
+from runbook.model.step import Target
+from runbook.procedures.etcd import new_directory
+from runbook.procedures.etcd.data import swap_back
+
+
+def by_hand(n: Target) -> Sequence[str]:
+    """Lines for a root shell on the host that put data and manifests back, with this run's paths."""
+    paths, run = n.node.paths, n.bound.run
+    manifests, run_dir = shlex.quote(paths.manifests), shlex.quote(n.run_dir)
+    marks = shlex.quote(n.generation_dir)
+    saved = f"{run_dir}/manifests/etcd.yaml {run_dir}/manifests/kube-apiserver.yaml"
+    swapped = f"[ -e {marks}/moving ]" if n.plan.moves else f"[ -e {marks}/old-aside ] && [ ! -e {marks}/new-away ]"
+    one = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync -d {manifests}/".${{f##*/}}"'
+    return [
+        f"if ls {saved}; then mkdir -p {run_dir}/by-hand",
+        f"  mv {manifests}/etcd.yaml {manifests}/kube-apiserver.yaml {run_dir}/by-hand/   # missing files are fine",
+        "else echo 'the saved manifests are missing: STOP, and change nothing on this host'; fi",
+        "crictl ps --name '^(etcd|kube-apiserver)$'   # must list nothing; else: crictl stop ID",
+        "crictl pods --state ready --name '^(etcd|kube-apiserver)-'   # must list nothing; else: crictl stopp ID",
+        *(_directory_back(n) if n.plan.moves else _data_back(n)),
+        f"if {swapped}; then",
+        f"  echo 'the data directory of etcd still has the {n.bound.back.data[0]} data: STOP'",
+        f"else for f in {run_dir}/manifests/*.yaml; do {one} &&",
+        f'  mv -T {manifests}/".${{f##*/}}" {manifests}/"${{f##*/}}"; done',
+        f"fi   # last, once every host has its old data back; run {run} is then undone here",
+    ]
+
+
+def _directory_back(n: Target) -> Sequence[str]:
+    """The undo's own scripts: the directories have too many states for a few lines."""
+    commands = [command.words() for command in new_directory.around_swap_back(n, swap_back(n))]
+    names = {text: f"undo{number}" for number, text in enumerate(dict.fromkeys(words[2] for words in commands))}
+    lines = [line for text, name in names.items() for line in f"{name}={shlex.quote(text)}".splitlines()]
+    calls = [f'  sh -c "${names[words[2]]}" {shlex.join(words[3:])} &&' for words in commands]
+    run_dir = shlex.quote(n.generation_dir)
+    return [*lines, f"[ -e {run_dir}/moving ] &&", *calls, f"  sync -f {run_dir}"]
+
+
+def _data_back(n: Target) -> Sequence[str]:
+    """Like ``scripts.SWAP_BACK``: move the new data away once, and only if the old data is there."""
+    paths, run = n.node.paths, n.data_tag
+    data, run_dir = shlex.quote(paths.data_dir), shlex.quote(n.generation_dir)
+    old, away = f"{data}/.{run}.old", f"{data}/.{run}.discarded"
+    there = [f"[ -e {old}/member ] || [ ! -e {run_dir}/had-member ]"]
+    out, back = [f"[ ! -e {data}/member ] || mv -T {data}/member {away}/member"], []
+    sync = shlex.join(["sync", "-f", *filter(None, (paths.data_dir, paths.wal_dir, n.generation_dir))])
+    if paths.wal_dir:
+        wal = shlex.quote(paths.wal_dir)
+        old_wal, away_wal = f"{wal}/.{run}.old", f"{wal}/.{run}.discarded"
+        which = "-mindepth 1 -maxdepth 1 ! -name '.*' ! -name lost+found -exec mv -t"
+        there.append(f"ls {old_wal}/*.wal > /dev/null || [ ! -e {run_dir}/had-wal ]")
+        out += [f"mkdir -p -m 700 {away_wal}", f"find -H {wal} {which} {away_wal} -- {{}} +"]
+        back.append(f"[ ! -d {old_wal} ] || find -H {old_wal} {which} {wal} -- {{}} +")
+    back.append(f"[ ! -e {old}/member ] || mv -T {old}/member {data}/member")
+    return [
+        f"(set -e; if [ -e {run_dir}/old-aside ] && [ ! -e {run_dir}/new-away ]; then",
+        *(f"  {{ {line}; }} || {{ echo 'the old data is missing: STOP'; exit 1; }}" for line in there),
+        f"  mkdir -p -m 700 {away}",
+        *(f"  {line}" for line in out),
+        f"  {sync}; touch {run_dir}/new-away; fi",
+        *(f"  {line}" for line in back),
+        f"{sync})",
+    ]
+
+
+def put_back(n: Target) -> Sequence[str]:
+    """Lines that put old data back after somebody has moved it; the rollback does the rest."""
+    data, run = shlex.quote(data_places.after_swap(n)), n.data_tag
+    old, here = f"{shlex.quote(data_places.hidden(n))}/.{run}.old", f"{data}/member is the {n.bound.back.data[0]} data"
+    return [
+        f"find / {data} -xdev -type d -path '*/member/snap'   # finds the old data, but {here}",
+        f"mkdir -p -m 700 {old}",
+        f"mv -T /WHERE/IT/IS/member {old}/member   # or, from a backup of this host: cp -aT",
+        f"sync -f {old}",
+    ]
+
+
+def give_back(n: Target, names: Sequence[str]) -> Sequence[str]:
+    """One line for a root shell per manifest, which puts the saved copy back atomically for the kubelet."""
+    place, saved = shlex.quote(n.node.paths.manifests), shlex.quote(f"{n.run_dir}/manifests")
+    return [
+        f"cp -a {saved}/{name} {place}/.{name}.{n.bound.run} && sync -d {place}/.{name}.{n.bound.run} && "
+        f"mv -T {place}/.{name}.{n.bound.run} {place}/{name} && sync -d {place}"
+        for name in map(shlex.quote, names)
+    ]

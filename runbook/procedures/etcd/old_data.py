@@ -1,0 +1,77 @@
+"""Commands and probes to restore data that was set aside: its log, its snapshot, and the cluster's last revision."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.cluster import kept_server
+from runbook.cluster.clients import etcdctl
+from runbook.cluster.commands import in_generation, script
+from runbook.model import data_places
+from runbook.model.step import NOTHING, Action, Command, Probe, Target
+from runbook.procedures.etcd import scripts, source
+from runbook.procedures.kept_data import SERIES, data_place
+from runbook.snapshots.wal.source import Source
+from runbook.supervisors.static_pods.pods import client_port
+
+QUOTA = 16 * 1024**3
+"""Bytes: above any manifest's ``--quota-backend-bytes``, so that the temporary etcd accepts all old data."""
+
+
+def snapshot(n: Target) -> Sequence[Action]:
+    """On the host with the newest log, make a snapshot of its set-aside data, with an etcd server of its series."""
+    if not _mine(n):
+        return []
+    # If no suitable server was kept before the outage, the etcd that runs on the data in place may be one now.
+    series = str(n.bound.back.cut.get(SERIES, ""))
+    return [source.keep_server(n, series), source.take(n, source_at(n))]
+
+
+def snapshot_made(n: Target) -> Probe:
+    """The snapshot exists and is complete."""
+    return source.taken(n, source_at(n)) if _mine(n) else NOTHING
+
+
+def remove_snapshot(n: Target) -> Sequence[Action]:
+    """Stop the temporary etcd, and remove the snapshot and all leftovers."""
+    return [source.untake(n, source_at(n))] if _mine(n) else []
+
+
+def nothing_left(n: Target) -> Probe:
+    """No temporary etcd runs, and nothing of the snapshot is left."""
+    return source.untaken(n, source_at(n)) if _mine(n) else NOTHING
+
+
+def _mine(n: Target) -> bool:
+    return n.name == n.bound.back.source
+
+
+def source_at(n: Target) -> Source:
+    """The paths and settings for making the snapshot, on the host that makes it."""
+    tag, _ = n.base
+    paths, cut = n.node.paths, n.bound.back.cut
+    return Source(
+        data=data_place(n),
+        wal=f"{paths.wal_dir}/.{tag}.old" if paths.wal_dir else "",
+        work=f"{data_places.hidden(n)}/.{n.data_tag}.source",
+        out=in_generation(n, "snapshot.db"),
+        server=kept_server.server(n),
+        index=int(cut["index"]),
+        file=str(cut["file"]),
+        offset=int(cut["offset"]),
+        record=str(cut["record"]),
+        beyond=tuple(map(str, cut["beyond"])),
+        quota=QUOTA,
+        gently=bool(cut["gently"]),
+    )
+
+
+def status(n: Target) -> Command:
+    """Ask the host's own etcd for its revision, if its port is open."""
+    ask = etcdctl(n, "endpoint", "status", "-w", "json", timeout=5).words()
+    return script(scripts.IF_OPEN, str(client_port(n)), *ask, timeout=10, changes=False)
+
+
+def ask_figures(n: Target) -> Command:
+    """Ask the host that made the snapshot for its SHA-256, size and revision."""
+    return source.ask_figures(n, source_at(n))

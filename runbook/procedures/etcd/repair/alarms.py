@@ -1,0 +1,79 @@
+"""The steps that clear an alarm of etcd."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.cluster import clients
+from runbook.cluster.commands import script
+from runbook.model import repair_order
+from runbook.model.repair import CORRUPT, NOSPACE
+from runbook.model.step import Action, Command, Probe, Scope, Target
+from runbook.procedures.etcd.repair import etcd, scripts
+from runbook.procedures.etcd.repair.base import RepairStep
+
+
+class Compact(RepairStep):
+    """Drop the old revisions. No current object changes, and the snapshot still has them."""
+
+    label, changes_short, on = "Compact the history", "old revisions are dropped", Scope.WITNESS
+    after = "etcd's history was compacted, through this host"
+    stays = "etcd's old revisions are compacted"
+    doing = "runbook was compacting etcd's history"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        wait, revision = n.plan.timeouts.restore, n.plan.repair[self.at].compact_to
+        return [script(scripts.COMPACT, str(revision), *etcd.etcdctl(n, wait), timeout=wait), self.mark(n)]
+
+    def done(self, n: Target) -> Probe:
+        return self.marked(n)
+
+
+class Defragment(RepairStep):
+    """Defragment one member at a time, the leader last. The free space of a host outside the run is not known."""
+
+    label, changes_short, on = "Defragment the members in turn", "etcd's database files", Scope.WITNESS
+    after = "the members were defragmented, through this host"
+    doing = "runbook was defragmenting the members"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        members = [node for node in repair_order.members_before(n.plan, self.at) if node in n.present]
+        urls, wait = ",".join(node.client_urls[0] for node in members), n.plan.timeouts.restore
+        return [script(scripts.DEFRAGMENT, urls, *clients.etcdctl_words(n, wait), timeout=wait), self.mark(n)]
+
+    def done(self, n: Target) -> Probe:
+        return self.marked(n)
+
+
+class DisarmNoSpace(RepairStep):
+    """Disarm the alarm, and prove that etcd takes a write."""
+
+    label, changes_short, on = "Disarm NOSPACE", "etcd takes writes again", Scope.WITNESS
+    after = "the alarm NOSPACE was disarmed, through this host"
+    doing = "runbook was disarming the alarm"
+
+    def ready(self, n: Target) -> Probe:
+        return etcd.no_alarm(n, CORRUPT)  # etcdctl disarms all alarms at once
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [script(scripts.DISARM, *etcd.etcdctl(n), timeout=4 * etcd.ANSWER), self.mark(n)]
+
+    def done(self, n: Target) -> Probe:
+        return self.marked(n) & etcd.no_alarm(n, NOSPACE)
+
+
+class DisarmCorrupt(RepairStep):
+    """Disarm a CORRUPT alarm, which outlasts the member that it blames, once all members have the same hash."""
+
+    label, changes_short, on = "Disarm CORRUPT, if it is on", "etcd serves again", Scope.WITNESS
+    after = "etcd has no CORRUPT alarm, as seen through this host"
+    doing = "runbook was disarming the alarm"
+
+    def ready(self, n: Target) -> Probe:
+        return etcd.same_hashes(n).within(n.plan.timeouts.quorum)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [Command((*etcd.etcdctl(n), "alarm", "disarm"), 2 * etcd.ANSWER)]
+
+    def done(self, n: Target) -> Probe:
+        return etcd.no_alarm(n, CORRUPT).within(etcd.ANSWER)

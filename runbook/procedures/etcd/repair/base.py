@@ -1,0 +1,54 @@
+"""What the steps of all repairs share: they belong to one entry of ``spec.repair``, and act on few hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import ClassVar
+
+from runbook.cluster.commands import in_run, script
+from runbook.model import repair_order
+from runbook.model.repair import Repair
+from runbook.model.step import Command, Phase, Probe, Scope, Step, Target, probe
+from runbook.procedures.etcd.repair import scripts
+
+
+class RepairStep(Step):
+    """One step of the repair with the index ``at``. In the texts of a subclass, ``{it}`` is what the step concerns."""
+
+    phase, on = Phase.REPAIR, Scope.NAMED
+    after = "this host was asked to go on with the repair of {it}"
+    label: ClassVar[str]
+    """The step's title."""
+
+    def __init__(self, at: int, repair: Repair, nodes: Sequence[str] = ()) -> None:
+        self.at, self.repair, self.nodes = at, repair, tuple(nodes) or (repair.target,)
+        it = ", ".join(self.nodes)
+        self.short, self.after, self.stays = (text.format(it=it) for text in (self.label, self.after, self.stays))
+
+    def id(self) -> str:
+        """Return the class's name with the entry's number, because a plan may have the same repair several times."""
+        return f"{type(self).__name__}-{self.at + 1}"
+
+    def title(self) -> str:
+        """Return the title, with the nodes."""
+        return self.short
+
+    def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
+        """Return the step's nodes, or the witness."""
+        if self.on is Scope.WITNESS:
+            return tuple(n for n in nodes if n.name == repair_order.witness_of(n.plan, self.at, n.bound.absent))
+        return tuple(n for n in nodes if n.name in self.nodes)
+
+    def marker(self, n: Target) -> str:
+        """Return the file that says that this step is done, for a step that leaves no other sign."""
+        return in_run(n, f"{self.id()}.done")
+
+    def mark(self, n: Target) -> Command:
+        """Return the command that creates that file."""
+        return script(scripts.MARK, self.marker(n), timeout=n.plan.timeouts.command)
+
+    def marked(self, n: Target, *, there: bool = True) -> Probe:
+        """That file exists, or does not."""
+        ask = Command(("test", *(() if there else ("!",)), "-e", self.marker(n)), n.plan.timeouts.command)
+        says, otherwise = ("has ended", "has not ended") if there else ("was undone", "was not undone")
+        return probe(f"the step {says}", ask, lambda result: "" if result.ok else f"the step {otherwise}")

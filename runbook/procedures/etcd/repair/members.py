@@ -1,0 +1,241 @@
+"""The steps that remove a member and add one.
+
+A member is removed before its etcd is stopped. etcd refuses a removal that would cost the quorum, so that decision is
+taken at the moment of the change, however long the run was halted before. A newcomer joins as a learner, for the same
+reason.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from runbook.cluster import repair_files, tools
+from runbook.cluster.commands import in_run, script
+from runbook.model import repair_order
+from runbook.model.repair import Verb
+from runbook.model.step import Action, Command, Probe, Scope, Target, probe
+from runbook.procedures.etcd import cluster
+from runbook.procedures.etcd.repair import etcd, host, scripts
+from runbook.procedures.etcd.repair.base import RepairStep
+from runbook.procedures.etcd.repair.host import CLIENTS
+from runbook.supervisors.static_pods import pods
+
+SNAPSHOT = "before-repair.db"
+
+
+def _is_no_member(step: RepairStep, n: Target) -> Command:
+    """Ask only where etcd runs: a stock host has no etcdctl without etcd's container, and a stopped member has no vote.
+
+    A host that is to join must then reach the cluster. One that only leaves may have no valid certificate.
+    """
+    wait = 0 if step.repair.verb is Verb.REMOVE else n.plan.timeouts.quorum
+    witness = repair_order.witness_of(n.plan, step.at, n.bound.absent)
+    ask = etcd.on_member(n, scripts.IS_NO_MEMBER, step.repair, wait, witness)
+    return replace(ask, argv=("sh", "-c", scripts.IF_RUNNING, "runbook", str(pods.client_port(n)), *ask.argv))
+
+
+class TakeSnapshot(RepairStep):
+    """Save a snapshot in the run's directory on a serving member's host, and verify it."""
+
+    label, changes_short, on = "Take a verified snapshot", "a file in run's directory", Scope.WITNESS
+    after = f"a verified snapshot is in the run's directory, as {SNAPSHOT}"
+    after_undo = after
+    doing = "runbook was taking a snapshot"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        file, wait = in_run(n, SNAPSHOT), n.plan.timeouts.restore
+        save = Command((*etcd.etcdctl(n, wait), "snapshot", "save", f"{file}.new"), wait)
+        return [save, script(scripts.VERIFY_SNAPSHOT, file, *tools.early(n, "etcdutl"), timeout=wait)]
+
+    def done(self, n: Target) -> Probe:
+        ask = Command(("test", "-s", in_run(n, SNAPSHOT)), n.plan.timeouts.command)
+        return probe("a verified snapshot exists", ask, lambda r: "" if r.ok else "there is no verified snapshot")
+
+
+class StopClients(RepairStep):
+    """Stop the node's API server and controllers, so that the load balancer sends their clients elsewhere."""
+
+    label, changes_short, undo_short = "Stop the API server on {it}", "3 manifests are removed", "start it again"
+    after = "the API server and the controllers were stopped"
+    after_undo = "the manifests that the repair had removed are back"
+    doing = "runbook was stopping the API server and the controllers"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return host.stop(n, *CLIENTS)
+
+    def done(self, n: Target) -> Probe:
+        return (pods.stopped(n, *CLIENTS) & pods.api_closed(n)).within(10)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return host.put_back(n, *CLIENTS)
+
+    def undone(self, n: Target) -> Probe:
+        return host.are_back(n, *CLIENTS)
+
+
+class RemoveMember(RepairStep):
+    """Remove the member from etcd's list. Its data can never join the cluster again."""
+
+    label, changes_short, on = "Remove the member {it}", "etcd's member list", Scope.WITNESS
+    after = "{it} was removed from etcd's member list, through this host"
+    stays = "{it} was removed from etcd, and its old data cannot join again"
+    doing = "runbook was removing a member"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        wait = n.plan.timeouts.quorum + (n.plan.timeouts.api_server if self.repair.then_start else 0)
+        return [etcd.on_member(n, scripts.REMOVE_MEMBER, self.repair, wait)]
+
+    def done(self, n: Target) -> Probe:
+        return etcd.listed_as(n, self.repair, "is no member", "no member").within(etcd.ANSWER)
+
+
+class StopMember(RepairStep):
+    """Stop the node's etcd, until its container is gone and its ports are closed."""
+
+    label, changes_short, undo_short = "Stop etcd on {it}", "etcd.yaml is removed", "start it again"
+    after = "the control plane was stopped; etcd's data is unchanged"
+    after_undo = "etcd.yaml is back, if the repair had removed it"
+    doing = "runbook was stopping etcd"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [*([] if self.repair.then_start else [_is_no_member(self, n)]), *host.stop(n, "etcd")]
+
+    def done(self, n: Target) -> Probe:
+        return (pods.stopped(n, "etcd") & pods.closed(n, *pods.etcd_ports(n))).within(10)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return host.put_back(n, "etcd")
+
+    def undone(self, n: Target) -> Probe:
+        return host.are_back(n, "etcd")
+
+
+class Retire(RepairStep):
+    """Set the removed member's data aside, and leave its manifests where a later ``add`` finds them."""
+
+    label, changes_short = "Set the data of {it} aside", "etcd's data directory"
+    after = "the control plane was stopped for good; etcd's old data is set aside"
+    after_undo = after
+    stays = "the control plane on {it} stays stopped"
+    doing = "runbook was setting the data aside"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        aside = host.move_data(n, scripts.SET_ASIDE, self.at, self.marker(n))
+        return [_is_no_member(self, n), *host.stop(n, "etcd"), host.edit(n), host.retire(n), aside]
+
+    def done(self, n: Target) -> Probe:
+        return self.marked(n)
+
+
+class SetDataAside(RepairStep):
+    """Make the node's etcd join the members at its next start, and then set its data aside.
+
+    In this order, no state in between starts an empty cluster. So the undo leaves the new settings, which an etcd with
+    data ignores.
+    """
+
+    label, changes_short = "Set the data of {it} aside", "data directory, etcd.yaml"
+    undo_short = "bring the data back"
+    after = "the control plane was stopped; etcd's old data is set aside"
+    after_undo = "etcd's old data is back in place"
+    doing = "runbook was setting the data aside"
+    undoing = "runbook was bringing the old data back"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        aside = host.move_data(n, scripts.SET_ASIDE, self.at, self.marker(n))
+        # Somebody may have put etcd.yaml back during a halt, and data never moves while etcd may run.
+        stop = (_is_no_member(self, n), *host.stop(n, "etcd"))
+        return [*stop, host.edit(n, repair_files.joining(n.plan, self.at)), aside]
+
+    def done(self, n: Target) -> Probe:
+        return self.marked(n)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [*host.stop(n, "etcd"), host.move_data(n, scripts.BRING_BACK, self.at, self.marker(n))]
+
+    def undone(self, n: Target) -> Probe:
+        ask = Command(("test", "!", "-e", host.aside(n, self.at)), n.plan.timeouts.command)
+        return probe("the old data is back", ask, lambda r: "" if r.ok else "the old data is still set aside")
+
+
+class AddLearner(RepairStep):
+    """Add the node to etcd's list as a learner."""
+
+    label, changes_short, on = "Add {it} as a learner", "etcd's member list", Scope.WITNESS
+    undo_short = "remove the learner"
+    after = "{it} was added as a learner, through this host"
+    after_undo = "no learner of this repair is left in etcd's member list"
+    doing = "runbook was adding a learner"
+
+    def ready(self, n: Target) -> Probe:
+        others = [node for node in repair_order.members_before(n.plan, self.at + 1) if node.name not in self.nodes]
+        return etcd.members_are(n, others).within(etcd.ANSWER)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [etcd.on_member(n, scripts.ADD_LEARNER, self.repair, n.plan.timeouts.quorum)]
+
+    def done(self, n: Target) -> Probe:
+        return etcd.listed_as(n, self.repair, "is in the member list", "learner", "voter").within(etcd.ANSWER)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [etcd.on_member(n, scripts.DROP_LEARNER, self.repair, n.plan.timeouts.quorum)]
+
+    def undone(self, n: Target) -> Probe:
+        return etcd.listed_as(n, self.repair, "is no member", "no member").within(etcd.ANSWER)
+
+
+class StartLearner(RepairStep):
+    """Start the node's etcd, which gets its data from the leader."""
+
+    label, changes_short, undo_short = "Start etcd on {it}", "etcd.yaml is back", "stop a kubelet that it started"
+    after_undo = "the kubelet is as it was; etcd's old data is set aside"
+    after = "etcd was started as a learner; its old data is set aside; the API server is stopped"
+    doing = "runbook was starting etcd"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [host.runtime(n), pods.start(n, "etcd"), host.services(n)]
+
+    def done(self, n: Target) -> Probe:
+        up = pods.runs(n, "etcd") & pods.listens(n, pods.client_port(n)) & etcd.has_leader(n)
+        return up.within(n.plan.timeouts.quorum)
+
+    def clue(self, n: Target) -> Probe:
+        return pods.last_words(n, "etcd")
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [host.stop_kubelet(n)]
+
+
+class Promote(RepairStep):
+    """Promote the learner once it has caught up, and compare the hashes of all members."""
+
+    label, changes_short, on = "Promote {it}, and compare all hashes", "etcd's member list", Scope.WITNESS
+    after = "{it} was promoted, through this host, and all members have the same hash"
+    stays = "{it} may be a voter with new data, and its old data is set aside"
+    doing = "runbook was promoting the learner"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [etcd.on_member(n, scripts.PROMOTE, self.repair, n.plan.timeouts.quorum)]
+
+    def done(self, n: Target) -> Probe:
+        voter = etcd.listed_as(n, self.repair, "is a voter", "voter")
+        return (voter & etcd.same_hashes(n)).within(n.plan.timeouts.quorum)
+
+
+class StartClients(RepairStep):
+    """Start the node's API server and controllers, and wait until the API server is ready."""
+
+    label, changes_short = "Start the API server on {it}", "3 manifests are back"
+    after = "the member was added with new data, and the control plane was started; its old data is set aside"
+    doing = "runbook was starting the API server"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [pods.start(n, *CLIENTS), host.forget_retired(n), self.mark(n)]
+
+    def done(self, n: Target) -> Probe:
+        up = self.marked(n) & pods.runs(n, *CLIENTS) & pods.api_listens(n) & cluster.api_ready(n)
+        return up.within(n.plan.timeouts.api_server)
+
+    def clue(self, n: Target) -> Probe:
+        return pods.last_words(n, "kube-apiserver")

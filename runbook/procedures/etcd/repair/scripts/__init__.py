@@ -1,0 +1,31 @@
+"""The shell scripts of the repairs. As those of a restore, each can be run again after an interruption at any point."""
+
+from __future__ import annotations
+
+from runbook.base.shell import Script, load
+from runbook.cluster.repair_files import CERTIFICATES
+
+
+def _script(name: str, functions: str = "") -> Script:
+    return Script(f"repair.{name}", functions + load(__file__, name))
+
+
+_MEMBERS, _MOVE_LOG = load(__file__, "members"), load(__file__, "move_log")
+
+ADD_LEARNER = _script("ADD_LEARNER", _MEMBERS)
+AWAIT_API = _script("AWAIT_API")
+BRING_BACK = _script("BRING_BACK", _MOVE_LOG)
+COMPACT = _script("COMPACT")
+DEFRAGMENT = _script("DEFRAGMENT")
+DISARM = _script("DISARM")
+DROP_LEARNER = _script("DROP_LEARNER", _MEMBERS)
+IF_RUNNING = _script("IF_RUNNING")
+IS_NO_MEMBER = _script("IS_NO_MEMBER", _MEMBERS)
+MARK = _script("MARK")
+PROMOTE = _script("PROMOTE", _MEMBERS)
+REMOVE_MEMBER = _script("REMOVE_MEMBER", _MEMBERS)
+RENEW = _script("RENEW", CERTIFICATES)
+SET_ASIDE = _script("SET_ASIDE", _MOVE_LOG)
+UNRENEW = _script("UNRENEW", CERTIFICATES)
+VERIFY_SNAPSHOT = _script("VERIFY_SNAPSHOT")
+WITH_DATA = _script("WITH_DATA")

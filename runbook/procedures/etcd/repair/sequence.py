@@ -1,0 +1,151 @@
+"""The procedure of a repair plan: which steps its entries become, and in which order."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import groupby
+
+from runbook.cluster.commands import in_run
+from runbook.model import repair_order
+from runbook.model.procedure import Procedure, Roles
+from runbook.model.repair import JOINING, LEAVING, NOSPACE, Repair, Verb
+from runbook.model.step import NOTHING, Action, Phase, Probe, Step, Target, Upload
+from runbook.procedures.etcd import data, host
+from runbook.procedures.etcd.repair import alarms, etcd, members, services
+from runbook.procedures.etcd.repair.base import RepairStep
+from runbook.procedures.etcd.repair.host import retire
+from runbook.procedures.etcd.steps.prepare import CheckEverything, LockHosts
+from runbook.procedures.etcd.steps.verify import VerifyCluster
+
+Entries = Sequence[tuple[int, Repair]]
+
+
+class CheckRepair(CheckEverything):
+    """Check that the repair is safe, before anything is changed."""
+
+    checks = "repair"
+
+
+class StagePlan(Step):
+    """Copy the plan to every host, with the tools in `tools.upload`. Another machine needs it to take the run over."""
+
+    short, changes_short = "Copy the plan to the hosts", "files in run's directory"
+    phase = Phase.PREPARE
+    after = "locked for this run; the repair has changed nothing here"
+
+    def title(self) -> str:
+        return self.short
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [*host.stage_tools(n), Upload(in_run(n, "plan.yaml"), n.plan.text_sha256, content=n.plan.text)]
+
+    def done(self, n: Target) -> Probe:
+        return host.same_file(n, "plan.yaml", n.plan.text_sha256)
+
+
+class VerifyRepair(VerifyCluster):
+    """Check the repaired hosts, and run the plan's own checks."""
+
+    checks, after, keeps = "repaired", "the repair was verified", ""
+
+    def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
+        return tuple(n for n in nodes if _is_member(n))
+
+
+def procedure(repairs: Sequence[Repair], nodes: Sequence[str]) -> Procedure:
+    """Return the procedure of these repairs. ``nodes`` are those that take part."""
+    return Procedure(
+        name="",
+        roles=Roles(lock="LockHosts", save="StagePlan", verify="VerifyRepair"),
+        steps=(CheckRepair(), LockHosts(), StagePlan(), *_steps(repairs, nodes), VerifyRepair()),
+        back=(),
+        may_roll_back=lambda _: NOTHING,
+        may_return=lambda _: NOTHING,
+        sweep=lambda n: [replace(retire(n), bare=True), *data.sweep(n)],
+        swept=data.swept,
+        emptied=data.emptied,
+        serves=_serves,
+        serves_old=_serves,
+        achieved="repaired",
+    )
+
+
+def _is_member(n: Target) -> bool:
+    return n.node in repair_order.members_before(n.plan, len(n.plan.repair))
+
+
+def _serves(n: Target) -> Probe:
+    """Before `finish` removes old data and the snapshot, etcd must have a leader as each witness sees it."""
+    return etcd.has_leader(n).within(5) if n.name in repair_order.witnesses(n.plan, n.bound.absent) else NOTHING
+
+
+def _steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:
+    """Neighbouring entries with the same verb are one group. A snapshot precedes the first step without an undo."""
+    saved = False
+    for verb, group in groupby(enumerate(repairs), lambda entry: entry[1].verb):
+        entries = list(group)
+        if verb in (*LEAVING, Verb.CLEAR_ALARM) and not saved:
+            saved = True
+            yield members.TakeSnapshot(*entries[0])
+        if verb is Verb.RESTART:
+            yield from (services.MendManifest(*entry) for entry in entries)
+            yield services.StartServices(*entries[0], [repair.target for _, repair in entries])
+        elif verb is Verb.RENEW:  # all files first: with expired ones on its peers, no API server gets ready
+            yield from (services.RenewCertificates(*entry) for entry in entries)
+            # A newcomer's old data must not start: with another one's, it could form the old cluster again.
+            joining = {later.target for later in repairs[entries[0][0] :] if later.verb in JOINING}
+            for kind in (services.MendManifest, services.RestartClients):
+                yield from (kind(at, repair) for at, repair in entries if repair.target not in joining)
+        elif verb is Verb.ADD:
+            yield from _add(entries)
+        else:
+            for at, repair in entries:
+                yield from _alone(at, repair, nodes, repairs[at + 1 :])
+
+
+def _add(entries: Entries) -> Iterator[Step]:
+    """All newcomers are prepared first: two voters survive no failure, so that time must be short."""
+    for entry in entries:
+        yield from (
+            members.StopClients(*entry),
+            members.StopMember(*entry),
+            _until_promoted(members.SetDataAside, *entry),
+        )
+    for entry in entries:
+        yield from _join(*entry)
+
+
+def _alone(at: int, repair: Repair, nodes: Sequence[str], later: Sequence[Repair]) -> Iterator[Step]:
+    if repair.verb is Verb.CLEAR_ALARM:
+        of_space = (alarms.Compact, alarms.Defragment, alarms.DisarmNoSpace)
+        yield from (kind(at, repair) for kind in (of_space if repair.target == NOSPACE else (alarms.DisarmCorrupt,)))
+        return
+    remove = members.RemoveMember(at, repair)
+    if repair.target not in nodes:
+        yield remove
+    elif repair.then_start:
+        start = services.StartServices(at, repair, repair.then_start)
+        yield from (members.StopClients(at, repair), members.StopMember(at, repair), start, remove)
+    else:
+        yield from (members.StopClients(at, repair), remove, members.StopMember(at, repair))
+    if repair.verb is Verb.REPLACE:
+        yield from (_until_promoted(members.SetDataAside, at, repair), *_join(at, repair))
+        return
+    if repair.target in nodes:
+        yield members.Retire(at, repair)
+    if not any(one.verb in (*LEAVING, *JOINING) for one in later):
+        yield alarms.DisarmCorrupt(at, repair)
+
+
+def _until_promoted(kind: type[RepairStep], at: int, repair: Repair) -> Step:
+    """Return a step whose undo would stop a voter."""
+    step = kind(at, repair)
+    step.until = members.Promote(at, repair).id()
+    return step
+
+
+def _join(at: int, repair: Repair) -> Iterator[Step]:
+    yield from (alarms.DisarmCorrupt(at, repair), members.AddLearner(at, repair))
+    yield _until_promoted(members.StartLearner, at, repair)
+    yield from (members.Promote(at, repair), members.StartClients(at, repair))

@@ -1,0 +1,111 @@
+"""The steps that start what is stopped, and that renew certificates."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from runbook.cluster import clients, repair_files
+from runbook.cluster.commands import COMPONENTS, in_run, script
+from runbook.model.step import Action, Probe, Target
+from runbook.procedures.etcd.repair import etcd, host, scripts
+from runbook.procedures.etcd.repair.base import RepairStep
+from runbook.procedures.etcd.repair.host import CLIENTS
+from runbook.supervisors.static_pods import pods
+
+RECONNECTS = 30
+"""Seconds in which a member with new certificates finds its peers, if they are there."""
+
+
+class MendManifest(RepairStep):
+    """Put a moved etcd.yaml back, and remove force-new-cluster. The old file stays in the run's directory."""
+
+    label, changes_short = "Mend etcd.yaml on {it}, if needed", "--force-new-cluster goes"
+    undo_short = "put it back, without that flag"
+    after = "etcd.yaml is in place, without force-new-cluster"
+    after_undo = "etcd.yaml is back if the repair had removed it, but without force-new-cluster"
+    doing = "runbook was editing etcd.yaml"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [host.with_data(n, one) for one in (*host.stop(n, "etcd"), host.edit(n), pods.start(n, "etcd"))]
+
+    def done(self, n: Target) -> Probe:
+        return host.mended(n)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return host.put_back(n, "etcd")
+
+    def undone(self, n: Target) -> Probe:
+        return host.are_back(n, "etcd")
+
+
+class StartServices(RepairStep):
+    """Start the container runtime and the kubelet, on all these hosts at once: alone, a member may have no quorum."""
+
+    label, changes_short = "Start what is stopped on {it}", "runtime and kubelet run"
+    after = "the container runtime and the kubelet were started"
+    after_undo = "the services that the repair has started keep running"
+    doing = "runbook was starting the kubelet"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [host.with_data(n, one) for one in (host.runtime(n), host.services(n, *COMPONENTS), self.mark(n))]
+
+    def done(self, n: Target) -> Probe:
+        return self.marked(n)
+
+
+class RenewCertificates(RepairStep):
+    """Sign the certificates of kubeadm again, and the kubelet's if it is due. The old files stay until `finish`."""
+
+    label, changes_short = "Renew the certificates on {it}", "certificates, kubeconfigs"
+    undo_short = "put valid old ones back"
+    after = "the certificates were renewed; the old files are in the run's directory"
+    after_undo = "the old certificates are back, except those that have expired"
+    doing = "runbook was renewing the certificates"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        words = (*repair_files.certificate_places(n.node), in_run(n, "old-certificates"), host.kubelet_renewed(n))
+        return [script(scripts.RENEW, *words, timeout=n.plan.timeouts.command), self.mark(n)]
+
+    def done(self, n: Target) -> Probe:
+        return self.marked(n)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        words = (in_run(n, "old-certificates"), self.marker(n))
+        return [script(scripts.UNRENEW, *words, timeout=n.plan.timeouts.command)]
+
+    def undone(self, n: Target) -> Probe:
+        return self.marked(n, there=False)
+
+
+class RestartClients(RepairStep):
+    """Restart the API server and the controllers, and the kubelet if its certificate is new.
+
+    etcd keeps running: it reads its certificates for each new connection (``transport.TLSInfo``). A host without a
+    write-ahead log is left alone.
+    """
+
+    label, changes_short, undo_short = "Restart the API server on {it}", "3 pods restart", "start it again"
+    after = "the certificates were renewed, and what uses them was restarted if the member has data"
+    after_undo = "the manifests that the repair had removed are back"
+    doing = "runbook was restarting the API server and the controllers"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        health, wait = (*etcd.etcdctl(n, 5), "endpoint", "health"), n.plan.timeouts.api_server
+        ready = clients.kubectl(n, "get", "--raw", "/readyz", timeout=5).words()
+        words = (str(RECONNECTS), str(int(wait)), str(len(health)), *health, *ready)
+        awaited = replace(script(scripts.AWAIT_API, *words, timeout=wait + 2 * RECONNECTS), waits="the API server")
+        restart = (*host.stop(n, *CLIENTS), pods.start(n, *CLIENTS), host.services(n, "etcd"), awaited)
+        return [*(host.with_data(n, one, otherwise="skip") for one in restart), self.mark(n)]
+
+    def done(self, n: Target) -> Probe:
+        return self.marked(n)
+
+    def clue(self, n: Target) -> Probe:
+        return pods.last_words(n, "kube-apiserver")
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return host.put_back(n, *CLIENTS)
+
+    def undone(self, n: Target) -> Probe:
+        return host.are_back(n, *CLIENTS)

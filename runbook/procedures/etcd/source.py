@@ -1,0 +1,73 @@
+"""Commands and probes to make a snapshot of old data, and to keep an etcd server that can do so later."""
+
+from __future__ import annotations
+
+from runbook.cluster.commands import look, script
+from runbook.cluster.kept_server import ask_server, kept_version, server
+from runbook.cluster.tools import staged, with_crictl
+from runbook.model.step import Command, Probe, Result, Target, probe
+from runbook.procedures.etcd import scripts
+from runbook.procedures.etcd.data import etcdutl
+from runbook.snapshots.wal.source import Source
+from runbook.supervisors.static_pods import scripts as pod_scripts
+
+NO_ROOM = 28
+"""Exit code of :func:`take` if there is no room for the copy or the snapshot."""
+NOTHING_THERE = 3
+"""Exit code of :func:`take` if there is no old data."""
+
+
+def keep_server(n: Target, series: str = "") -> Command:
+    """Keep an etcd server in the run's directory for a rollback; :func:`ask_server` reports a failure.
+
+    ``series``: accept only a server of this series ("3.5"), and replace a kept server of another series.
+    """
+    words = (server(n), _own_server(n), series)
+    return with_crictl(n, script(pod_scripts.KEEP_SERVER, *words, timeout=n.plan.timeouts.restore, optional=not series))
+
+
+def _own_server(n: Target) -> str:
+    """The plan's etcd server; "" if the plan names none, and the running one is copied."""
+    return n.plan.tools.etcd
+
+
+def server_kept(n: Target) -> Probe:
+    """An etcd server is kept on the host."""
+
+    def judge(result: Result) -> str:
+        return "" if kept_version(result) else (result.tail() or "no etcd server is kept")
+
+    return probe("an etcd server is kept for a rollback", ask_server(n), judge)
+
+
+def take(n: Target, source: Source) -> Command:
+    """Make a snapshot of the old data: copy it, cut its log, start etcd on the copy, save, clean up."""
+    wait = max(30, int(n.plan.timeouts.restore) - 30)
+    words = (
+        *(source.data, source.wal, source.work, source.out, source.server, staged(n, "etcdctl")),
+        *(str(source.index), str(source.quota), source.file, str(source.offset), source.record),
+        *("yes" if source.gently else "no", str(wait), *source.beyond),
+    )
+    return script(scripts.TAKE_SOURCE, *words, timeout=n.plan.timeouts.restore)
+
+
+def taken(n: Target, source: Source) -> Probe:
+    """The snapshot of the old data exists, without leftovers."""
+    words = (source.work, source.out)
+    return look("the snapshot of the old data exists", scripts.TAKEN, *words, timeout=n.plan.timeouts.command)
+
+
+def untake(n: Target, source: Source) -> Command:
+    """Remove the snapshot of the old data, and all leftovers."""
+    return script(scripts.UNTAKE, source.work, source.out, timeout=n.plan.timeouts.restore)
+
+
+def untaken(n: Target, source: Source) -> Probe:
+    """No snapshot of the old data is left, and no leftovers."""
+    words = (source.work, source.out)
+    return look("no snapshot of the old data is left", scripts.UNTAKEN, *words, timeout=n.plan.timeouts.command)
+
+
+def ask_figures(n: Target, source: Source) -> Command:
+    """Read-only: the snapshot's SHA-256, size and revision; see :func:`figures`."""
+    return script(scripts.SOURCE_FIGURES, etcdutl(n), source.out, timeout=n.plan.timeouts.restore, changes=False)

@@ -1,0 +1,250 @@
+"""Outage: stop all, swap all, start all."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.cluster.commands import COMPONENTS
+from runbook.model.step import Action, Phase, Probe, Step, Target
+from runbook.procedures.etcd import cluster, data, host, new_directory
+from runbook.procedures.etcd.proof import bump_enough, same_data_everywhere
+from runbook.supervisors.static_pods import pods
+
+CONTROLLERS = ("kube-controller-manager", "kube-scheduler")
+
+
+class StopApiServers(Step):
+    """Stop API servers, schedulers and controller-managers on every host.
+
+    Each container must be gone and the API server's port closed, so that nothing writes to etcd any more. Undo: start
+    the API server, wait for it if it was ready before, start the other two, then restart the kubelet. Otherwise the
+    kubelet may take over a minute to reconnect, and starts no new pods until then. If a rollback is undone, its
+    snapshot of the data in use is removed once etcd serves that data.
+    """
+
+    short = "Stop API servers and controllers"
+    changes_short = "3 manifests are removed"
+    undo_short = "start them again"
+    phase = Phase.OUTAGE
+    after = "the controllers and the API server were stopped; etcd is unchanged and has the {kept} data"
+    doing = "runbook was stopping the API server and the controllers"
+    undoing = "runbook was starting the API server and the controllers with the {kept} data"
+
+    def ready(self, n: Target) -> Probe:
+        before = data.restored(n) & host.locked(n)
+        # A rollback may begin while the components are being started: this run has then parked some of the manifests.
+        if n.bound.back.number:
+            return before & data.replaceable(n) & pods.unchanged(n)
+        return before & pods.in_place(n, *COMPONENTS)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [cluster.note_api(n), pods.stop(n, "kube-apiserver", *CONTROLLERS)]
+
+    def done(self, n: Target) -> Probe:
+        return (pods.stopped(n, "kube-apiserver", *CONTROLLERS) & pods.api_closed(n)).within(10)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        start_api = [cluster.await_etcd(n), pods.start(n, "kube-apiserver"), cluster.await_api(n)]
+        # Before the controllers start, because their manifests are what `undone` looks for.
+        return [*start_api, *cluster.remove_discarded(n), pods.start(n, *CONTROLLERS), cluster.wake_kubelet(n)]
+
+    def undone(self, n: Target) -> Probe:
+        return pods.in_place(n, "kube-apiserver", *CONTROLLERS)
+
+
+class StopEtcd(Step):
+    """Stop etcd on every host.
+
+    First, with every API server down, the last revision is read: the restored one must be above it. Then each etcd
+    container must be gone, and its ports closed. A kubelet that has just booted may start an API server late, so the
+    other pods are kept stopped too. Undo: start the members one shortly after the other, as in `StartEtcd`; the API
+    servers wait for them.
+    """
+
+    short = "Stop etcd"
+    changes_short = "etcd.yaml is removed"
+    undo_short = "start etcd again"
+    phase = Phase.OUTAGE
+    after = "the control plane was stopped; etcd's data directory has the {kept} data"
+    doing = "runbook was stopping etcd"
+    undoing = "runbook was starting etcd with the {kept} data"
+
+    def ready(self, n: Target) -> Probe:
+        return pods.stopped(n, "kube-apiserver") & pods.api_closed(n) & bump_enough(n)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [*cluster.keep_discarded(n), cluster.leader_last(n, note=True), pods.stop(n, *COMPONENTS)]
+
+    def done(self, n: Target) -> Probe:
+        return (pods.stopped(n, "etcd") & pods.closed(n, *pods.etcd_ports(n))).within(10)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [pods.start(n, "etcd")]
+
+    def turn_back(self, n: Target) -> Probe:
+        return pods.listens(n, pods.METRICS_PORT).within(5)
+
+    def undone(self, n: Target) -> Probe:
+        return pods.in_place(n, "etcd")
+
+
+class SwapData(Step):
+    """Swap the data on every host by renaming directories.
+
+    The old data is set aside, the restored data takes its place, and a sync follows. The script recognises three
+    states: old data in place, in between, new data in place. The complete old data is kept until `finish`. Undo: rename
+    the data in place to `discarded`, and never remove it. If a person or a tool has put the manifest of etcd or the API
+    server back, it is parked again first: data never moves while either may run.
+
+    With `strategy: new-directory`, the whole old directory is set aside, and a file blocks its path. The restored data
+    goes to a new directory, and the hostPath in the saved etcd.yaml is edited. Undo reverses all three.
+    """
+
+    short = "Swap the data"
+    changes_short = "etcd's data directory"
+    undo_short = "swap the data back"
+    phase = Phase.OUTAGE
+    lasts = ("done",)
+    after = (
+        "the control plane was stopped; etcd's data directory has the {new} data; the {kept} data is kept next to it"
+    )
+    doing = "runbook was swapping the data"
+    undoing = "runbook was swapping the data back"
+
+    def ready(self, n: Target) -> Probe:
+        # This step also stops an API server that came back: without etcd it cannot have written anything.
+        return pods.stopped(n, "etcd") & pods.closed(n, *pods.etcd_ports(n))
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [pods.stop(n, "etcd", "kube-apiserver"), *new_directory.around_swap(n, data.swap(n))]
+
+    def done(self, n: Target) -> Probe:
+        return data.swapped(n)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [pods.stop(n, "etcd", "kube-apiserver"), *new_directory.around_swap_back(n, data.swap_back(n))]
+
+    def undone(self, n: Target) -> Probe:
+        return data.unswapped(n) & new_directory.moved_back(n)
+
+
+class StartEtcd(Step):
+    """Start etcd on every host and verify that all members have the restored data.
+
+    The members start one shortly after the other. kubeadm's etcd compares its data with its peers' before it serves,
+    and members that start at the same moment wait seven seconds for each other. No API server may run yet: it would
+    write before the members are verified.
+    """
+
+    short = "Start etcd"
+    changes_short = "etcd.yaml is back"
+    undo_short = "stop etcd"
+    phase = Phase.OUTAGE
+    lasts = ("done",)
+    after = "etcd was started with the {new} data and verified on all members; the API server is stopped"
+    doing = "runbook was starting etcd with the {new} data"
+    undoing = "runbook was stopping etcd"
+
+    def ready(self, n: Target) -> Probe:
+        return data.swapped(n) & pods.stopped(n, "etcd", "kube-apiserver") & pods.api_closed(n)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [pods.start(n, "etcd", unless="kube-apiserver")]
+
+    def turn(self, n: Target) -> Probe:
+        return pods.listens(n, pods.METRICS_PORT).within(5)
+
+    def done(self, n: Target) -> Probe:
+        up = pods.in_place(n, "etcd") & pods.runs(n, "etcd") & pods.listens(n, pods.client_port(n))
+        return (up & same_data_everywhere(n)).within(n.plan.timeouts.quorum)
+
+    def clue(self, n: Target) -> Probe:
+        return pods.last_words(n, "etcd")
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [cluster.leader_last(n, note=False), pods.stop(n, "etcd")]
+
+    def undone(self, n: Target) -> Probe:
+        return (pods.stopped(n, "etcd") & pods.closed(n, *pods.etcd_ports(n))).within(10)
+
+
+class StartApiServers(Step):
+    """Start the API server on every host and wait until all are ready.
+
+    From the first one on, clients see the restored revisions, and the cluster takes writes. This cannot be undone: a
+    rollback restores the old data above those revisions. That discards the writes, so it needs consent, and it saves
+    them first: after all API servers have stopped, and before etcd does, the first node saves `discarded.db`.
+    """
+
+    short = "Start the API servers"
+    changes_short = "1 manifest is back"
+    undo_short = "restore the old data (discards new writes)"
+    phase, consent = Phase.OUTAGE, True
+    lasts = ("done",)
+    after = "etcd and the API server were started with the {new} data; the controllers are stopped"
+    doing = "runbook was starting the API server"
+    undoing = "runbook was stopping the API server"
+
+    def ready(self, n: Target) -> Probe:
+        return same_data_everywhere(n, brief=True).within(n.plan.timeouts.quorum)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [pods.start(n, "kube-apiserver")]
+
+    def done(self, n: Target) -> Probe:
+        up = (
+            pods.in_place(n, "kube-apiserver")
+            & pods.runs(n, "kube-apiserver")
+            & pods.api_listens(n)
+            & cluster.api_ready(n)
+        )
+        return up.within(n.plan.timeouts.api_server)
+
+    def clue(self, n: Target) -> Probe:
+        return pods.last_words(n, "kube-apiserver")
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [pods.stop(n, "kube-apiserver")]
+
+    def undone(self, n: Target) -> Probe:
+        return (pods.stopped(n, "kube-apiserver") & pods.api_closed(n)).within(10)
+
+
+class StartControllers(Step):
+    """Start schedulers and controller-managers once the plan's Secrets can be read."""
+
+    short = "Start the controllers"
+    changes_short = "2 manifests are back"
+    undo_short = "stop them"
+    phase = Phase.OUTAGE
+    lasts = ("done",)
+    after = "the control plane was started with the {new} data"
+    keeps = "the {kept} data is kept next to it"
+    doing = "runbook was starting the controllers"
+    undoing = "runbook was stopping the controllers"
+
+    def ready(self, n: Target) -> Probe:
+        return (cluster.api_ready(n) & cluster.secrets_readable(n)).within(30)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [pods.start(n, *CONTROLLERS)]
+
+    def done(self, n: Target) -> Probe:
+        return (pods.in_place(n, *CONTROLLERS) & pods.runs(n, *CONTROLLERS)).within(n.plan.timeouts.stop)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [pods.stop(n, *CONTROLLERS)]
+
+    def undone(self, n: Target) -> Probe:
+        return pods.stopped(n, *CONTROLLERS).within(5)
+
+
+OUTAGE: tuple[Step, ...] = (
+    StopApiServers(),
+    StopEtcd(),
+    SwapData(),
+    StartEtcd(),
+    StartApiServers(),
+    StartControllers(),
+)
+"""All steps of the outage, in order."""

@@ -1,0 +1,231 @@
+"""Prepare: everything that is slow or may fail, while the old cluster still serves and is not touched."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.cluster import kept_server
+from runbook.cluster.commands import COMPONENTS, STATIC_PODS, in_run
+from runbook.model.step import NOTHING, Action, Phase, Probe, Step, Target, Upload
+from runbook.procedures.etcd import data, host, new_directory, old_data, source
+from runbook.supervisors.static_pods import pods
+
+STAGED = ("snapshot.db", "snapshot.db.proven", "snapshot.json", "living.json", "tools", *kept_server.KEPT)
+"""The files that `StageSnapshot` leaves on a host."""
+
+
+class CheckEverything(Step):
+    """Check all hosts before anything is changed.
+
+    Read-only. All hosts are asked at once, and all findings are reported together. A finding that blocks ends the run
+    with no host changed.
+    """
+
+    short = "Check all hosts"
+    phase, checks = Phase.PREPARE, "preflight"
+    in_rollback = False
+    after = "checked, but not changed"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return []
+
+    def done(self, n: Target) -> Probe:
+        return NOTHING
+
+
+class LockHosts(Step):
+    """Lock all hosts against other runs, and create the run's directory.
+
+    Each host has one lock, at a fixed path, which names the run and its holder. Either all hosts are locked or none.
+    """
+
+    short = "Lock the hosts"
+    changes_short = "lock, run's directory"
+    undo_short = "release the locks"
+    phase = Phase.PREPARE
+    lasts = ("undone",)
+    after = "locked for this run; the old cluster is unchanged"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [host.make_run_dir(n), host.lock(n)]
+
+    def done(self, n: Target) -> Probe:
+        return host.locked(n)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [host.unlock(n)]
+
+    def undone(self, n: Target) -> Probe:
+        return host.unlocked(n)
+
+
+class SaveManifests(Step):
+    """Save the four static pod manifests and the plan on every host.
+
+    The copies are durable before anything is stopped, and survive a reboot. Later, a manifest leaves the kubelet's
+    directory only if its copy is identical. The plan stays on the host until `finish`, next to the journal: another
+    machine needs it to take the run over, even at the very end of a rollback.
+    """
+
+    short = "Save the manifests"
+    changes_short = "files in run's directory"
+    undo_short = "remove the copies"
+    phase = Phase.PREPARE
+    lasts = ("undone",)
+    after = "the manifests were saved; the old cluster is unchanged"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [Upload(in_run(n, "plan.yaml"), n.plan.text_sha256, content=n.plan.text), pods.save(n)]
+
+    def done(self, n: Target) -> Probe:
+        return pods.in_place(n, *COMPONENTS) & host.same_file(n, "plan.yaml", n.plan.text_sha256)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [pods.unsave(n)]
+
+    def undone(self, n: Target) -> Probe:
+        return host.absent(n, *(f"manifests/{name}" for name in STATIC_PODS))
+
+
+class SnapshotKeptData(Step):
+    """Make a snapshot of the data to restore, on the host with the newest WAL.
+
+    Only for a rollback after restored API servers were started. The set-aside data is copied with its WAL. A temporary
+    etcd that no client can reach replays the copy and saves an ordinary snapshot. The original does not change. Every
+    host gets this generation's directory.
+    """
+
+    short = "Make a snapshot of the data to restore"
+    undo_short = "remove the snapshot"
+    phase, sources = Phase.PREPARE, True
+    in_restore = False
+    after = "the {kept} cluster is unchanged; one host has a snapshot of the {new} data"
+    doing = "runbook was making a snapshot of the {new} data"
+
+    def ready(self, n: Target) -> Probe:
+        # If an engine died before it locked the hosts again, another run may have changed them.
+        return data.replaceable(n)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [host.make_generation_dir(n), *old_data.snapshot(n)]
+
+    def done(self, n: Target) -> Probe:
+        return host.generation_dir(n) & old_data.snapshot_made(n)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return old_data.remove_snapshot(n)
+
+    def undone(self, n: Target) -> Probe:
+        return old_data.nothing_left(n)
+
+
+class CheckWayBack(Step):
+    """Check disk space and encryption keys for the data to restore.
+
+    Only for a rollback. Read-only. A finding that blocks ends the rollback and leaves the run unchanged. So does a
+    running member outside the plan, which joined after the restore: it would keep serving the restored data next to the
+    old.
+    """
+
+    short = "Check disk space and keys"
+    phase, checks = Phase.PREPARE, "return"
+    in_restore = False
+    after = "the {kept} cluster is unchanged; disk space and keys for the {new} data are checked"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return []
+
+    def done(self, n: Target) -> Probe:
+        return NOTHING
+
+
+class StageSnapshot(Step):
+    """Copy the snapshot to every host and verify its SHA-256.
+
+    The tools are put next to it: those in `tools.upload`, else the host's own etcdctl and etcdutl if they fit its etcd,
+    else those of etcd's image. The running etcd's status is saved too, for the bump.
+    """
+
+    short = "Copy the snapshot to the hosts"
+    changes_short = "files in run's directory"
+    undo_short = "remove the snapshot"
+    phase, supplied = Phase.PREPARE, True
+    lasts = ("undone",)
+    after = "the snapshot was copied; the {kept} cluster is unchanged"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        # A rollback replays the old data with an etcd server, which must be kept before the old one is stopped.
+        server = [] if n.bound.back.number else [source.keep_server(n)]
+        return [*host.stage_tools(n), *server, host.bring_snapshot(n), data.keep_figures(n)]
+
+    def done(self, n: Target) -> Probe:
+        return host.proven_file(n, "snapshot.db", n.bound.sha256) & data.figures(n)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [host.remove(n, *STAGED)]
+
+    def undone(self, n: Target) -> Probe:
+        return host.absent(n, *STAGED)
+
+
+class RestoreAside(Step):
+    """Restore the snapshot into a hidden directory next to the current data.
+
+    It is a child of the data directory, with the owner, mode and SELinux label of the old data. The restore runs with
+    low priority. The marker is written last, after a sync: an interrupted restore has none, and is never put in place.
+    With `strategy: new-directory`, the hidden directory is in the parent of the data directory.
+    """
+
+    short = "Restore next to the current data"
+    changes_short = "a new hidden directory"
+    undo_short = "remove the restored data"
+    phase = Phase.PREPARE
+    lasts = ("undone",)
+    after = "the snapshot was restored next to the current data; the {kept} cluster is unchanged"
+    doing = "runbook was restoring the snapshot"
+
+    def ready(self, n: Target) -> Probe:
+        return host.proven_file(n, "snapshot.db", n.bound.sha256)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return new_directory.around_restore(n, data.restore(n))
+
+    def done(self, n: Target) -> Probe:
+        return data.restored(n)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return new_directory.around_unrestore(n, data.unrestore(n))
+
+    def undone(self, n: Target) -> Probe:
+        return data.unrestored(n) & new_directory.unstaged(n)
+
+
+class CheckPrepared(Step):
+    """Check that each host keeps an etcd server for a rollback.
+
+    Read-only. It only warns: without this server, a rollback is impossible once API servers were started.
+    """
+
+    short = "Check that all hosts are prepared"
+    phase, checks = Phase.PREPARE, "prepared"
+    in_rollback = False
+    after = "the snapshot was restored next to the current data; the {kept} cluster is unchanged"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return []
+
+    def done(self, n: Target) -> Probe:
+        return NOTHING
+
+
+PREPARE: tuple[Step, ...] = (
+    CheckEverything(),
+    LockHosts(),
+    SaveManifests(),
+    SnapshotKeptData(),
+    CheckWayBack(),
+    StageSnapshot(),
+    RestoreAside(),
+    CheckPrepared(),
+)
+"""All steps of the preparation, in order."""

@@ -1,0 +1,70 @@
+"""Verify: check that the restored cluster works."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.model.step import NOTHING, Action, Phase, Probe, Scope, Step, Target
+from runbook.procedures.etcd import cluster, host
+
+
+class RestartKubelets(Step):
+    """Restart the kubelets of the control plane.
+
+    Their view of the pods is from before the restore.
+    """
+
+    short = "Restart the kubelets"
+    changes_short = "the kubelet's process"
+    phase, again = Phase.VERIFY, True
+    after = "the control plane was started with the {new} data, and the kubelet was restarted"
+    keeps = "the {kept} data is kept next to it"
+    doing = "runbook was restarting the kubelet"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [cluster.restart_kubelet(n)]
+
+    def done(self, n: Target) -> Probe:
+        return cluster.kubelet_restarted(n).within(n.plan.timeouts.command)
+
+
+class RestartWorkerKubelets(Step):
+    """Restart the kubelets of the workers.
+
+    They may run pods that the restored cluster does not know.
+    """
+
+    short = "Restart the workers' kubelets"
+    changes_short = "the kubelet's process"
+    phase, on, again = Phase.VERIFY, Scope.WORKERS, True
+    after = "the kubelet was restarted"
+    doing = "runbook was restarting the kubelet"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [host.make_run_dir(n), host.make_generation_dir(n), cluster.restart_kubelet(n)]
+
+    def done(self, n: Target) -> Probe:
+        return cluster.kubelet_restarted(n).within(n.plan.timeouts.command)
+
+
+class VerifyCluster(Step):
+    """Check nodes, pods, Secrets and RBAC, and run the plan's own checks."""
+
+    short = "Verify the cluster"
+    phase, checks = Phase.VERIFY, "verify"
+    after = "the {new} cluster was verified"
+    keeps = "the {kept} data is kept next to it"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return []
+
+    def done(self, n: Target) -> Probe:
+        return NOTHING
+
+
+VERIFY: tuple[Step, ...] = (
+    RestartKubelets(),
+    RestartWorkerKubelets(),
+    VerifyCluster(),
+)
+"""All steps of the verification, in order."""

@@ -1,0 +1,1 @@
+"""Static pods: the kubelet runs each service from a manifest, as kubeadm sets it up."""

@@ -1,0 +1,105 @@
+"""Dangers of etcd's static pod for restored data, judged by its settings; shared by the checks and ``init``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from runbook.supervisors.static_pods.container_flags import Setting, is_true
+from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
+
+__all__ = ["destroys", "forces_new_cluster", "unknown", "weakens"]
+
+PLANNED = (
+    "name",
+    "initial-advertise-peer-urls",
+    "advertise-client-urls",
+    "listen-peer-urls",
+    "listen-client-urls",
+    "data-dir",
+    "wal-dir",
+    "cert-file",
+    "key-file",
+    "trusted-ca-file",
+)
+"""Settings that the plan repeats."""
+NEEDED = (*PLANNED, "initial-cluster", "initial-cluster-token", "force-new-cluster", "unsafe-no-fsync", "proxy")
+"""Settings from which the checks draw conclusions."""
+DISCOVERY = ("discovery", "discovery-srv", "discovery-endpoints", "discovery-token", "discovery-srv-name")
+
+
+def unknown(pod: StaticPod) -> Iterator[str]:
+    """Yield uncertainties: settings that could not be read, or that etcd refuses."""
+    settings, main = pod.settings, pod.main
+    if (config := settings.get("config-file")) and main.elsewhere.config is None:
+        why = f"{pod.config_file} cannot be read on the host" if pod.config_file else "no host path is mounted there"
+        yield (
+            _filled("config-file", config)
+            or f"{config.by} is {config.value}, which has all of etcd's settings, but {why}"
+        )
+    for name in DISCOVERY:
+        if name in settings and (settings[name].value or settings[name].filled):
+            yield f"{settings[name].by} is set: the list of members comes from a discovery service"
+    for name in NEEDED:
+        if name in settings and (why := _filled(name, settings[name])):
+            yield why
+    if main.imports:
+        yield "envFrom imports variables that runbook cannot see; any of them may change etcd's settings (ETCD_…)"
+    yield from main.settings.faults
+    etcds = [c.name for c in pod.containers if c.program == "etcd"]
+    if len(etcds) > 1:
+        yield f"several containers run etcd: {', '.join(etcds)}"
+
+
+def _filled(name: str, it: Setting) -> str:
+    if not it.filled:
+        return ""
+    if it.variable:
+        return (
+            f"--{name} is set by the variable {it.by}, and only the kubelet knows its value ({it.value or it.filled})"
+        )
+    return f"{it.by} is {it.value}, a reference that only the kubelet can resolve"
+
+
+def forces_new_cluster(pod: StaticPod) -> Setting | None:
+    """Return the flag or variable that turns ``--force-new-cluster`` on, if there is one."""
+    force = pod.settings.get("force-new-cluster")
+    return force if force and not force.filled and is_true(force.value) else None
+
+
+def destroys(pod: StaticPod) -> Iterator[str]:
+    """Yield settings that discard or hide restored data at every start of etcd."""
+    settings = pod.settings
+    if force := forces_new_cluster(pod):
+        yield f"{force.by} is set: at every start etcd removes all other members and starts a new cluster"
+    proxy = settings.get("proxy")
+    if proxy and proxy.value not in ("", "off"):
+        yield f"{proxy.by} is {proxy.value}: this etcd is a proxy, not a member"
+    for name in ("data-dir", "wal-dir"):
+        path = pod.flag(name)
+        hidden = pod.below(path) if path else ()
+        if hidden:
+            yield f"{', '.join(hidden)} is mounted inside --{name} and hides the data there"
+    unread = "runbook cannot tell what this does to the data"
+    for container in pod.before:
+        if _has_data(pod, container):
+            runs = f"the init container {container.name} runs {container.program or 'its image'} at every start"
+            yield f"{runs}, and has etcd's data mounted: {unread}"
+    if "postStart" in pod.main.hooks:
+        yield f"the etcd container has a postStart hook, which runs a command at every start: {unread}"
+
+
+def _has_data(pod: StaticPod, container: Container) -> bool:
+    """Whether another container can write to etcd's data."""
+    return any(pod.writes_to(container, place) for place in (pod.data_dir, pod.wal_dir) if place)
+
+
+def weakens(pod: StaticPod) -> Iterator[str]:
+    """Yield settings that make data loss more likely but do not cause it alone."""
+    for name, it in pod.settings.items():
+        if "unsafe" in name and is_true(it.value):
+            yield f"{it.by} is set: after a power failure, etcd's data may be lost or damaged"
+    for container in pod.containers:
+        if container is not pod.main and _has_data(pod, container):
+            yield f"the container {container.name}, in the same pod as etcd, can also write to etcd's data"
+    if "preStop" in pod.main.hooks:
+        yield "the etcd container has a preStop hook, which runs a command at every stop"

@@ -1,0 +1,123 @@
+"""Read a host's manifests directory, with the files and variables to which the manifests refer."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from functools import lru_cache
+
+from runbook.base import untrusted
+from runbook.base.shell import load
+from runbook.cluster.commands import script
+from runbook.model.plan import Node
+from runbook.model.step import Command, Result, Target
+from runbook.supervisors.static_pods import pod_manifest
+
+FOUR = {
+    "etcd.yaml": "etcd",
+    "kube-apiserver.yaml": "kube-apiserver",
+    "kube-controller-manager.yaml": "kube-controller-manager",
+    "kube-scheduler.yaml": "kube-scheduler",
+}
+"""kubeadm's static pods, and the program in each."""
+ASK = 20.0
+"""Seconds for reading the files."""
+
+READ = load(__file__, "read_manifests", "manifests.READ")
+ELSEWHERE = load(__file__, "read_elsewhere", "manifests.ELSEWHERE")
+
+
+def read_all(n: Target) -> Command:
+    """Return the command that reads the manifests directory. Several checks use it, but it runs only once."""
+    return replace(script(READ, n.node.paths.manifests, timeout=ASK, changes=False), sequel=read_elsewhere)
+
+
+def read_elsewhere(result: Result) -> Command | None:
+    """Return the question for what the manifests in this answer refer to; None if they refer to nothing."""
+    found = readable(result) or {}
+    pods = [file.pod for name in ("etcd.yaml", "kube-apiserver.yaml") if (file := found.get(name)) and file.pod]
+    config = next((pod.config_file for pod in pods if pod.config_file and pod.runs("etcd")), "")
+    pairs = [word for pod in pods for name in pod.wanted_variables for word in (pod.container, name)]
+    wanted = (config or pairs) and "".join([config, *pairs]).isprintable()
+    return script(ELSEWHERE, config, *pairs, timeout=ASK, changes=False) if wanted else None
+
+
+@dataclass(frozen=True)
+class File:
+    """One entry of the manifests directory. If it is not a static pod, ``pod`` is None, and ``why`` has the reason.
+
+    ``kind`` is ``file``, ``link`` (to a readable file), ``directory`` or ``other``.
+    """
+
+    name: str
+    kind: str
+    text: str
+    pod: pod_manifest.StaticPod | None
+    why: str = ""
+
+
+@lru_cache(maxsize=16)
+def files(text: str) -> Mapping[str, File]:
+    """Parse the output of :data:`READ` and its sequel, by name. Raises ParseError if it was cut off.
+
+    Cached, because a dozen checks parse the same few texts.
+    """
+    rows = []
+    for line in text.splitlines():
+        words = line.split()
+        if len(words) not in (2, 3):
+            raise untrusted.ParseError(f"the manifests could not be read: {line[:80]!r}")
+        try:
+            name, body = (base64.b64decode(w, validate=True) for w in [*words, ""][1:3])
+        except ValueError as error:
+            raise untrusted.ParseError(f"the manifests could not be read: {error}") from None
+        rows.append((words[0], name.decode(errors="replace"), body))
+    texts = [(kind, name, body.decode(errors="replace")) for kind, name, body in rows if kind in _NO_FILES]
+    pairs = [(of, text.partition("=")) for kind, of, text in texts if kind == "variable"]
+    elsewhere = pod_manifest.Elsewhere(
+        next((text for kind, _, text in texts if kind == "config"), None),
+        tuple((of, name, value) for of, (name, _, value) in pairs),
+    )
+    return {name: _file(name, kind, body, elsewhere) for kind, name, body in rows if kind not in _NO_FILES}
+
+
+_NO_FILES = ("config", "variable")
+
+
+def _file(name: str, kind: str, body: bytes, elsewhere: pod_manifest.Elsewhere) -> File:
+    if kind not in ("file", "link"):
+        return File(name, kind, "", None, "a directory" if kind == "directory" else "not a readable file")
+    try:
+        text = body.decode()
+    except ValueError:
+        return File(name, kind, body.decode(errors="replace"), None, "not UTF-8, which the kubelet requires")
+    try:
+        return File(name, kind, text, pod_manifest.manifest(text, elsewhere))
+    except untrusted.ParseError as error:
+        return File(name, kind, text, None, str(error))
+
+
+def not_running(pod: pod_manifest.StaticPod, program: str) -> str:
+    """Describe, for a message, the program that a pod runs instead of this one."""
+    main = pod.main
+    if main.shell:
+        return f"runs a shell ({' '.join(main.command[:2])}), so the arguments of {program} cannot be read"
+    return f"runs {main.program or 'the default program of its image'}, not {program}"
+
+
+def readable(result: Result) -> Mapping[str, File] | None:
+    """Return the files in an answer to :func:`read_all`; None if they cannot be read."""
+    try:
+        return files(result.out) if result.ok else None
+    except untrusted.ParseError:
+        return None
+
+
+def client_pair(node: Node, pod: pod_manifest.StaticPod) -> bool:
+    """Return True if certificate and key in the plan are a client's, so that both differ from etcd's own.
+
+    Another check tests whether etcd accepts them.
+    """
+    own = [pod.on_host(path) if (path := pod.flag(flag)) else None for flag in ("cert-file", "key-file")]
+    return all(own) and node.paths.etcd_cert != own[0] and node.paths.etcd_key != own[1]

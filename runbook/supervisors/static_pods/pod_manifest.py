@@ -1,0 +1,384 @@
+"""Static pod manifests such as etcd.yaml and kube-apiserver.yaml, as typed data, from every form that YAML allows.
+
+This is the only parser of manifests: every check and every command takes flags, paths and names from here.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from functools import cached_property, lru_cache
+
+from runbook.base.untrusted import ParseError, Untrusted, brief, from_yaml, whole
+from runbook.model.network_address import url_address
+from runbook.model.plan import ApiServer
+from runbook.supervisors.static_pods.container_flags import (
+    Setting,
+    Settings,
+    Word,
+    etcd_settings,
+    expand,
+    kubernetes_settings,
+)
+
+__all__ = ["COMPONENTS", "Container", "Elsewhere", "Mount", "StaticPod", "manifest"]
+
+COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+"""The programs of kubeadm's static pods."""
+ETCD_PREFIX = "/registry"
+"""The default of the API server's ``--etcd-prefix``."""
+YES = ("true", "yes", "on", "y")
+"""How YAML writes true, in lower case."""
+SHELLS = ("sh", "bash", "ash", "dash", "ksh", "zsh", "busybox", "hush")
+
+
+@dataclass(frozen=True)
+class Elsewhere:
+    """What manifests refer to, as read on their host.
+
+    ``config`` is the text of etcd's configuration file. ``variables`` are those that the kubelet fills in, each as
+    container, name and value.
+    """
+
+    config: str | None = None
+    variables: tuple[tuple[str, str, str], ...] = ()
+
+
+NOT_READ = Elsewhere()
+
+
+@dataclass(frozen=True)
+class Mount:
+    """A volume mount. ``filled``: a reference in the sub path that only the kubelet can resolve."""
+
+    path: str
+    volume: str
+    sub: str = ""
+    filled: str = ""
+    read_only: bool = False
+
+
+@dataclass(frozen=True)
+class Container:
+    """One container of the pod.
+
+    ``words`` are its command and arguments, with references to its own variables resolved. ``own_command`` is False if
+    the image's entry point decides what runs. ``imports`` is True if variables come from elsewhere (envFrom).
+    """
+
+    name: str
+    image: str
+    words: tuple[Word, ...]
+    own_command: bool
+    variables: Mapping[str, Word]
+    imports: bool
+    mounts: tuple[Mount, ...]
+    run_as_user: int | None
+    run_as_group: int | None = None
+    working_dir: str = ""
+    hooks: tuple[str, ...] = ()
+    """Lifecycle hooks that run a command in the container: postStart, preStop."""
+    elsewhere: Elsewhere = NOT_READ
+    of_the_pod: tuple[str, ...] = ()
+    """The variables that the kubelet takes from the pod's own fields, such as its address (``fieldRef``)."""
+
+    @property
+    def command(self) -> tuple[str, ...]:
+        """Its command and arguments."""
+        return tuple(w.text for w in self.words)
+
+    @property
+    def program(self) -> str:
+        """The program's base name; "" if the image's entry point decides."""
+        if not self.words or (not self.own_command and self.words[0].text.startswith("-")):
+            return ""
+        return posixpath.basename(self.words[0].text)
+
+    @property
+    def shell(self) -> str:
+        """The shell that it runs, as written; "" if it runs none."""
+        return self.words[0].text if self.program in SHELLS else ""
+
+    @cached_property
+    def settings(self) -> Settings:
+        """The program's settings, from the command line and, for etcd, from the environment."""
+        words = self.words[1:] if self.program else self.words
+        if self.runs("etcd"):
+            return etcd_settings(words, self.variables, self.elsewhere.config)
+        return kubernetes_settings(words, self.program or self.name)
+
+    def runs(self, program: str) -> bool:
+        """Whether it runs this program, by its name, command or image, or a shell that starts the program."""
+        image = posixpath.basename(self.image).partition("@")[0].partition(":")[0]
+        if program in (self.name, self.program, image):
+            return True
+        word = rf"(^|[\s/;&|(]){re.escape(program)}([\s;&|)]|$)"
+        return bool(self.shell) and any(re.search(word, w.text) for w in self.words[1:])
+
+
+@dataclass(frozen=True)
+class StaticPod:
+    """A static pod.
+
+    ``volumes`` has host paths only: volume name → (path on the host, hostPath's type). ``others`` has all other
+    volumes: name → kind (``emptyDir``). ``before`` are the init containers, which run at each start.
+    """
+
+    name: str
+    namespace: str
+    containers: tuple[Container, ...]
+    volumes: dict[str, tuple[str, str]]
+    run_as_user: int | None
+    run_as_group: int | None = None
+    labels: Mapping[str, str] = field(default_factory=dict)
+    others: Mapping[str, str] = field(default_factory=dict)
+    before: tuple[Container, ...] = ()
+
+    @cached_property
+    def main(self) -> Container:
+        """The container that runs the component, wherever it is in the list; the first if none does."""
+        named = [c for c in self.containers if c.program in COMPONENTS]
+        likely = [c for c in self.containers if any(c.runs(program) for program in COMPONENTS)]
+        return (named or likely or list(self.containers))[0]
+
+    @property
+    def container(self) -> str:
+        """The main container's name."""
+        return self.main.name
+
+    @property
+    def command(self) -> tuple[str, ...]:
+        """The main container's command and arguments."""
+        return self.main.command
+
+    @property
+    def settings(self) -> Mapping[str, Setting]:
+        """The main container's settings by flag name, in whatever form each is written."""
+        return self.main.settings.found
+
+    @property
+    def image(self) -> str:
+        """The main container's image."""
+        return self.main.image
+
+    def flag(self, name: str, default: str = "") -> str:
+        """Return one setting of the main container."""
+        found = self.settings.get(name)
+        return found.value if found else default
+
+    def urls(self, name: str) -> tuple[str, ...]:
+        """Return a setting that is a list of URLs."""
+        return tuple(url.strip() for url in self.flag(name).split(",") if url.strip())
+
+    @property
+    def initial_cluster(self) -> dict[str, tuple[str, ...]]:
+        """Name → peer URLs of the members when this one joined, from etcd's ``--initial-cluster``.
+
+        etcd reads the flag only before its first start; later it may contain anything, even quotes.
+        """
+        found: dict[str, list[str]] = {}
+        for entry in self.flag("initial-cluster").split(","):
+            name, equals, url = entry.partition("=")
+            if equals:
+                found.setdefault(name.strip(" \t\r\n'\""), []).append(url.strip(" \t\r\n'\""))
+        return {name: tuple(urls) for name, urls in found.items()}
+
+    def runs(self, program: str) -> bool:
+        """Whether one of its containers runs this program."""
+        return any(c.runs(program) for c in self.containers)
+
+    def on_host(self, path: str) -> str | None:
+        """Return the host path of a path in the main container; None if no host path is mounted there.
+
+        The longest matching mount path wins, as in the container.
+        """
+        path = posixpath.normpath(posixpath.join(self.main.working_dir, path))
+        mount = self._mount(path)
+        if mount is None or mount.volume not in self.volumes or mount.filled:
+            return None
+        inside = posixpath.relpath(path, posixpath.normpath(mount.path))
+        return posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], mount.sub, inside))
+
+    def _mount(self, path: str) -> Mount | None:
+        for mount in sorted(self.main.mounts, key=lambda m: -len(posixpath.normpath(m.path))):
+            top = posixpath.normpath(mount.path)
+            if path == top or path.startswith(top.rstrip("/") + "/"):
+                return mount
+        return None
+
+    def mounted(self) -> list[tuple[str, str]]:
+        """Return each mount of a host path in the main container: its path there, and on the host."""
+        known = [m for m in self.main.mounts if m.volume in self.volumes and not m.filled]
+        return [(m.path, posixpath.normpath(posixpath.join(self.volumes[m.volume][0], m.sub))) for m in known]
+
+    def writes_to(self, container: Container, directory: str) -> bool:
+        """Whether another container can write to a host directory, to a part of it, or to one that contains it."""
+        for mount in container.mounts:
+            if mount.volume in self.volumes and not mount.read_only:
+                sub = "" if mount.filled else mount.sub
+                place = posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], sub))
+                if _holds(place, directory) or _holds(directory, place):
+                    return True
+        return False
+
+    def volume_at(self, path: str) -> str:
+        """Describe the volume at a path of the main container, for a message, such as ``no volume``."""
+        mount = self._mount(posixpath.normpath(posixpath.join(self.main.working_dir, path)))
+        if mount is None:
+            return "no volume"
+        if mount.filled:
+            return f"a sub path with {mount.filled}, a reference that only the kubelet can resolve"
+        return f"the volume {mount.volume} ({self.others.get(mount.volume, 'hostPath')})"
+
+    def below(self, path: str) -> tuple[str, ...]:
+        """Return the mounts inside a directory of the main container; they hide its content."""
+        top = posixpath.normpath(posixpath.join(self.main.working_dir, path)).rstrip("/") + "/"
+        return tuple(m.path for m in self.main.mounts if posixpath.normpath(m.path).startswith(top))
+
+    @property
+    def config_file(self) -> str | None:
+        """The host path of etcd's configuration file; "" if it has none, None if no host path is mounted there."""
+        it = self.settings.get("config-file")
+        return "" if it is None else None if it.filled else self.on_host(it.value)
+
+    @property
+    def wanted_variables(self) -> tuple[str, ...]:
+        """The main container's variables that only the host knows, if a setting or a mount depends on one."""
+        depends = any(it.filled for it in self.settings.values()) or any(m.filled for m in self.main.mounts)
+        return self.main.of_the_pod if depends else ()
+
+    @property
+    def api_server(self) -> ApiServer | None:
+        """Where an API server listens; None if its flags do not say so in a valid way."""
+        port, bound = whole(self.flag("secure-port", "6443"), 5), url_address(self.flag("bind-address") or "::")
+        if not port or port > 65535 or bound is None:
+            return None
+        return ApiServer("" if bound.is_unspecified else str(bound), port)
+
+    @property
+    def data_dir(self) -> str | None:
+        """The host directory of etcd's ``--data-dir``; None if the flag or its mount is missing."""
+        path = self.flag("data-dir")
+        return self.on_host(path) if path else None
+
+    @property
+    def wal_dir(self) -> str | None:
+        """The host directory of ``--wal-dir``; "" if the flag is missing, None if its mount is."""
+        path = self.flag("wal-dir")
+        return self.on_host(path) if path else ""
+
+    @property
+    def etcd_prefix(self) -> str:
+        """The prefix of an API server's keys in etcd, without a slash at its end."""
+        return self.flag("etcd-prefix", ETCD_PREFIX).rstrip("/")
+
+    @property
+    def user(self) -> int | None:
+        """The numeric user, if the manifest names one. kubeadm's names none, which means root."""
+        return self.main.run_as_user if self.main.run_as_user is not None else self.run_as_user
+
+    @property
+    def group(self) -> int | None:
+        """The numeric group, if the manifest names one."""
+        return self.main.run_as_group if self.main.run_as_group is not None else self.run_as_group
+
+    @property
+    def version(self) -> str:
+        """The image's tag without a leading v, such as ``3.5.16-0``; "" if the image has none."""
+        base = posixpath.basename(self.image).partition("@")[0]
+        return base.partition(":")[2].removeprefix("v")
+
+
+def _holds(directory: str, path: str) -> bool:
+    return f"{path.rstrip('/')}/".startswith(f"{directory.rstrip('/')}/")
+
+
+@lru_cache(maxsize=64)
+def manifest(text: str, elsewhere: Elsewhere = NOT_READ) -> StaticPod:
+    """Parse a static pod manifest, YAML or JSON. Raises ParseError if the kubelet would not find a pod in it.
+
+    Cached, because several checks parse the same few texts and YAML is slow.
+    """
+    top = Untrusted(from_yaml(text), "manifest")
+    if top.text("kind", "") != "Pod":
+        raise ParseError(f"kind is {brief(repr(top.text('kind', '')))}, not Pod")
+    meta, spec = top.child("metadata"), top.child("spec")
+    inside = tuple(_container(c, elsewhere) for c in spec.children("containers"))
+    if not inside:
+        raise ParseError("the pod has no containers (spec.containers)")
+    return StaticPod(
+        name=meta.text("name"),
+        namespace=meta.text("namespace", "default") or "default",
+        containers=inside,
+        volumes=_volumes(spec),
+        run_as_user=_security(spec, "runAsUser"),
+        run_as_group=_security(spec, "runAsGroup"),
+        labels=_labels(meta),
+        others=_other_volumes(spec),
+        before=tuple(_container(c, NOT_READ) for c in spec.children("initContainers")),
+    )
+
+
+def _labels(meta: Untrusted) -> dict[str, str]:
+    labels = meta.maybe("labels")
+    return {key: labels.text(key, "") for key in labels}
+
+
+def _container(c: Untrusted, elsewhere: Elsewhere) -> Container:
+    variables = _variables(c, {name: value for of, name, value in elsewhere.variables if of == c.text("name")})
+    command, args = c.texts("command"), c.texts("args")
+    return Container(
+        name=c.text("name"),
+        image=c.text("image", ""),
+        words=tuple(expand(text, variables) for text in (*command, *args)),
+        own_command=bool(command),
+        variables=variables,
+        imports=bool(c.children("envFrom")),
+        mounts=tuple(_mount(m, variables) for m in c.children("volumeMounts")),
+        run_as_user=_security(c, "runAsUser"),
+        run_as_group=_security(c, "runAsGroup"),
+        working_dir=c.text("workingDir", ""),
+        hooks=tuple(hook for hook in ("postStart", "preStop") if "exec" in c.maybe("lifecycle").maybe(hook)),
+        elsewhere=elsewhere,
+        of_the_pod=tuple(v.text("name") for v in c.children("env") if "fieldRef" in v.maybe("valueFrom")),
+    )
+
+
+def _variables(c: Untrusted, filled: Mapping[str, str]) -> dict[str, Word]:
+    """Return the container's own variables; each may refer to earlier ones. ``filled``: the kubelet's values."""
+    found: dict[str, Word] = {}
+    for variable in c.children("env"):
+        name = variable.text("name")
+        if "valueFrom" in variable:
+            found[name] = Word(filled[name]) if name in filled else Word("", f"valueFrom of {name}")
+        else:
+            found[name] = expand(variable.text("value", ""), found)
+    return found
+
+
+def _mount(m: Untrusted, variables: Mapping[str, Word]) -> Mount:
+    sub = Word(m.text("subPath", ""))
+    if "subPathExpr" in m:
+        sub = expand(m.text("subPathExpr"), variables)
+    return Mount(m.text("mountPath"), m.text("name"), sub.text, sub.filled, m.text("readOnly", "").lower() in YES)
+
+
+def _volumes(spec: Untrusted) -> dict[str, tuple[str, str]]:
+    found = {}
+    for v in spec.children("volumes"):
+        if "hostPath" in v:
+            host = v.child("hostPath")
+            found[v.text("name")] = (host.text("path"), host.text("type", ""))
+    return found
+
+
+def _other_volumes(spec: Untrusted) -> dict[str, str]:
+    kinds = ((v.text("name"), [key for key in v if key != "name" and key in v]) for v in spec.children("volumes"))
+    return {name: (kind or ["emptyDir"])[0] for name, kind in kinds if "hostPath" not in kind}
+
+
+def _security(of: Untrusted, key: str) -> int | None:
+    security = of.maybe("securityContext")
+    return security.number(key) if key in security else None

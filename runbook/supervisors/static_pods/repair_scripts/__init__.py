@@ -1,0 +1,23 @@
+"""The shell scripts for the static pods of a host under repair. Each can be run again after an interruption."""
+
+from __future__ import annotations
+
+from runbook.base.shell import Script, load
+
+
+def _script(name: str, functions: str = "") -> Script:
+    return Script(f"repair.{name}", functions + load(__file__, name))
+
+
+EDITED = load(__file__, "edit_joining")
+SOURCE_OF = load(__file__, "repair_sources")
+
+ARE_BACK = _script("ARE_BACK")
+EDIT = _script("EDIT", EDITED)
+KEEP = _script("KEEP", SOURCE_OF)
+MENDED = _script("MENDED", EDITED)
+PUT_BACK = _script("PUT_BACK")
+RETIRE = _script("RETIRE")
+RUNTIME = _script("RUNTIME")
+SERVICES = _script("SERVICES")
+STOP_KUBELET = _script("STOP_KUBELET")

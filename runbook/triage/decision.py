@@ -1,0 +1,358 @@
+"""Which ways are open, and which one comes first. Pure.
+
+What has a deadline comes first. Otherwise a repair, which loses nothing, comes before a restore. A way is open only if
+the evidence says that it helps; what is left is ``investigate``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from enum import StrEnum
+
+from runbook.base.errors import NextStep
+from runbook.base.text import listed
+from runbook.guidance import measured_outage
+from runbook.triage.deletions import last_burst
+from runbook.triage.diagnosis import Diagnosis, clock_of, diagnose, held_back
+from runbook.triage.facts import EMPTIED, Cluster, Data, Deletion, Member, names
+
+RESTORE_OUTAGE = f"the API is down, but pods keep running: {measured_outage.IN_TESTS}"
+CLOCKS_AGREE = 5
+"""Seconds by which a host's clock may differ from this machine's without a warning."""
+
+
+class Kind(StrEnum):
+    """The ways out."""
+
+    NOTHING = "nothing"
+    RESTART = "restart"
+    RENEW = "renew-certificates"
+    ALARM = "clear-alarm"
+    REPLACE = "replace-member"
+    SURVIVOR = "survivor"
+    POINT = "point-in-time"
+    SNAPSHOT = "snapshot"
+    INVESTIGATE = "investigate"
+
+
+@dataclass(frozen=True)
+class Way:
+    """``why`` says why a way is open or closed, ``why_not`` why an open one is not the first.
+
+    A restore has a ``source``, if one is known. If runbook can carry the way out, it has a ``plan`` file, and a repair
+    also that plan's ``digest``. A step without a command is work for a person.
+    """
+
+    id: Kind
+    open: bool
+    why: str
+    why_not: str = ""
+    loses: str = ""
+    outage: str = ""
+    source: str = ""
+    plan: str = ""
+    steps: tuple[NextStep, ...] = ()
+    digest: str = ""
+
+
+def decide(cluster: Cluster) -> list[Way]:
+    """Return all ways: the recommended one, the other open ones, then the closed ones."""
+    judges = (_nothing, _renew, _alarm, _restart, _replace, _investigate, _survivor, _point, _snapshot)
+    ways = {way.id: way for way in (judge(cluster) for judge in judges)}
+    if not any(way.open for way in ways.values()):
+        why = "the cluster is not healthy, and the evidence supports no repair and no restore"
+        ways[Kind.INVESTIGATE] = Way(Kind.INVESTIGATE, True, why, "", "nothing", "until the cause is found")
+    first, *others = sorted((ways[kind] for kind in _order(cluster, ways[Kind.POINT])), key=lambda way: not way.open)
+    if first.id is Kind.POINT:
+        urgent = "it lets etcd compact, after which the deletion cannot be undone from the members' data"
+        others = [replace(way, why_not=urgent) if way.open and way.id is Kind.ALARM else way for way in others]
+    return [replace(first, why_not=""), *others]
+
+
+def _order(c: Cluster, point: Way) -> list[Kind]:
+    # Every other way needs valid certificates, and an alarm makes the controllers crash.
+    order = [Kind.RENEW, Kind.ALARM]
+    if c.disputed:
+        order.append(Kind.INVESTIGATE)
+    # etcd adds a member only while all others are connected. A host that is silent may come back.
+    if c.broken and all(m.serves or m.broken or m in held_back(c) for m in c.members):
+        order.append(Kind.REPLACE)
+    order.append(Kind.RESTART)
+    can_go_back = point.source and c.quorum and not (c.disputed or _unfit(c) or any(m.expired for m in c.members))
+    if can_go_back:
+        order.insert(0 if _window_closes(c) else len(order), Kind.POINT)
+    order += [Kind.INVESTIGATE, Kind.REPLACE]
+    if c.salvage and c.salvage.revision < (c.replay.revision if c.replay else c.snapshot.revision or 0):
+        order.append(Kind.SNAPSHOT)
+    order += [Kind.SURVIVOR, *([Kind.POINT, Kind.SNAPSHOT] if c.deletions else [])]
+    return list(dict.fromkeys([*order, Kind.NOTHING, Kind.POINT, Kind.SNAPSHOT]))
+
+
+def _unfit(c: Cluster) -> list[Diagnosis]:
+    """Return the faults of hosts that neither a restore nor a new member would cure."""
+    return [found for found in diagnose(c) if found.of_host]
+
+
+def _said(found: Sequence[Diagnosis]) -> str:
+    return "; ".join(one.says for one in found)
+
+
+def _may_be_empty(c: Cluster) -> bool:
+    return c.unconfigured and (c.snapshot.revision or 0) > max(m.revision for m in c.members)
+
+
+def _nothing(c: Cluster) -> Way:
+    at_risk = any(m.expired or m.premature or m.forces_new_cluster for m in c.members)
+    if not c.quorum or c.down or c.broken or c.alarms or c.disputed or at_risk or _may_be_empty(c):
+        return Way(Kind.NOTHING, False, "the cluster is not healthy")
+    why = "etcd has quorum and no alarm, and the control plane works on every host that answered"
+    loses = "what was deleted stays deleted" if c.deletions else "nothing"
+    return Way(Kind.NOTHING, True, why, "it is right only if the deletion was intended", loses, "none")
+
+
+def to_renew(c: Cluster) -> list[Member]:
+    """Return the members with expired certificates. One that can be replaced gets new ones then, and stays stopped."""
+    return [m for m in c.members if m.expired and not (m.broken and c.viable)]
+
+
+def _renew(c: Cluster) -> Way:
+    if not (expired := to_renew(c)):
+        return Way(Kind.RENEW, False, "no expired certificate was found on a member that keeps its data")
+    if wrong := [m for m in expired if m.wrong_clock]:
+        return Way(Kind.RENEW, False, f"{clock_of(wrong[0])}; new certificates would get their dates from it")
+    why = f"certificates have expired on {names(expired)}; a restore would not renew them"
+    outage = "none for etcd; each API server is down for about a minute, one after the other"
+    return Way(Kind.RENEW, True, why, "", "nothing", outage)
+
+
+def _alarm(c: Cluster) -> Way:
+    if not c.alarms:
+        return Way(Kind.ALARM, False, "no member reports an alarm")
+    if c.disputed or any(m.blamed or m.data is Data.CORRUPT for m in c.members):
+        return Way(Kind.ALARM, False, "the members have different data; clearing the alarm would hide that")
+    if not c.quorum or not c.viable:
+        return Way(Kind.ALARM, False, "that needs a quorum of members with intact data")
+    loses = "no object, but the old revisions: afterwards, going back in time needs a snapshot"
+    outage = "writes fail until the last step; each member pauses while it defragments"
+    why = f"etcd refuses writes because of the alarm {' and '.join(c.alarms)}"
+    return Way(Kind.ALARM, True, why, "it needs valid certificates", loses, outage)
+
+
+def to_restart(c: Cluster) -> list[Diagnosis]:
+    """Return the members for which there is a reason to believe that a start helps."""
+    return [found for found in diagnose(c) if not found.remedy]
+
+
+def _restart(c: Cluster) -> Way:
+    if not c.viable:
+        return Way(Kind.RESTART, False, f"without the data of {names(c.broken)}, no quorum can form")
+    if not c.down and not any(m.forces_new_cluster for m in c.members):
+        return Way(Kind.RESTART, False, "nothing is stopped on a host with usable data")
+    if not (helped := to_restart(c)):
+        return Way(Kind.RESTART, False, "nothing shows that a restart would help")
+    stuck = [found.member for found in diagnose(c) if found.remedy]
+    if not c.quorum and sum(m.broken or m in stuck for m in c.voting) > c.spare:
+        return Way(Kind.RESTART, False, f"no quorum can form without {names(stuck)}, where a restart does not help")
+    outage = "none for etcd" if c.quorum else f"until {c.majority} of {c.voters} members run, then about a minute"
+    if sum(m.serves for m in c.voting) < 3 and any(m.serves and m.forces_new_cluster for m in c.members):
+        outage = "while etcd restarts without that flag"
+    return Way(Kind.RESTART, True, _said(helped), "the recommended way comes first", "nothing", outage)
+
+
+def to_investigate(c: Cluster) -> list[Diagnosis]:
+    """Return the faults that only a person can correct. Without a majority's data, only those that block a restore."""
+    return [found for found in diagnose(c) if found.remedy and (c.viable or found.of_host)]
+
+
+def _investigate(c: Cluster) -> Way:
+    evidence = [found.says for found in to_investigate(c)]
+    if c.disputed:
+        hashes = listed(f"{m.name} has {m.hash}" for m in c.members if m.hash is not None)
+        evidence.insert(0, f"the members' hashes differ at revision {c.compared}, and no majority agrees: {hashes}")
+    if _may_be_empty(c):
+        evidence.append("the cluster may have started empty: it has no kubeadm-config, and is behind the snapshot")
+    if not evidence:
+        return Way(Kind.INVESTIGATE, False, "no fault was found that the other ways leave open")
+    outage = "none for etcd" if c.quorum else "until the cause is corrected"
+    return Way(Kind.INVESTIGATE, True, "; ".join(evidence), "the recommended way comes first", "nothing", outage)
+
+
+def to_replace(c: Cluster) -> list[Member]:
+    """Return the broken members, or else those that do not serve or vote. Those that can join again come first."""
+    return sorted(c.broken or [m for m in c.members if not m.serves or m.learner], key=lambda m: m.silent or m.bare)
+
+
+def _replace(c: Cluster) -> Way:
+    if c.disputed:
+        return Way(Kind.REPLACE, False, "the members have different data, and a new member could copy the wrong one")
+    if not (members := to_replace(c)):
+        return Way(Kind.REPLACE, False, "every member serves, and no damaged data was found")
+    # Stopping a member that serves must leave a quorum, even if one of the others is not in the member list.
+    spare = c.voters - c.majority if any(m.serves and not m.learner for m in members) else c.spare
+    waiting = held_back(c)
+    if not (c.quorum and c.viable) or sum(m.broken or not (m.serves or m in waiting) for m in c.voting) > spare:
+        return Way(Kind.REPLACE, False, f"that needs {c.majority} serving of {c.voters} members, with intact data")
+    if unfit := [found for found in _unfit(c) if found.member == members[0] and found.id != "kubelet-expired"]:
+        return Way(Kind.REPLACE, False, f"a new member would fail too: {_said(unfit)}")
+    why = "; ".join(map(_unusable if c.broken else _idle, members))
+    later = "the recommended way comes first" if c.broken else "it is needed only if the member cannot come back"
+    staying = [m for m in c.voting if m not in members and (m.serves or m in waiting)]
+    why += f"; the cluster keeps the data of {names(staying)}, {_proof(c, staying)}"
+    apart = [m for m in members if m.data in (Data.EMPTY, Data.FOREIGN)]
+    loses = f"only what was written to the separate cluster on {names(apart)}" if apart else "nothing"
+    if not apart and not any(m.data is Data.INTACT for m in staying):
+        loses = "nothing, if the data of the members that stay is intact"
+    outage = "until the alarm is cleared" if c.alarms else "none, if no other member fails meanwhile"
+    if waiting:
+        outage = f"from the stop of {names(members)} until {names(waiting)} runs again"
+    return Way(Kind.REPLACE, True, why, later, loses, outage)
+
+
+def _proof(c: Cluster, staying: list[Member]) -> str:
+    if unknown := [m for m in staying if m.data is not Data.INTACT]:
+        return f"which is not verified on {names(unknown)}"
+    if len(staying) == 1:
+        return "which is verified"
+    if all(m.hash is not None for m in staying):
+        return f"which is verified, and equal at revision {c.compared}"
+    return "which is verified, but could not be compared"
+
+
+def _idle(m: Member) -> str:
+    if m.serves:
+        return f"{m.name} is a learner: it has no vote, and refuses its API server's requests"
+    return f"etcd does not serve on {m.name}"
+
+
+def _unusable(m: Member) -> str:
+    if not m.started:
+        return f"the member {m.name} ({listed(m.node.peer_urls)}) was added, but has never started"
+    if m.bare and m.data is Data.MISSING:
+        return f"{m.name} answers, but has lost its manifests and its data"
+    states = {
+        Data.MISSING: "has lost its data" + ": its database is empty" * (m.fault == EMPTIED),
+        Data.DAMAGED: "has damaged data",
+        Data.EMPTY: "has started a new, empty cluster",
+        Data.FOREIGN: "has the data of another cluster",
+        Data.REMOVED: "was removed from the cluster",
+    }
+    said = f"{m.name} {states.get(m.data, 'has other data than the majority')}"
+    return f"{said} ({m.why})" if m.data is Data.DAMAGED and m.why else said
+
+
+def _survivor(c: Cluster) -> Way:
+    if c.quorum and c.viable:
+        return Way(Kind.SURVIVOR, False, "the cluster has quorum, and serves this data already")
+    if not (c.survivor or c.salvage):
+        return Way(Kind.SURVIVOR, False, "no usable database was found on the members' disks")
+    if c.disputed:
+        return Way(Kind.SURVIVOR, False, "the members have different data, and no majority shows which is right")
+    if lost := [found for found in _unfit(c) if found.member.lost_addresses]:
+        return Way(Kind.SURVIVOR, False, f"a restored member would fail too: {_said(lost)}")
+    state = "the cluster has no quorum" if c.viable else "; ".join(map(_unusable, c.broken))
+    later = "it is needed only if no majority can come back" if c.viable else "the recommended way comes first"
+    source, what = c.survivor, "the freshest disk that is left"
+    loses = "no acknowledged write: a majority of the logs is intact"
+    if c.salvage:
+        source, what, loses = c.salvage.url, c.salvage.what, c.salvage.loses
+    elif not c.complete:
+        loses = "writes that only the lost members had; none if the survivor was up to date"
+        if cut := [m for m in c.members if m.fault == "log-damaged"]:
+            loses = f"writes after the damage in the log of {names(cut)}, unless another member's log has them"
+    if apart := [m for m in c.members if m.data in (Data.EMPTY, Data.FOREIGN)]:
+        loses += f"; what was written to the separate cluster on {names(apart)} is lost"
+    source = with_option(source, "force=true") if c.quorum else source
+    return Way(Kind.SURVIVOR, True, f"{state}; {what} can restore the cluster", later, loses, RESTORE_OUTAGE, source)
+
+
+def with_option(url: str, option: str) -> str:
+    """Add ``NAME=VALUE`` to a source's URL."""
+    return f"{url}{'&' if '?' in url else '?'}{option}"
+
+
+def _window_closes(c: Cluster) -> bool:
+    return bool(c.deletions) and c.compacted < c.deletions[-1].revision
+
+
+def _base(c: Cluster, deletion: Deletion) -> str:
+    """Return the source that reaches the moment before a deletion; "" if none is known."""
+    taken = c.snapshot.revision
+    if taken and c.logged - 1 <= taken < deletion.revision:
+        return c.snapshot.url  # the next compaction does not close this window
+    if c.survivor and not c.disputed and c.compacted < deletion.revision:
+        return c.survivor
+    return "" if taken else c.snapshot.url
+
+
+def _deleted(burst: Sequence[Deletion]) -> str:
+    spaces = [deletion.namespace for deletion in burst if not deletion.key]
+    shown = listed(spaces[:5]) + (f" and {len(spaces) - 5} more" if spaces[5:] else "")
+    what = [f"the namespace{'s' * (len(spaces) > 1)} {shown}"] if spaces else []
+    what += ["the ConfigMap kubeadm-config"] * (len(spaces) < len(burst))
+    when = burst[0].time or f"revision {burst[0].revision}"
+    return f"{' and '.join(what)} {'were' if len(burst) > 1 else 'was'} deleted at about {when}"
+
+
+def _point(c: Cluster) -> Way:
+    if not c.deletions:
+        why = "no recent deletion of a namespace was found; for other accidents, see `runbook history`"
+        return Way(Kind.POINT, False, why)
+    burst = last_burst(c.deletions)
+    why, taken = _deleted(burst), c.snapshot.revision
+    deletion = next((one for one in burst if _base(c, one)), burst[0])
+    base = _base(c, deletion)
+    if not base and taken and taken < deletion.revision:
+        return Way(Kind.POINT, False, f"{why}, but etcd has compacted, and its log begins after the snapshot")
+    if gone := burst[: burst.index(deletion)]:
+        why += f"; {listed(one.target for one in gone)} can only come back from an older snapshot"
+    source = base and with_option(base, f"until=before-delete:{deletion.target}")
+    loses = f"every change since then, in all namespaces; writes to objects so far: {deletion.later}"
+    why += "; restore only if that was an accident"
+    return Way(Kind.POINT, True, why, "the recommended way comes first", loses, RESTORE_OUTAGE, source)
+
+
+def _snapshot(c: Cluster) -> Way:
+    has_data = c.survivor or c.salvage or (c.viable and c.quorum)
+    if has_data and not c.snapshot.url:
+        return Way(Kind.SNAPSHOT, False, "no --snapshot was given, and a member still has data")
+    why = "a snapshot was given" if has_data else "no disk that was read has a database that can be trusted"
+    if c.replay:
+        why += f"; {c.replay.what}"
+        return Way(
+            Kind.SNAPSHOT, True, why, "the recommended way comes first", c.replay.loses, RESTORE_OUTAGE, c.replay.url
+        )
+    loses = "every change since the snapshot"
+    newest = max((m.revision for m in c.members if m.data is Data.INTACT), default=0)
+    newest = max(newest, c.salvage.revision if c.salvage else 0)
+    if c.snapshot.revision and newest >= c.snapshot.revision:
+        loses += f": it has revision {c.snapshot.revision}, and the members have {newest}"
+    return Way(Kind.SNAPSHOT, True, why, "it is the last resort", loses, RESTORE_OUTAGE, c.snapshot.url)
+
+
+def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
+    """Yield ID and text of what matters on every way."""
+    if empty := [m for m in c.members if m.data is Data.EMPTY]:
+        danger = "kubelets that reach its API server may delete their pods: take it out of the load balancer now"
+        yield "empty-cluster", f"a new, empty cluster has started on {names(empty)}, and can look healthy; {danger}"
+    if c.unconfigured:
+        yield "no-kubeadm-config", "the cluster has no ConfigMap kubeadm-config: make sure that its data is yours"
+    for m in c.members:
+        yield from (("flag-destroys-data", f"etcd.yaml on {m.name}: {danger}") for danger in m.dangers)
+        if abs(m.clock) > CLOCKS_AGREE:
+            yield "clock-differs", clock_of(m)
+        if m.learner and m.serves:
+            yield "learner", f"{m.name} is a learner, and does not count for the quorum"
+    if c.survivor and not c.quorum and (c.snapshot.revision or 0) > max(m.revision for m in c.members):
+        yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"
+    newest = max((m.revision for m in c.members if m.data is not Data.EMPTY), default=0)
+    for data in c.set_aside:
+        if not c.salvage and data.revision > newest:
+            said = f"{data.directory} on {data.member} has a higher revision than the members' data, {data.revision}"
+            yield "set-aside-newer", f"{said}; to use it instead, restore {data.url}"
+    if _window_closes(c):
+        yield "window-closes", "after the next compaction, within minutes, undoing the deletion needs a snapshot"
+    if earlier := c.deletions[: -len(last_burst(c.deletions))]:
+        said = listed(f"{one.target} at {one.time or f'revision {one.revision}'}" for one in earlier[-5:])
+        advice = "to get one back too, name it after before-delete: in the plan"
+        yield "more-deletions", f"earlier deletions ({len(earlier)}) stay as they are, most recently {said}; {advice}"

@@ -1,0 +1,73 @@
+"""The recent deletions in a log that are worth a restore, and which of them belong to one accident. Pure."""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Iterable, Sequence
+from datetime import datetime
+
+from runbook.cluster.identity import KUBEADM_CONFIG
+from runbook.snapshots.format.object_names import RESTLESS
+from runbook.snapshots.recovery.history import DELETIONS, Event
+from runbook.snapshots.recovery.moment import NAMESPACES, rfc3339
+from runbook.triage.facts import Deletion
+
+BURST = 15
+"""Seconds between two deletions of one accident. The log's clock is the Leases, of which a node renews one in ten."""
+QUIET_BURST = 60
+"""The same if nothing else was written between them: going back before both then loses nothing more."""
+_NAMESPACE = re.compile(NAMESPACES + rb"([a-z0-9-]{1,63})")
+_CONFIG = b"/registry" + KUBEADM_CONFIG.encode()
+_BESIDE_CONFIG = re.compile(re.escape(_CONFIG.rpartition(b"/")[0]) + rb"/[a-z0-9.-]{1,253}")
+
+
+def deletions(changes: Iterable[Event], since: float) -> tuple[int, tuple[Deletion, ...]]:
+    """Return the log's first revision, and the deletions after ``since``, oldest first.
+
+    These are the newest deletion of each namespace, and that of kubeadm's ConfigMap with those just before it.
+    """
+    first = first_time = writes = 0
+    begun: dict[bytes, tuple[Event, int, str, str]] = {}
+    going: set[bytes] = set()
+    run: tuple[Event, int, str, str] | None = None
+    last_of_run = 0
+    for event in changes:
+        first, first_time = first or event.revision, first_time or event.time
+        deletes = event.verb in DELETIONS
+        writes += not deletes and not event.key.startswith(RESTLESS)
+        if found := _NAMESPACE.fullmatch(event.key):
+            if not deletes:
+                going.discard(event.key)
+            elif event.key not in going:
+                going.add(event.key)
+                begun[event.key] = (event, writes, found[1].decode(), "")
+        key = _CONFIG if event.key <= _CONFIG < event.end else event.key
+        if deletes and _BESIDE_CONFIG.fullmatch(key):
+            if not run or event.time - last_of_run > BURST:
+                run = (event, writes, "kube-system", key.decode())
+            last_of_run = event.time
+            if key == _CONFIG:
+                begun[key] = run
+        elif key == _CONFIG:
+            begun.pop(key, None)
+    recent = (
+        Deletion(namespace, event.revision, rfc3339(event.time), writes - before, key)
+        for event, before, namespace, key in begun.values()
+        if (event.time or first_time or since) >= since
+    )
+    return first, tuple(sorted(recent, key=lambda deletion: deletion.revision))
+
+
+def last_burst(found: Sequence[Deletion]) -> Sequence[Deletion]:
+    """Return the newest deletion with those that led up to it, oldest first."""
+    apart = [at for at, pair in enumerate(itertools.pairwise(found), 1) if not _together(*pair)]
+    return found[max(apart, default=0) :]
+
+
+def _together(one: Deletion, then: Deletion) -> bool:
+    quiet = one.later == then.later
+    if not (one.time and then.time):
+        return quiet
+    seconds = (datetime.fromisoformat(then.time) - datetime.fromisoformat(one.time)).total_seconds()
+    return seconds <= (QUIET_BURST if quiet else BURST)

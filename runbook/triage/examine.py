@@ -1,0 +1,157 @@
+"""The survey: services, certificates, etcd's own view, and the disks. Nothing is written on any host."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+
+from runbook.base.errors import HostLocked
+from runbook.base.text import listed
+from runbook.base.untrusted import ParseError
+from runbook.checks.preflight.members import statuses
+from runbook.cluster import etcd
+from runbook.cluster.identity import KUBEADM_CONFIG
+from runbook.discovery.draft import Draft
+from runbook.discovery.observations import Seen, target
+from runbook.discovery.questions import QUICK
+from runbook.guidance import foreign_lock
+from runbook.hosts.parallel import connect
+from runbook.model.host_lock import described
+from runbook.model.plan import Plan
+from runbook.model.step import SECOND_CHANCE, Binding, Command, Target
+from runbook.model.transport import Claim, Hosts
+from runbook.snapshots.recovery.disks import Disk, host_disks, in_parallel
+from runbook.triage import hashes, host_state, member_data, membership, other_data
+from runbook.triage.facts import ETCD, Cluster, Data, Listed, Member
+from runbook.triage.host_state import Answers
+
+HASHING = 120.0
+"""Seconds for the hashes of all members. Each reads its whole database."""
+_ALARM = re.compile(r"(?:memberID:(\d{1,20}) +)?alarm:([A-Z]+)")
+_APART = (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
+
+
+def refuse_locked(seen: Sequence[Seen]) -> None:
+    """Raise HostLocked for an unfinished run. What looks broken may be its work, and a repair would undo that work."""
+    locked = [(s, s.holder) for s in seen if s.holder]
+    if locked:
+        holder = locked[0][1]
+        hosts = [s for s, other in locked if other.run == holder.run]
+        raise HostLocked(
+            f"an unfinished run has locked {listed(s.name or s.word for s in hosts)}: {described(holder)}",
+            reference="run-locked",
+            true="no host is changed, and no plan was written",
+            means="that run may have stopped the cluster: resume it or roll it back before you repair anything",
+            next=foreign_lock.advice(holder, [target(s, len(seen)) for s in hosts]),
+        )
+
+
+def examine(plan: Plan, draft: Draft, seen: Sequence[Seen], since: float, tell: Callable[[str], object]) -> Cluster:
+    """Return the facts, with the deletions after ``since`` (seconds since 1970). Raises Refused and OSError.
+
+    ``tell`` is called with what is awaited.
+    """
+    heard = membership.heard(plan, draft, seen)
+    nodes = [Target(plan, Binding(run="triage"), node) for node in heard]
+    hosts_of = {node.name: s for node, s in heard.items()}
+    with contextlib.closing(connect(nodes, Claim(0))) as hosts:
+        members, answers = _look(hosts, nodes, hosts_of, len(seen) - len(nodes), tell)
+        lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.pod for b in s.backups)
+        cluster = Cluster(members, 0, draft.source, found=tuple(url for _, url in sorted(lying, reverse=True)[:3]))
+        tell(f"the logs and databases of {listed(hosts_of)}")
+        with host_disks(nodes) as disks:
+            in_parallel(disks, Disk.read_log)
+            # This makes a disk copy its file: a member that runs without quorum would never send a snapshot.
+            waiting = {m.name for m in members if not m.serves and ETCD not in m.stopped}
+            in_parallel([disk for disk in disks if disk.name in waiting], lambda disk: disk.has_quorum())
+            said = {name: a["config"] for name, a in answers.items() if "config" in a and a["config"].ok}
+            cluster = member_data.judge(cluster, disks, {name: bool(r.out.strip()) for name, r in said.items()}, since)
+            ours = [m.name for m in cluster.members if m.data not in _APART]
+            views = [answers[name] for name in ours]
+            cluster = membership.completed(cluster, plan, draft, seen, _member_list(views))
+            tell("the members' hashes")
+            cluster = _with_etcds_view(_with_etcds_hashes(cluster, hosts, nodes, hosts_of), views)
+            tell("data that was set aside")
+            found = {name: a["set aside"] for name, a in answers.items()}
+            return other_data.search(cluster, nodes, disks, found)
+
+
+def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, Answers]:
+    got = hosts.ask({name: list(commands.values()) for name, commands in asked.items()})
+    return {name: dict(zip(asked[name], results, strict=True)) for name, results in got.items()}
+
+
+def _look(
+    hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, Seen], unheard: int, tell: Callable[[str], object]
+) -> tuple[tuple[Member, ...], dict[str, Answers]]:
+    """Return the members without their data, and the last answers of each host."""
+    tell(f"etcd, the API server and the kubelet on {listed(seen)}")
+    before = time.time()
+    asked = {n.name: host_state.first_questions(n, seen[n.name]) | {"set aside": other_data.question(n)} for n in nodes}
+    first = _ask(hosts, asked)
+    between = (before, time.time())
+    running = sum(map(host_state.may_run_etcd, first.values()))
+    possible = 2 * (running + unheard) > len(nodes) + unheard or any(
+        e.leader for s in seen.values() for e in s.statuses
+    )
+    again = {n.name: host_state.second_questions(n, seen[n.name], first[n.name], possible) for n in nodes}
+    tell(f"a second answer of {listed(name for name in again if again[name])}")
+    second = _ask(hosts, again)
+    members = tuple(host_state.member(n.node, seen[n.name], first[n.name], second[n.name], between) for n in nodes)
+    tell("etcd's member list")
+    views = _ask(hosts, {n.name: _of_etcd(n, seen[n.name], m) for n, m in zip(nodes, members, strict=True)})
+    return members, {name: {**first[name], **second[name], **views[name]} for name in first}
+
+
+def _of_etcd(n: Target, seen: Seen, m: Member) -> dict[str, Command]:
+    config = ("get", seen.prefix + KUBEADM_CONFIG, "--keys-only", "--consistency=s")
+    patient = QUICK * SECOND_CHANCE
+    asked = {"config": host_state.etcdctl(n, seen, *config, timeout=patient, form="simple")} if m.answers else {}
+    if m.serves and not m.learner:
+        asked["members"] = host_state.etcdctl(n, seen, "member", "list", timeout=patient)
+    return asked
+
+
+def _member_list(answers: Sequence[Answers]) -> tuple[Listed, ...]:
+    for answer in (answer["members"] for answer in answers if "members" in answer):
+        with contextlib.suppress(ParseError):
+            return tuple(Listed(m.id, m.name, m.peer_urls, m.is_learner) for m in etcd.member_list(answer.out).members)
+    return ()
+
+
+def _with_etcds_hashes(cluster: Cluster, hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, Seen]) -> Cluster:
+    """Ask etcd if a member serves whose disk could not be compared, such as one without a login."""
+    serving = [m for m in cluster.members if m.serves and not m.broken]
+    known = cluster.disputed or any(m.data is Data.CORRUPT for m in cluster.members)
+    if known or len(serving) < 2 or all(m.hash is not None for m in serving) or not cluster.sound:
+        return cluster
+    n = next(n for n in nodes if n.name == cluster.sound[0].name)
+    revision = min((m.revision for m in serving if m.revision), default=0)
+    others = ",".join(url for m in serving if m.name != n.name for url in m.node.client_urls[:1])
+    words = (f"--endpoints={others}", "endpoint", "hashkv", f"--rev={revision}")
+    asked = host_state.etcdctl(n, seen[n.name], *words, timeout=HASHING)
+    with contextlib.suppress(ParseError):
+        return hashes.of_etcd(cluster, etcd.hashkv(hosts.ask({n.name: [asked]})[n.name][0].out), revision)
+    return cluster
+
+
+def _with_etcds_view(cluster: Cluster, answers: Sequence[Answers]) -> Cluster:
+    """Add the alarms. A CORRUPT alarm without an ID means that no majority agrees.
+
+    A leader with wrong data may blame the others. So where the hashes differ, they decide, and not the alarm.
+    """
+    errors = (error for answer in answers for status in statuses(answer["status"]) for error in status.errors)
+    alarms = {(int(found[1] or 0), found[2]) for error in errors if (found := _ALARM.search(error))}
+    cluster = replace(cluster, alarms=tuple(sorted({alarm for _, alarm in alarms})))
+    blamed = [m for m in cluster.members if alarms & {(m.id, "CORRUPT"), (0, "CORRUPT")}]
+    if not blamed or cluster.disputed or any(m.data is Data.CORRUPT for m in cluster.members):
+        return cluster
+    members = tuple(
+        replace(m, blamed=True, data=m.data if m.silent else Data.CORRUPT) if m in blamed else m
+        for m in cluster.members
+    )
+    best = max((m for m in members if m.data is Data.INTACT), key=lambda m: m.revision, default=None)
+    return replace(cluster, members=members, survivor=f"member://{best.name}" if best else "", complete=False)

@@ -1,0 +1,258 @@
+"""What triage knows about a cluster, as plain data."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+from urllib.parse import quote
+
+from runbook.base.text import listed
+from runbook.cluster.certificates import BACKDATED
+from runbook.discovery.draft import Source
+from runbook.model.plan import Node
+from runbook.triage.exits import Exit
+
+KUBELET, RUNTIME, ETCD, API = "kubelet", "container runtime", "etcd", "kube-apiserver"
+PODS = (ETCD, API, "kube-controller-manager", "kube-scheduler")
+
+
+EMPTIED = "emptied"
+"""The fault of a member without data, whose disk has only an empty database file."""
+
+
+class Data(StrEnum):
+    """The state of a member's data. Only verified data is INTACT.
+
+    EMPTY is a new cluster on a wiped disk. CORRUPT data differs from the other members', by its hash or etcd's alarm.
+    """
+
+    INTACT = "intact"
+    UNKNOWN = "unknown"
+    MISSING = "missing"
+    DAMAGED = "damaged"
+    CORRUPT = "corrupt"
+    EMPTY = "empty-cluster"
+    FOREIGN = "other-cluster"
+    REMOVED = "removed"
+
+
+@dataclass(frozen=True)
+class Member:
+    """One control plane. ``why`` says what is wrong with its data, or why that is unknown.
+
+    ``answers``: its etcd does, in whatever cluster. ``serves``: it also has a leader, in the right cluster. ``id`` is
+    from that cluster's member list, else 0.
+    """
+
+    node: Node
+    data: Data = Data.UNKNOWN
+    why: str = ""
+    id: int = 0
+    revision: int = 0
+    has_database: bool = False
+    answers: bool = False
+    serves: bool = False
+    api_ready: bool = False
+    stopped: tuple[str, ...] = ()
+    expired: tuple[str, ...] = ()
+    full: bool = False
+    no_manifest: tuple[str, ...] = ()
+    stray: str = ""
+    """Where its etcd.yaml was moved."""
+    blamed: bool = False
+    """Whether a CORRUPT alarm applies to it. This is known even if its disk was not read."""
+    fault: str = ""
+    """The ID of what ``why`` says, if the verification or etcd's log names it."""
+    unverified: bool = False
+    """Whether its disk was read without a verdict, for example because it changed meanwhile."""
+    absent: bool = False
+    """Whether it is in the member list, but on no host that answered."""
+    learner: bool = False
+    started: bool = True
+    """False for a member that was added to the cluster, and has never run."""
+    hash: int | None = None
+    """Of its keys at the revision ``Cluster.compared``; None if it was not compared."""
+    exits: tuple[Exit, ...] = ()
+    """Why its pods fail. A pod that was ended from outside is only in ``stopped``."""
+    api_said: str = ""
+    kubelet_fails: bool = False
+    """Whether systemd starts the kubelet again and again."""
+    kubelet_certificate: str = ""
+    """The file in ``expired`` that is the kubelet's own."""
+    premature: tuple[str, ...] = ()
+    """Certificates that are not valid yet, by the host's clock."""
+    clock: int = 0
+    """Seconds by which the host's clock is ahead of this machine's, at least; negative if it is behind."""
+    lost_addresses: tuple[str, ...] = ()
+    """Addresses on which etcd.yaml listens, and which the host does not have."""
+    dangers: tuple[str, ...] = ()
+    """The settings in etcd.yaml that destroy data when etcd starts."""
+    forces_new_cluster: bool = False
+    config_file: str = ""
+    """etcd's configuration file on the host. With one, the flags in its manifest have no effect."""
+    has_room: bool = False
+    """Whether its disk is known to have free space and free inodes."""
+    room_to_defragment: bool = True
+
+    @property
+    def name(self) -> str:
+        """The member's name."""
+        return self.node.name
+
+    @property
+    def silent(self) -> bool:
+        """Whether its disk was not read: usually its host did not answer, or was not named."""
+        return self.absent or (self.data is Data.UNKNOWN and not self.unverified)
+
+    @property
+    def bare(self) -> bool:
+        """Whether its host answers, but has no etcd.yaml anywhere."""
+        return ETCD in self.no_manifest and not self.stray
+
+    @property
+    def wrong_clock(self) -> bool:
+        """Whether its host's clock is too far off to judge or renew a certificate."""
+        return abs(self.clock) > BACKDATED
+
+    def exit_of(self, pod: str) -> Exit | None:
+        """Return why that pod fails, if it does."""
+        return next((one for one in self.exits if one.pod == pod), None)
+
+    @property
+    def broken(self) -> bool:
+        """Whether its data must not be used again."""
+        return self.blamed or self.data not in (Data.INTACT, Data.UNKNOWN)
+
+
+@dataclass(frozen=True)
+class Listed:
+    """An entry of etcd's member list. ``name`` is "" until the member has started."""
+
+    id: int
+    name: str
+    peer_urls: tuple[str, ...]
+    learner: bool = False
+
+
+@dataclass(frozen=True)
+class Deletion:
+    """The start of a namespace's deletion. ``time``: RFC 3339 or ""; ``later`` counts the writes to objects since."""
+
+    namespace: str
+    revision: int
+    time: str
+    later: int
+    key: str = ""
+    """Set if not the namespace was deleted, but kubeadm's ConfigMap in it: the first key that went with it."""
+
+    @property
+    def target(self) -> str:
+        """The name after ``until=before-delete:``."""
+        return self.key or f"namespace/{self.namespace}"
+
+
+@dataclass(frozen=True)
+class SetAside:
+    """A renamed or copied ``member`` directory. ``revision`` is 0 unless it was verified, and is of this cluster."""
+
+    member: str
+    directory: str
+    revision: int = 0
+    why: str = ""
+
+    @property
+    def url(self) -> str:
+        """The source of a restore from it."""
+        return f"member://{self.member}?dir={quote(self.directory)}"
+
+
+@dataclass(frozen=True)
+class Salvage:
+    """A source that is not the members' ordinary data. ``what`` names it in a sentence."""
+
+    url: str
+    revision: int
+    what: str
+    loses: str
+
+
+@dataclass(frozen=True)
+class Cluster:
+    """All members. ``survivor`` is the URL of the best data on their disks, "" if there is none.
+
+    ``complete``: that data has every acknowledged write. ``compacted`` and ``logged`` are the first revisions in the
+    database and in the log. ``deletions`` are the recent ones, oldest first. ``found``: backup files on the hosts.
+    """
+
+    members: tuple[Member, ...]
+    voters: int
+    snapshot: Source
+    survivor: str = ""
+    complete: bool = False
+    alarms: tuple[str, ...] = ()
+    compacted: int = 0
+    logged: int = 0
+    deletions: tuple[Deletion, ...] = ()
+    found: tuple[str, ...] = ()
+    roster: tuple[Listed, ...] = ()
+    """The member list in the freshest data; empty if there is no such data."""
+    unconfigured: bool = False
+    """Whether the cluster that serves lacks kubeadm's ConfigMap, and its log does not say why."""
+    compared: int = 0
+    """The revision at which the members' hashes were taken; 0 if fewer than two members have one."""
+    set_aside: tuple[SetAside, ...] = ()
+    salvage: Salvage | None = None
+    """Data that was set aside, or a database without a log, if that is better than the survivor."""
+    replay: Salvage | None = None
+    """The snapshot with a member's log applied to it, if no database is left."""
+
+    @property
+    def majority(self) -> int:
+        """The number of members that make a quorum."""
+        return self.voters // 2 + 1
+
+    @property
+    def voting(self) -> list[Member]:
+        """The members that are no learners."""
+        return [m for m in self.members if not m.learner]
+
+    @property
+    def spare(self) -> int:
+        """How many of the voting members a quorum can do without. One that was removed already is no voter."""
+        return max(self.voters, len(self.voting)) - self.majority
+
+    @property
+    def sound(self) -> list[Member]:
+        """The voters that serve, whose hosts answer, and whose data has no known fault."""
+        return [m for m in self.voting if m.serves and not (m.silent or m.broken)]
+
+    @property
+    def disputed(self) -> bool:
+        """Whether the members' hashes differ, and no majority shows which is right."""
+        return len({m.hash for m in self.members if m.hash is not None and not m.broken}) > 1
+
+    @property
+    def broken(self) -> list[Member]:
+        """The members whose data must not be used again."""
+        return [m for m in self.members if m.broken]
+
+    @property
+    def down(self) -> list[Member]:
+        """The members on which something does not work, and whose data may be intact."""
+        left = (m for m in self.members if not m.broken)
+        return [m for m in left if not m.serves or (not m.silent and (m.stopped or not m.api_ready))]
+
+    @property
+    def viable(self) -> bool:
+        """Whether a majority may still have its data."""
+        return sum(m.broken for m in self.voting) <= self.spare
+
+    @property
+    def quorum(self) -> bool:
+        """Whether the cluster has a leader. A leader without a majority steps down within seconds."""
+        return any(m.serves for m in self.members)
+
+
+def names(members: list[Member]) -> str:
+    """List members for a sentence."""
+    return listed(m.name for m in members)

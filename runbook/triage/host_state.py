@@ -1,0 +1,216 @@
+"""What runs on one host and what would keep it from running: the questions, and their answers as a Member."""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import posixpath
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from runbook.base.shell import load
+from runbook.base.text import listed, printable
+from runbook.base.untrusted import ParseError
+from runbook.checks.commands import ask, script
+from runbook.checks.preflight import certificates
+from runbook.checks.preflight.members import statuses
+from runbook.cluster import clients
+from runbook.cluster.certificates import certificate
+from runbook.discovery import questions
+from runbook.discovery.observations import Seen, host_of, target
+from runbook.model.plan import Node
+from runbook.model.step import SECOND_CHANCE, Command, Result, Target
+from runbook.supervisors.static_pods import crictl, etcd_pod
+from runbook.triage import exits
+from runbook.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Member
+
+Answers = Mapping[str, Result]
+LAST_EXIT = load(__file__, "last_exit", "triage.LAST_EXIT")
+KUBELET_CERTIFICATE = load(__file__, "kubelet_certificate", "triage.KUBELET_CERTIFICATE")
+CONTAINERS = load(__file__, "containers", "triage.CONTAINERS")
+NOT_INSTALLED = 127
+WAL_FILE_KIB = 62_500
+"""etcd stops if it cannot allocate its next WAL file."""
+OWN = "--label io.kubernetes.pod.namespace=kube-system"
+"""Selects the control plane's containers. A workload may have a container named etcd too."""
+
+
+def first_questions(n: Target, seen: Seen) -> dict[str, Command]:
+    """Return the questions to every host. The one with the host's time comes first."""
+    paths = n.node.paths
+    kubelet = f"{posixpath.dirname(certificates.pki(n.node))}/kubelet.conf"
+    return {
+        "certificates": script(certificates.READ, *_certificates(n.node)),
+        "kubelet certificate": script(KUBELET_CERTIFICATE + certificates.READ, kubelet),
+        "free": ask("df", "-k", "--output=avail", paths.data_dir, paths.wal_dir or paths.data_dir),
+        "inodes": ask("df", "--output=ipcent", paths.data_dir, paths.wal_dir or paths.data_dir),
+        **_services(),
+        **_health(n, seen, questions.QUICK),
+    }
+
+
+def second_questions(n: Target, seen: Seen, first: Answers, quorum_possible: bool) -> dict[str, Command]:
+    """Ask again about whatever did not work, with more time: one slow answer is no fault.
+
+    Without a possible quorum nothing will answer, and the longer wait would only prolong the outage.
+    """
+    stopped, serves = set(_stopped(first)), any(status.leader for status in statuses(first["status"]))
+    if serves and first["api"].ok and not stopped:
+        return {}
+    slow = {"status": not serves and ETCD not in stopped, "api": not first["api"].ok and not {ETCD, API} & stopped}
+    again = _health(n, seen, questions.QUICK * SECOND_CHANCE)
+    asked = {key: again[key] for key in again if slow[key] and quorum_possible}
+    pods = () if first["containers"].code == NOT_INSTALLED else PODS
+    return asked | _services() | {f"exit {pod}": script(LAST_EXIT, pod) for pod in pods}
+
+
+def may_run_etcd(first: Answers) -> bool:
+    """Return False if the host is known to have no running etcd."""
+    return ETCD not in _stopped(first)
+
+
+def _services() -> dict[str, Command]:
+    return {"kubelet": ask("systemctl", "is-active", KUBELET), "containers": script(CONTAINERS)}
+
+
+def _health(n: Target, seen: Seen, seconds: float) -> dict[str, Command]:
+    return {
+        "status": etcdctl(n, seen, "endpoint", "status", timeout=seconds),
+        "api": clients.kubectl(n, "get", "--raw", "/readyz", timeout=seconds, early=True),
+    }
+
+
+def etcdctl(n: Target, seen: Seen, *words: str, timeout: float = questions.QUICK, form: str = "json") -> Command:
+    """Return a question to the host's own member, with the host's etcdctl or the image's."""
+    return questions.etcdctl(target(seen, len(n.plan.nodes)), *words, timeout=timeout, form=form)
+
+
+def _certificates(node: Node) -> list[str]:
+    pki = certificates.pki(node)
+    return [
+        node.paths.etcd_ca,
+        *(f"{certificates.beside(node)}/{name}.crt" for name in ("server", "peer")),
+        *(f"{pki}/{name}.crt" for name in ("ca", "apiserver", "apiserver-etcd-client", "apiserver-kubelet-client")),
+        *(f"{posixpath.dirname(pki)}/{name}.conf" for name in ("admin", "controller-manager", "scheduler")),
+    ]
+
+
+def member(node: Node, seen: Seen, first: Answers, second: Answers, asked: tuple[float, float]) -> Member:
+    """Return a member without the state of its data.
+
+    ``asked``: this machine's time before and after the first questions, in seconds since 1970.
+    """
+    answers = {**first, **{key: result for key, result in second.items() if not result.unknown}}
+    own = statuses(answers["status"])
+    free = [int(kib) for kib in re.findall(r"\b\d{1,20}\b", answers["free"].out)]
+    full = any(kib < WAL_FILE_KIB for kib in free)
+    m = Member(
+        node,
+        revision=own[0].revision if own else 0,
+        has_database=_has_database(seen, f"{node.paths.data_dir}/member/snap/db"),
+        answers=bool(own),
+        serves=any(status.leader for status in own),
+        learner=any(status.is_learner for status in own),
+        api_ready=answers["api"].ok,
+        api_said=_api_said(answers["api"]),
+        stopped=tuple(_stopped(answers)),
+        kubelet_fails=all(one["kubelet"].out.strip() == "activating" for one in (first, answers)),
+        full=full,
+        has_room=bool(free) and not full and "100%" not in answers["inodes"].out,
+        room_to_defragment=not (own and free) or (free[0] - WAL_FILE_KIB) * 1024 > own[0].db_size,
+        no_manifest=tuple(pod for pod in PODS if f"{pod}.yaml" not in seen.looked.files),
+        stray=seen.looked.words.get("stray", ""),
+        lost_addresses=() if own else tuple(_lost_addresses(seen)),
+        dangers=tuple(etcd_pod.destroys(seen.pod)) if seen.pod else (),
+        forces_new_cluster=bool(seen.pod and etcd_pod.forces_new_cluster(seen.pod)),
+        config_file=(seen.pod and seen.pod.config_file) or "",
+    )
+    return _with_certificates(replace(m, exits=tuple(_exits(m, first, answers))), answers, asked)
+
+
+def _api_said(result: Result) -> str:
+    """The API server names each check that fails, as ``[-]etcd failed``."""
+    failed = re.findall(r"\[-\]([\w/.-]+) failed", result.out + result.err)
+    if failed:
+        return f"these checks of /readyz fail: {listed(failed[:5])}"
+    return "" if result.ok else printable(result.tail(1))[:200] or "no answer in time"
+
+
+def _stopped(answers: Answers) -> Iterator[str]:
+    if not answers["kubelet"].ok:
+        yield KUBELET
+    if answers["containers"].code == NOT_INSTALLED:
+        yield from (pod for pod in PODS if pod[:15] not in answers["containers"].out.splitlines())
+        return
+    try:
+        containers = crictl.containers(answers["containers"].out)
+    except ParseError:
+        yield RUNTIME
+        return
+    running = {c.name for c in containers if c.running and c.namespace == "kube-system"}
+    yield from (pod for pod in PODS if pod not in running)
+
+
+def _exits(m: Member, first: Answers, answers: Answers) -> Iterator[exits.Exit]:
+    """A pod in a crash loop runs for moments. The last exit of one that ran both times is history."""
+    works = {ETCD: m.answers, API: m.api_ready}
+    idle = {KUBELET, RUNTIME} & set(m.stopped)
+    for pod in PODS:
+        said = answers.get(f"exit {pod}")
+        if said and (pod in m.stopped or (pod in _stopped(first) and not works.get(pod, True))):
+            found = exits.failure(pod, said.out)
+            expected = idle or pod in m.no_manifest or pod not in m.stopped
+            if found and not (found.cause is exits.Cause.NOT_CREATED and expected):
+                yield found
+
+
+def _lost_addresses(seen: Seen) -> Iterator[str]:
+    """Only an address to listen on must be the host's own. An advertised one may be translated."""
+    urls = (url for flag in ("listen-peer-urls", "listen-client-urls") if seen.pod for url in seen.pod.urls(flag))
+    for host in dict.fromkeys(map(host_of, urls)):
+        with contextlib.suppress(ValueError):
+            address = ipaddress.ip_address(host)
+            special = address.is_loopback or address.is_unspecified or address.is_link_local
+            if seen.addresses and not special and address not in map(ipaddress.ip_address, seen.addresses):
+                yield host
+
+
+def _with_certificates(m: Member, answers: Answers, asked: tuple[float, float]) -> Member:
+    """Judge by the host's own clock, because its programs do."""
+    expired, premature = _invalid(answers["certificates"])
+    of_kubelet, kubelet_premature = _invalid(answers["kubelet certificate"])
+    clock = 0
+    with contextlib.suppress(ParseError):
+        now = certificates.seen(answers["certificates"].out).now.timestamp()
+        clock = int(max(0.0, now - asked[1]) + min(0.0, now + 1 - asked[0]))
+    return replace(
+        m,
+        expired=(*expired, *of_kubelet),
+        kubelet_certificate=next(iter(of_kubelet), ""),
+        premature=(*premature, *kubelet_premature),
+        clock=clock,
+    )
+
+
+def _invalid(result: Result) -> tuple[list[str], list[str]]:
+    """Return the files that have expired, and those that are not valid yet."""
+    expired, premature = [], []
+    with contextlib.suppress(ParseError):
+        files = certificates.seen(result.out)
+        for path in files.texts:
+            with contextlib.suppress(ParseError):
+                found = certificate(files.pem(path))
+                if found.not_after < files.now:
+                    expired.append(path)
+                elif found.not_before > files.now:
+                    premature.append(path)
+    return expired, premature
+
+
+def _has_database(seen: Seen, path: str) -> bool:
+    """A file without any content is none. If the host was not asked, a member is taken to have one."""
+    if path not in seen.disk:
+        return bool(seen.pod)
+    stat = seen.disk[path]
+    return stat is not None and stat.kind != "regular empty file"

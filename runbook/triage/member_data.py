@@ -1,0 +1,211 @@
+"""Judge the members' disks: which are verified, which have the cluster's history, and what was deleted in it."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from runbook.base.errors import Refused
+from runbook.model.recovery_url import FRESHEST
+from runbook.snapshots.recovery.candidate import Candidate, Relation, relation
+from runbook.snapshots.recovery.disks import Disk, State, Verdict, in_parallel
+from runbook.snapshots.recovery.election import Election, Standing, elect, figures, is_wiped, started_empty
+from runbook.snapshots.recovery.history import events
+from runbook.triage import hashes
+from runbook.triage.deletions import deletions
+from runbook.triage.exits import Cause
+from runbook.triage.facts import EMPTIED, ETCD, KUBELET, Cluster, Data, Listed, Member, Salvage, names
+
+NO_LOG_LOSES = "the writes after revision {}, which only the log had; a running etcd saves them within 0.1 s"
+_FIRST_OBJECT = b"/namespaces/kube-system"
+"""What an API server writes into an empty etcd at once."""
+_APART = (Standing.EMPTY, Standing.OTHER)
+_BY_EXIT = {Cause.DATABASE: Data.DAMAGED, Cause.LOG: Data.DAMAGED, Cause.REMOVED: Data.REMOVED}
+
+
+def judge(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool], since: float) -> Cluster:
+    """Add what the disks show; they are in the order of the members. Raises Refused if their histories compete.
+
+    ``configured`` says for each etcd that answers whether it has kubeadm's ConfigMap.
+    """
+    everyone = [disk.candidate() for disk in disks]
+    empty = {one.name for one in everyone if _is_empty(one, everyone, configured)}
+    candidates = [one for one in everyone if one.name not in empty]
+    serving = [m for m in cluster.members if m.serves and m.name not in empty]
+    if not any(configured.get(m.name) for m in serving):
+        _refuse_empty_quorum(candidates, serving)
+    chosen = _elect(candidates, cluster.members)
+    horizon = max((disk.compacted for disk in disks if _is_ours(disk, chosen)), default=0)
+    verdicts = dict(zip(disks, in_parallel(disks, lambda disk: disk.verify(horizon)), strict=True))
+    members = []
+    for m, disk in zip(cluster.members, disks, strict=True):
+        data = Data.EMPTY if disk.name in empty else _state(m, disk, chosen, verdicts[disk])
+        judged = _with_exit(_with_disk(m, disk, data, verdicts[disk], chosen))
+        members.append(_emptied(judged) if data is Data.DAMAGED and disk.is_blank() else judged)
+    cluster = replace(cluster, members=tuple(members), survivor="")
+    if not chosen:
+        return cluster
+    winner = next(disk for disk in disks if disk.name == chosen.winner)
+    logged, deleted = deletions(events(winner), since)
+    answered = [configured[m.name] for m in members if m.serves and m.name in configured]
+    cluster = replace(
+        cluster,
+        voters=len(chosen.voters),
+        roster=_roster(winner, disks, chosen),
+        unconfigured=bool(answered) and not any(answered) and not any(deletion.key for deletion in deleted),
+        complete=chosen.complete,
+        compacted=horizon,
+        logged=logged,
+        deletions=deleted,
+    )
+    databases = [disk for disk in disks if _is_ours(disk, chosen) and _continues(disk, verdicts[disk], winner)]
+    if databases and winner.log:
+        cluster = replace(cluster, survivor=_url(everyone, chosen, databases))
+    elif databases:
+        best = max(databases, key=lambda disk: disk.revision)
+        what = f"the verified database of {best.name}, without its log,"
+        salvage = Salvage(_url(everyone, chosen, [best]), best.revision, what, NO_LOG_LOSES.format(best.revision))
+        cluster = replace(cluster, salvage=salvage)
+    intact = {m.name for m in members if m.data is Data.INTACT}
+    prints = {disk.name: one for disk in disks if disk.name in intact and (one := verdicts[disk].fingerprint)}
+    return hashes.of_disks(cluster, prints)
+
+
+def _is_empty(one: Candidate, everyone: Sequence[Candidate], configured: Mapping[str, bool]) -> bool:
+    """Tell a cluster that began on wiped disks from a real one, which may have lost kubeadm's ConfigMap since."""
+    if not started_empty(one):
+        return False
+    peers = [other for other in everyone if other is one or relation(one, other) is Relation.SAME]
+    if any(configured.get(peer.name) or peer.configured for peer in peers):
+        return False
+    if any(peer.name in configured for peer in peers):
+        return True
+    if is_wiped(one) and (len(everyone) > 1 or one.database.revision == 1):
+        return True
+    return any(_FIRST_OBJECT in data for _, data in one.entries.between(0, one.log_end[1]))
+
+
+def _refuse_empty_quorum(candidates: Sequence[Candidate], serving: Sequence[Member]) -> None:
+    """A cluster that started empty may have purged the log that shows it. It must not replace the last good disk."""
+    logs = [one for one in candidates if one.log]
+    ours = [one for one in logs if one.name in {m.name for m in serving}]
+    for one in (one for one in logs if ours and one not in ours):
+        same = any(relation(one, other) is Relation.SAME for other in ours)
+        if not same and all(m.revision < one.database.revision for m in serving):
+            said = f"the cluster on {names(list(serving))} may be new and empty, because it shows no kubeadm-config; "
+            said += f"keep the data of {one.name}, which has a higher revision; {figures(candidates)}"
+            raise Refused(said, reference="members-disagree")
+
+
+def _elect(candidates: Sequence[Candidate], members: Sequence[Member]) -> Election | None:
+    """Hold the election. If it refuses, what the hosts serve is further evidence. Raises Refused."""
+    usable = [one for one in candidates if one.log] or [one for one in candidates if one.database.applied]
+    if not usable:
+        return None
+    try:
+        return elect(candidates, FRESHEST)
+    except Refused as refusal:
+        for one in usable:
+            chosen = elect(candidates, one.name)
+            if _prevails(chosen, candidates, members):
+                return elect(candidates, chosen.best)
+        if refusal.reference == "members-disagree":
+            raise
+        return elect(candidates, max(usable, key=lambda one: one.database.revision).name)
+
+
+def _prevails(chosen: Election, candidates: Sequence[Candidate], members: Sequence[Member]) -> bool:
+    """Most hosts have this history, and none serves another. They serve it, or it was restored over the others."""
+    serving = {m.name for m in members if m.serves}
+    fitting = [one for one in candidates if chosen.standing[one.name] not in _APART]
+    ours = [one for one in fitting if chosen.standing[one.name] is Standing.SAME or one.name in serving]
+    others = [one for one in candidates if one.log and one not in ours]
+    if len(ours) <= len(members) // 2 or any(one.name in serving for one in others):
+        return False
+    if sum(one.name in serving for one in ours) > len(members) // 2:
+        return True
+    revision = max(one.database.revision for one in ours)
+    return any(one.log and one.log.restored for one in ours) and all(
+        one.log and not one.log.restored and len(one.database.members) > 1 and one.database.revision < revision
+        for one in others
+    )
+
+
+def _is_ours(disk: Disk, chosen: Election | None) -> bool:
+    return bool(chosen and chosen.standing.get(disk.name, Standing.EMPTY) not in _APART)
+
+
+def _state(member: Member, disk: Disk, chosen: Election | None, verdict: Verdict | None = None) -> Data:
+    # A member that serves changes its files while they are read. A failed read proves no damage there.
+    if disk.silent or (member.serves and member.has_database and not disk.log):
+        return Data.UNKNOWN
+    if not disk.log or not chosen:
+        return Data.DAMAGED if member.has_database or disk.revision else Data.MISSING
+    if not _is_ours(disk, chosen):
+        return Data.FOREIGN
+    if chosen.voters and disk.log.node_id not in chosen.voters | chosen.learners:
+        return Data.REMOVED
+    state = (verdict or disk.verify()).state
+    if state is State.UNKNOWN:
+        return Data.UNKNOWN if member.has_database or disk.revision else Data.DAMAGED
+    return Data.INTACT if state is State.VERIFIED else Data.DAMAGED
+
+
+def _with_disk(member: Member, disk: Disk, data: Data, verdict: Verdict, chosen: Election | None) -> Member:
+    apart = data in (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
+    number = disk.log.node_id if disk.log and not apart else 0
+    why = disk.candidate().described() if data is Data.FOREIGN else "" if apart else verdict.why or disk.why
+    return replace(
+        member,
+        data=data,
+        id=number,
+        learner=bool(chosen and number in chosen.learners),
+        unverified=data is Data.UNKNOWN and not disk.silent,
+        why="" if data is Data.INTACT else why,
+        fault=verdict.fault if data in (Data.DAMAGED, Data.UNKNOWN) else "",
+        revision=member.revision or disk.revision,
+        serves=member.serves and not apart,
+    )
+
+
+def _emptied(m: Member) -> Member:
+    """On an emptied disk, etcd creates a database before it finds out that it cannot start."""
+    return replace(m, data=Data.MISSING, fault=EMPTIED, why="its database is empty, and it has no log", revision=0)
+
+
+def _with_exit(m: Member) -> Member:
+    """Etcd knows more than its disk shows, for example that its log lacks entries which it had acknowledged."""
+    ended = m.exit_of(ETCD)
+    if not ended or ended.cause not in _BY_EXIT or m.broken or m.silent:
+        return m
+    if m.data is Data.INTACT and KUBELET in m.stopped:  # the files may have been put right since
+        return m
+    return replace(m, data=_BY_EXIT[ended.cause], why=ended.line, fault=f"exit-{ended.cause}", unverified=False)
+
+
+def _continues(disk: Disk, verdict: Verdict, winner: Disk) -> bool:
+    """Return True if the winner's log can be applied to this database."""
+    begins = winner.log.first_index if winner.log else 0
+    return bool(disk.applied) and verdict.fault != "database-damaged" and disk.applied + 1 >= begins
+
+
+def _url(everyone: Sequence[Candidate], chosen: Election, databases: Sequence[Disk]) -> str:
+    """Name a member if the restore's own election would refuse, or would choose another history."""
+    with contextlib.suppress(Refused):
+        if chosen.standing.get(elect(everyone, FRESHEST).winner) is Standing.SAME:
+            return f"member://{FRESHEST}"
+    return f"member://{max(databases, key=lambda disk: (disk.name == chosen.winner, disk.applied)).name}"
+
+
+def _roster(winner: Disk, disks: Sequence[Disk], chosen: Election) -> tuple[Listed, ...]:
+    """The election knows who is a member. Names and addresses are in the databases, the newest ones in the log."""
+    urls = {change.node: change.peer_urls for change in (winner.log.changes if winner.log else ()) if change.peer_urls}
+    called: dict[int, str] = {}
+    for disk in sorted((disk for disk in disks if _is_ours(disk, chosen)), key=lambda disk: disk.applied):
+        urls |= {number: peer.peer_urls for number, peer in disk.position.members.items()}
+        called |= {number: peer.name for number, peer in disk.position.members.items() if peer.name}
+    numbers = sorted(chosen.voters | chosen.learners)
+    if not called or not urls.keys() >= set(numbers):
+        return ()
+    return tuple(Listed(n, called.get(n, ""), tuple(sorted(urls[n])), n in chosen.learners) for n in numbers)

@@ -1,0 +1,87 @@
+"""Match etcd's member list with the hosts: learners, members that never started, and members without a host. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from runbook.discovery.draft import Draft, members_of
+from runbook.discovery.observations import Seen, host_of
+from runbook.model.plan import Node, Plan, default_client_urls
+from runbook.planfile.locations import etcd_url
+from runbook.triage.facts import Cluster, Data, Listed, Member
+
+
+def heard(plan: Plan, draft: Draft, seen: Sequence[Seen]) -> dict[Node, Seen]:
+    """Return the nodes whose hosts answer, also those that have lost their etcd.yaml. The others still know these."""
+    found = {node: s for node in plan.nodes for s in seen if s.pod and s.name == node.name}
+    for s in (s for s in seen if not (s.pod or s.silent)):
+        for known in members_of(seen, draft.source):
+            there = s.called & {host_of(url) for url in known.peer_urls}
+            if there and known.name and known.name not in {node.name for node in (*found, *plan.nodes)}:
+                node = _node(plan, known.name, known.peer_urls, known.client_urls)
+                found[replace(node, host=s.place.host, ssh=s.place.ssh, paths=draft.paths)] = s
+                break
+    return found
+
+
+def completed(cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[Seen], live: Sequence[Listed]) -> Cluster:
+    """Add the members whose hosts were not read, and drop former ones. ``live``: the list of an etcd with quorum."""
+    roster = tuple(live) or cluster.roster
+    voters = sum(not entry.learner for entry in live) or cluster.voters
+    logs = sum(bool(m.id) and not m.learner for m in cluster.members)
+    # The list on a disk may be out of date, unless every quorum includes one of the disks that were read.
+    certain = bool(live) or logs + voters // 2 + 1 > voters > 0
+    members, matched = [], set()
+    for m in (*cluster.members, *_unheard(cluster, plan, draft, seen, bool(roster))):
+        if entry := _entry(m, roster):
+            matched.add(entry.id)
+            members.append(_listed(m, entry, seen, cluster, certain))
+        elif not (roster and (m.bare or (m.silent and certain))):  # a former member must not be brought back
+            members.append(m)
+    for entry in (entry for entry in roster if entry.id not in matched and entry.peer_urls):
+        node = _node(plan, entry.name or f"{entry.id:x}", entry.peer_urls)
+        if given := next((s for s in seen if node.host in s.called), None):
+            node = replace(node, host=given.place.host, ssh=given.place.ssh)
+        why = (given.silent or "the host answers, but has no etcd.yaml") if given else "not given with --host"
+        members.append(_listed(Member(node, why=why, absent=True), entry, seen, cluster, certain))
+    return replace(cluster, members=tuple(members), roster=roster, voters=voters or len(members))
+
+
+def _node(plan: Plan, name: str, peer_urls: tuple[str, ...], client_urls: tuple[str, ...] = ()) -> Node:
+    usual = () if any(map(etcd_url, peer_urls)) else default_client_urls(peer_urls)
+    host = host_of(peer_urls[0])
+    clients = client_urls or usual or peer_urls
+    return replace(plan.nodes[0], name=name or host, host=host, peer_urls=peer_urls, client_urls=clients)
+
+
+def _unheard(cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[Seen], has_roster: bool) -> Iterator[Member]:
+    """Yield the silent hosts. Without a member list, also whatever old manifests and the snapshot name."""
+    read = {m.name for m in cluster.members}
+    nodes = [node for node in plan.nodes if node.name not in read]
+    if not has_roster:
+        for known in members_of(seen, draft.source):
+            if known.peer_urls and host_of(known.peer_urls[0]) in draft.missing and known.name not in read:
+                nodes.append(_node(plan, known.name, known.peer_urls, known.client_urls))
+        if all(m.broken for m in cluster.members):  # an empty cluster knows no other member
+            nodes += [s.place for s in seen if s.silent and s.place.host not in {node.host for node in nodes}]
+    reasons = {s.place.host: s.silent for s in seen}
+    return (Member(node, why=reasons.get(node.host) or "not given with --host") for node in nodes)
+
+
+def _entry(m: Member, roster: Sequence[Listed]) -> Listed | None:
+    by_id = (entry for entry in roster if entry.id == m.id)
+    by_url = (entry for entry in roster if set(entry.peer_urls) & set(m.node.peer_urls))
+    by_name = (entry for entry in roster if entry.name == m.name)
+    return next(by_id, None) or next(by_url, None) or next(by_name, None)
+
+
+def _listed(m: Member, entry: Listed, seen: Sequence[Seen], cluster: Cluster, certain: bool) -> Member:
+    """The members that were read may see the etcd of a host without a login."""
+    ours = {one.name for one in cluster.members if one.serves}
+    sighted = [e for s in seen if s.name in ours for e in s.everyone if e.member_id == entry.id and e.leader]
+    ran = entry.name or sighted or m.id == entry.id or not certain
+    m = replace(m, id=entry.id, learner=entry.learner, started=bool(ran))
+    if m.silent and sighted:
+        return replace(m, serves=True, revision=sighted[0].revision)
+    return replace(m, data=Data.MISSING, absent=True) if m.silent and not ran else m

@@ -1,0 +1,148 @@
+"""Look for better data than the members' own: directories that were set aside, and the snapshot with a member's log."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import IO
+from urllib.parse import quote, unquote, urlsplit
+
+from runbook.base.errors import Refused
+from runbook.base.shell import load
+from runbook.checks.commands import script
+from runbook.hosts.upload import SourceTrouble
+from runbook.model.plan import Recovery
+from runbook.model.recovery_url import FRESHEST
+from runbook.model.step import Command, Result, Target
+from runbook.snapshots import scratch
+from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.recovery.disks import Disk, HostDisk, State, in_parallel
+from runbook.snapshots.recovery.election import Standing, elect, started_empty
+from runbook.snapshots.recovery.history import events
+from runbook.snapshots.recovery.sources import from_snapshot
+from runbook.triage.decision import with_option
+from runbook.triage.facts import Cluster, Data, Salvage, SetAside
+from runbook.triage.member_data import NO_LOG_LOSES
+
+FIND = load(__file__, "set_aside", "triage.SET_ASIDE")
+VERIFIED = 6
+"""The most directories that are copied and verified, those with the highest revisions."""
+
+
+def question(n: Target) -> Command:
+    """Return the question for the directories that may have a member's data."""
+    return script(FIND, n.node.paths.data_dir)
+
+
+def search(
+    cluster: Cluster, nodes: Sequence[Target], disks: Sequence[HostDisk], found: Mapping[str, Result]
+) -> Cluster:
+    """Add the other data, if a restore may be needed. ``found`` has the answers to :func:`question`. Raises OSError."""
+    if cluster.viable and (cluster.quorum or cluster.survivor) and not cluster.unconfigured:
+        return cluster
+    with contextlib.ExitStack() as held:
+        places = {
+            held.enter_context(contextlib.closing(HostDisk(n, member_dir=path))): SetAside(n.name, path)
+            for n in nodes
+            for path in found[n.name].out.splitlines()
+            if path.startswith("/") and path.isprintable() and ".." not in path.split("/")
+        }
+        cluster = _with_set_aside(cluster, places, disks)
+    return cluster if cluster.survivor else replace(cluster, replay=_replay(cluster, disks))
+
+
+def _with_set_aside(cluster: Cluster, places: Mapping[HostDisk, SetAside], disks: Sequence[Disk]) -> Cluster:
+    in_parallel(list(places), Disk.read_position)
+    judged = {}
+    for number, disk in enumerate(sorted(places, key=lambda disk: -disk.revision)):
+        why = _unusable(cluster, disk) if number < VERIFIED else "not verified: others have higher revisions"
+        judged[disk] = replace(places[disk], why=why, revision=0 if why else disk.revision)
+    cluster = replace(cluster, set_aside=tuple(judged.values()))
+    bare = {m.name for m in cluster.members if m.bare}
+    usable = [disk for disk in judged if judged[disk].revision and disk.name not in bare]
+    if not usable or not _is_better(cluster, usable[0], disks):
+        return cluster
+    best, data = usable[0], judged[usable[0]]
+    url, what = data.url, f"the data in {data.directory} on {data.member} (revision {data.revision})"
+    alike = [disk for disk in judged if judged[disk].directory == data.directory]
+    with contextlib.suppress(Refused):  # a database lags behind its log, so only the election finds the freshest
+        if len(alike) > 1 and all(disk in usable for disk in alike):
+            elect([disk.candidate() for disk in alike])
+            url = f"member://{FRESHEST}?dir={quote(data.directory)}"
+    loses = "every change since that data was set aside" if best.log else NO_LOG_LOSES.format(data.revision)
+    return replace(cluster, salvage=Salvage(url, data.revision, what, loses))
+
+
+def _unusable(cluster: Cluster, disk: Disk) -> str:
+    """Return why data that was set aside cannot restore this cluster; "" if it can."""
+    if not disk.applied:
+        return disk.why or "it is not a member's database"
+    peers, own = disk.position.members.values(), [m.node for m in cluster.members]
+    if not any(peer.name == n.name or peer.peer_urls & set(n.peer_urls) for peer in peers for n in own):
+        return "it is of another cluster"
+    disk.read_log()
+    if started_empty(disk.candidate()):
+        return "it is of a cluster that started empty"
+    verdict = disk.verify()
+    return verdict.why if verdict.state is State.UNKNOWN or verdict.fault == "database-damaged" else ""
+
+
+def _is_better(cluster: Cluster, aside: Disk, disks: Sequence[Disk]) -> bool:
+    """Beside a survivor, a higher revision proves nothing: a restore by hand leaves the unwanted data in member.bak."""
+    if not cluster.survivor:
+        return aside.revision > (cluster.salvage.revision if cluster.salvage else 0)
+    empty = {m.name for m in cluster.members if m.data is Data.EMPTY}
+    own = [disk.candidate() for disk in disks if disk.log and disk.name not in empty]
+    other = replace(aside.candidate(), name="set aside")
+    with contextlib.suppress(Refused):
+        chosen = elect([*own, other])
+        ahead = all(other.log_end > one.log_end for one in own)
+        return ahead and chosen.winner == other.name and Standing.OTHER not in chosen.standing.values()
+    return False
+
+
+def _replay(cluster: Cluster, disks: Sequence[HostDisk]) -> Salvage | None:
+    """Return the snapshot with a log that continues it, if there is one. The log's own database is not needed."""
+    left_out = {m.name for m in cluster.members if m.data in (Data.EMPTY, Data.FOREIGN) or m.bare}
+    logs, snapshot = [disk for disk in disks if disk.log and disk.name not in left_out], cluster.snapshot
+    if not (logs and snapshot.url):
+        return None
+    try:
+        with contextlib.ExitStack() as held:
+            if base := _opened(snapshot.url, disks, held):
+                account = from_snapshot(base, logs, Recovery(base=snapshot.url), held.enter_context(scratch.room(0)))
+                name, revision = account.member, account.revision
+            else:
+                name, revision = _estimated(logs, snapshot.revision or 0)
+    except (Refused, NotBolt, SourceTrouble):
+        return None
+    if revision <= (snapshot.revision or 0):
+        return None
+    what = f"the log of {name} continues the snapshot up to revision {revision}"
+    loses = f"only writes that the log of {name} lacks; none if that member was up to date, and its log is whole"
+    return Salvage(with_option(snapshot.url, f"until={revision}"), revision, what, loses)
+
+
+def _opened(url: str, disks: Sequence[HostDisk], held: contextlib.ExitStack) -> IO[bytes] | None:
+    """Open a snapshot on this machine or on a host; None for one in a store, which only the restore downloads."""
+    parts = urlsplit(url)
+    if parts.query or parts.path.endswith((".age", "/")):
+        return None
+    if parts.scheme == "file":
+        return held.enter_context(Path(unquote(parts.path)).open("rb"))
+    if parts.scheme == "host" and (disk := next((disk for disk in disks if disk.name == parts.netloc), None)):
+        copy = held.enter_context(scratch.room(0))
+        disk.download(parts.path, copy)
+        return copy
+    return None
+
+
+def _estimated(logs: Sequence[Disk], taken: int) -> tuple[str, int]:
+    """Return the newest log and its last revision, as far as its requests show it; 0 if it begins too late."""
+    disk = max(logs, key=lambda disk: disk.candidate().log_end)
+    first = last = 0
+    for event in events(disk):
+        first, last = first or event.revision, max(last, event.revision)
+    return disk.name, last if 0 < first <= taken + 1 and taken else 0

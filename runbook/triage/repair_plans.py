@@ -1,0 +1,87 @@
+"""Write the plan of a way that repairs, and give the way its steps."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+from runbook import __version__
+from runbook.base.errors import NextStep, RunbookError
+from runbook.discovery import plan_writer
+from runbook.discovery.draft import Draft
+from runbook.discovery.output_file import free_name, write
+from runbook.model import repair_order
+from runbook.model.repair import JOINING, Repair
+from runbook.planfile.schema import REPAIR, path_of
+from runbook.planfile.writer import MODELINE, Noted, document
+from runbook.runs.directory import state_dir
+from runbook.triage.by_hand import by_hand
+from runbook.triage.decision import Way
+from runbook.triage.facts import Cluster, Member
+from runbook.triage.repairs import REPAIRS
+
+Digest = Callable[[Path], str]
+"""Returns the digest that `preview` prints for a plan file."""
+
+
+def with_plan(way: Way, cluster: Cluster, draft: Draft, out: Path | None, digest: Digest) -> Way:
+    """Write the plan into ``out``, or else into the state directory. Without anything to run, there is no plan."""
+    work = REPAIRS[way.id](cluster)
+    steps = tuple(map(by_hand, work.by_hand))
+    if not work.repairs:
+        return replace(way, steps=steps)
+    now = datetime.now(UTC)
+    try:
+        file = out / f"{way.id}.yaml" if out else _own_directory() / f"{way.id}-{now:%Y%m%dt%H%M%S}z.yaml"
+        file = free_name(file) if os.path.lexists(file) else file
+        write(file, render(work.repairs, cluster, draft, way.why, now), False, str)
+        approved = digest(file)
+    except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
+        why = error.strerror if isinstance(error, OSError) else error.message
+        return replace(way, steps=(by_hand(f"no plan could be written ({why}): name a directory with -o"), *steps))
+    run = NextStep(f"runbook run {shlex.quote(str(file))}", "checks the hosts, and asks before it changes anything")
+    return replace(way, plan=str(file), digest=approved, steps=(run, *steps))
+
+
+def _own_directory() -> Path:
+    (directory := state_dir() / "plans").mkdir(mode=0o700, exist_ok=True)
+    return directory
+
+
+def render(repairs: Sequence[Repair], cluster: Cluster, draft: Draft, why: str, at: datetime) -> str:
+    """Return the plan's text. The first node is the one through which the repair talks to etcd."""
+    known = {node.name: node for node in draft.nodes}
+    members = sorted(_needed(repairs, cluster), key=lambda m: m not in cluster.sound)
+    own = replace(draft, nodes=[known.get(m.name, m.node) for m in members], said={})
+    head = [
+        f"{MODELINE}{path_of(REPAIR).as_uri()}",
+        f"Repairs etcd. Written by `runbook triage` {__version__}, {at:%Y-%m-%d %H:%M} UTC, because {why}.",
+    ]
+    spec = {
+        "repair": [_entry(repair) for repair in repairs],
+        "nodes": plan_writer.nodes(own, ()),
+        "ssh": plan_writer.ssh(own),
+        "tools": plan_writer.tools(own),
+        "paths": plan_writer.paths(own),
+    }
+    return document(
+        {"apiVersion": Noted("runbook/v1", head), "kind": REPAIR, "metadata": {"name": own.name}, "spec": spec}
+    )
+
+
+def _needed(repairs: Sequence[Repair], cluster: Cluster) -> list[Member]:
+    """A newcomer must know every member, also one whose host was not read. Otherwise only hosts with a login count."""
+    named, joins = {repair.target for repair in repairs}, any(repair.verb in JOINING for repair in repairs)
+    named |= set(repair_order.subjects(repairs))
+    others = [m for m in cluster.members if f"{m.id:x}" not in named and not (m.bare or m.broken)]
+    return [m for m in cluster.members if m.name in named - {f"{m.id:x}"} or (m in others and (joins or not m.silent))]
+
+
+def _entry(repair: Repair) -> dict[str, Any]:
+    options = {key: value for key, value in vars(repair).items() if value and key not in ("verb", "target")}
+    return {str(repair.verb): repair.target, **{plan_writer.KEYS[key]: value for key, value in options.items()}}

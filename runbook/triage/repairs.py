@@ -1,0 +1,114 @@
+"""The entries of the repair plan for each way that needs no restore, and what only a person can do for it. Pure."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+
+from runbook.base.text import listed
+from runbook.model.repair import JOINING, NOSPACE, Repair, Verb
+from runbook.triage.decision import Kind, to_renew, to_replace, to_restart
+from runbook.triage.diagnosis import held_back
+from runbook.triage.facts import ETCD, Cluster, Member
+
+NO_LOGIN = "the repair needs a healthy member: fix the login on one, and name it with --host"
+JOIN = "`kubeadm join --control-plane`"
+
+
+@dataclass
+class Work:
+    """``repairs`` can run now. ``by_hand`` is work for a person, after which triage may find more."""
+
+    repairs: list[Repair] = field(default_factory=list)
+    by_hand: list[str] = field(default_factory=list)
+
+
+def _entry(verb: Verb, m: Member, then_start: tuple[str, ...] = ()) -> Repair:
+    moved = m.stray if verb in JOINING or (verb is not Verb.REMOVE and not m.broken) else ""
+    return Repair(verb, m.name, moved, m.config_file, then_start=then_start)
+
+
+def _obstacles(m: Member) -> Iterator[str]:
+    """Yield what a person must do before the member's pods can run."""
+    paths = m.node.paths
+    if m.silent:
+        advice = "check its power, its network and the login, and name it with --host"
+        yield f"bring {m.name} ({m.node.host}) back: {advice}"
+    if m.full:
+        yield f"free space on the disk of {paths.data_dir} on {m.name}; delete none of etcd's files"
+    if missing := [f"{pod}.yaml" for pod in m.no_manifest if pod != ETCD or m.bare]:
+        yield f"move {listed(missing)} back to {paths.manifests} on {m.name}"
+    if dangers := m.dangers[m.forces_new_cluster :]:
+        yield f"correct {m.config_file or 'etcd.yaml'} on {m.name}: {'; '.join(dangers)}"
+
+
+def _restart(c: Cluster) -> Work:
+    """If a quorum first needs a person's work, nothing is started: the run could not be verified."""
+    stopped = [found.member for found in to_restart(c)]
+    waiting = [m for m in stopped if any(_obstacles(m))]
+    able = [m for m in c.voting if not (m.broken or m in waiting)]
+    too_early = waiting and not c.quorum and len(able) < c.majority
+    ready = [] if too_early else [m for m in stopped if m not in waiting]
+    return Work([_entry(Verb.RESTART, m) for m in ready], [work for m in waiting for work in _obstacles(m)])
+
+
+def _renew(c: Cluster) -> Work:
+    work = Work()
+    for m in to_renew(c):
+        if authorities := [path for path in m.expired if posixpath.basename(path) == "ca.crt"]:
+            work.by_hand.append(f"rotate {listed(authorities)} on {m.name}, and restart etcd there: no CA is renewed")
+        elif obstacles := list(_obstacles(m)):
+            work.by_hand += obstacles
+        else:
+            work.repairs.append(Repair(Verb.RENEW, m.name, m.stray, m.config_file))
+    return work
+
+
+def _clear_alarm(c: Cluster) -> Work:
+    """The compaction keeps the revisions from which a recent deletion can be undone."""
+    if not c.sound:
+        return Work(by_hand=[NO_LOGIN])
+    serving = [m for m in c.members if m.serves] if NOSPACE in c.alarms else []
+    if tight := [m for m in serving if not (m.silent or m.room_to_defragment)]:
+        return Work(by_hand=[f"make room for a second database on {m.name}, for its defragmentation" for m in tight])
+    kept = [deletion.revision - 1 for deletion in c.deletions if deletion.revision > c.compacted]
+    to = {NOSPACE: kept[0]} if kept else {}
+    unknown = [f"run `etcdctl defrag` on {m.name} too, or name it with --host" for m in serving if m.silent]
+    return Work([Repair(Verb.CLEAR_ALARM, alarm, compact_to=to.get(alarm, 0)) for alarm in c.alarms], unknown)
+
+
+def _replace(c: Cluster) -> Work:
+    """All failed members are removed first, because etcd adds none while one is down."""
+    if not c.sound:
+        return Work(by_hand=[NO_LOGIN])
+    failed, in_list = to_replace(c), {entry.id for entry in c.roster}
+    gone = [m for m in failed if m.silent or m.bare]
+    back = [m for m in failed if m not in gone]
+    if obstacles := [work for m in back for work in _obstacles(m)]:
+        return Work(by_hand=obstacles)
+    leaving = sorted((m for m in back if m.id in in_list), key=lambda m: not m.answers)
+    waiting = tuple(m.name for m in held_back(c))
+    first = leaving[:1] if waiting else []
+    others = [Repair(Verb.REMOVE, f"{m.id:x}") for m in gone if m.id in in_list]
+    if back == leaving and len(back) == 1 and not (others and waiting):
+        repairs = [*others, _entry(Verb.REPLACE, back[0], waiting)]
+    else:
+        repairs = [*(_entry(Verb.REMOVE, m, waiting) for m in first), *others]
+        repairs += [*(_entry(Verb.REMOVE, m) for m in leaving[len(first) :]), *(_entry(Verb.ADD, m) for m in back)]
+    renewed = [Repair(Verb.RENEW, m.name) for m in back if m.expired]
+    return Work([*renewed, *repairs], [_new_host(m) for m in gone])
+
+
+def _new_host(m: Member) -> str:
+    if m.bare or not m.started:
+        return f"to make {m.node.host} a control plane again, run `kubeadm reset` there, and then {JOIN}"
+    return f"delete the node {m.name}, and add a new host with {JOIN}"
+
+
+REPAIRS: Mapping[Kind, Callable[[Cluster], Work]] = {
+    Kind.RESTART: _restart,
+    Kind.RENEW: _renew,
+    Kind.ALARM: _clear_alarm,
+    Kind.REPLACE: _replace,
+}

@@ -1,0 +1,143 @@
+"""The result of a triage, as text and as JSON."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from runbook.base.errors import NextStep
+from runbook.base.layout import UNLIMITED, Screen
+from runbook.base.text import columns, listed, printable, visible
+from runbook.triage.decision import Kind, Way
+from runbook.triage.facts import EMPTIED, Cluster, Data, Member
+
+TITLES = {
+    Kind.NOTHING: "do nothing",
+    Kind.RESTART: "restart what is stopped",
+    Kind.RENEW: "renew certificates",
+    Kind.ALARM: "clear the alarm",
+    Kind.REPLACE: "replace one member",
+    Kind.SURVIVOR: "restore a survivor's data",
+    Kind.POINT: "restore a point in time",
+    Kind.SNAPSHOT: "restore a snapshot",
+    Kind.INVESTIGATE: "investigate",
+}
+_PUBLIC = ("name", "data", "why", "revision", "answers", "serves", "api_ready", "stopped", "expired", "full")
+_EVIDENCE = ("fault", "learner", "started", "hash", "clock", "lost_addresses", "dangers", "no_manifest")
+_LABEL = 9
+
+
+@dataclass(frozen=True)
+class Report:
+    """The first way is the recommended one. Each warning has an ID and a text."""
+
+    cluster: Cluster
+    ways: tuple[Way, ...]
+    warnings: tuple[tuple[str, str], ...]
+
+    def document(self) -> dict[str, Any]:
+        """Return the report for programs."""
+        c = self.cluster
+        return {
+            "recommended": self.ways[0].id,
+            "quorum": c.quorum,
+            "alarms": c.alarms,
+            "members": [_document(m) for m in c.members],
+            "compared_revision": c.compared,
+            "set_aside": [asdict(data) | {"url": data.url} for data in c.set_aside],
+            "deletions": [asdict(deletion) for deletion in c.deletions],
+            "ways": [vars(way) | {"steps": [_for_programs(step, way) for step in way.steps]} for way in self.ways],
+            "warnings": [{"id": id_, "text": text} for id_, text in self.warnings],
+            "exit_code": 0,
+        }
+
+    def text(self, screen: Screen = UNLIMITED) -> str:
+        """Return the report for people. What matters most comes last, where it stays on the screen."""
+        first, *others = self.ways
+        lines = [*_evidence(self.cluster, screen), "", "Ruled out:"]
+        for way in (way for way in others if not way.open):
+            lines += screen.wrapped(f"{TITLES[way.id]}: {printable(way.why)}", "  ", "    ")
+        for way in reversed([way for way in others if way.open]):
+            lines += _way("Also possible", way, screen)
+        lines += _way("Recommended", first, screen)
+        lines += [""] * bool(self.warnings)
+        for _, text in self.warnings:
+            lines += screen.wrapped(printable(text), "warning: ", "  ")
+        return visible("\n".join([*lines, "", *_verdict(first, screen)]))
+
+
+def _for_programs(step: NextStep, way: Way) -> dict[str, Any]:
+    """A program has no terminal on which to answer the question of `run`."""
+    approved = {"command": f"{step.command} --approve {way.digest}"} if way.digest and step.verb == "run" else {}
+    return vars(step) | approved
+
+
+def _document(m: Member) -> dict[str, Any]:
+    more = {"host": m.node.host, "exits": [asdict(ended) for ended in m.exits]}
+    return {key: getattr(m, key) for key in (*_PUBLIC, *_EVIDENCE)} | more
+
+
+def _evidence(c: Cluster, screen: Screen) -> Iterator[str]:
+    yield from columns([("MEMBER", "HOST", "ETCD", "API", "DATA", "REVISION"), *map(_row, c.members)])
+    details = [f"{m.name}: {detail}" for m in c.members for detail in _details(m)]
+    for data in c.set_aside:
+        state = f"verified, revision {data.revision}" if data.revision else data.why
+        details.append(f"{data.member}: data was set aside in {data.directory}{state and f' ({state})'}")
+    if hashed := [m for m in c.members if m.hash is not None]:
+        same = len({m.hash for m in hashed}) == 1
+        said = f"equal on {listed(m.name for m in hashed)}" if same else listed(f"{m.name} {m.hash}" for m in hashed)
+        details.append(f"hashes at revision {c.compared}: {said}")
+    for detail in details:
+        yield from screen.wrapped(printable(detail), "", "  ")
+
+
+def _row(m: Member) -> tuple[str, ...]:
+    etcd = "serves" if m.serves else "?" if m.silent else "outside quorum" if m.answers else "no answer"
+    etcd = "in another cluster" if m.answers and m.data in (Data.EMPTY, Data.FOREIGN) else etcd
+    etcd = "never started" if not m.started else "learner" if m.learner and m.serves else etcd
+    api = "?" if m.silent else "ready" if m.api_ready else "not ready"
+    data = "empty" if m.fault == EMPTIED else m.data
+    return printable(m.name), printable(m.node.host), etcd, api, data, str(m.revision or "-")
+
+
+def _details(m: Member) -> Iterator[str]:
+    if m.why:
+        yield m.why
+    if m.stopped:
+        yield f"not running: {listed(m.stopped)}"
+    yield from (f"{ended.pod} fails: {ended.line}" for ended in m.exits if ended.line not in m.why)
+    if m.lost_addresses:
+        yield f"the host does not have the address {listed(m.lost_addresses)}"
+    if m.expired:
+        yield f"expired: {listed(m.expired)}"
+    if m.full:
+        yield "etcd's disk is full"
+
+
+def _way(label: str, way: Way, screen: Screen) -> Iterator[str]:
+    yield from ("", f"{label}: {TITLES[way.id]}")
+    facts = {"Why:": way.why, "Why not:": way.why_not, "Lost:": way.loses, "Outage:": way.outage, "Plan:": way.plan}
+    for name, text in facts.items():
+        yield from screen.labelled(f"  {name}", printable(text), _LABEL + 2)
+    yield from _steps(way.steps, screen, "    ")
+
+
+def _steps(steps: Sequence[NextStep], screen: Screen, indent: str) -> list[str]:
+    marked = (NextStep(step.command, ("" if step.command else "BY HAND: ") + printable(step.note)) for step in steps)
+    return screen.commands(marked, indent)
+
+
+def _verdict(way: Way, screen: Screen) -> list[str]:
+    """The next command comes with the work by hand that it needs, or not at all."""
+    verdict = screen.labelled("Verdict:", f"{TITLES[way.id]}. No host was changed.", _LABEL)
+    cause = screen.labelled("Cause:", printable(way.why), _LABEL)
+    count = next((at for at, step in enumerate(way.steps, 1) if step.command), len(way.steps))
+    if screen.rows(_steps(way.steps[:count], screen, "  ")) > screen.room - 6:
+        count = 1
+    first = "this is the first" if count == 1 else f"these are the first {count}"
+    heading = (
+        "Next:" if count == len(way.steps) else f'Next ({first} of the {len(way.steps)} steps under "Recommended"):'
+    )
+    steps = [heading, *_steps(way.steps[:count], screen, "  ")] if way.steps else []
+    return [*verdict, *screen.shortened(cause, screen.room - screen.rows([*verdict, *steps])), *steps]

@@ -1,0 +1,71 @@
+"""The plans and commands of the ways that restore."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from runbook.base.errors import NextStep
+from runbook.base.text import listed
+from runbook.discovery.draft import Source, preview_command, run_command
+from runbook.discovery.init import Request, plan_from
+from runbook.discovery.observations import Seen
+from runbook.discovery.output_file import free_name, write
+from runbook.model.plan import BY_TRIAGE
+from runbook.triage.by_hand import by_hand, precautions, services
+from runbook.triage.decision import Way
+from runbook.triage.facts import Cluster, Data, names
+
+
+def with_plan(way: Way, cluster: Cluster, asked: Request, seen: Sequence[Seen], out: Path | None) -> Way:
+    """Add the steps, and write the plan into ``out``, under a free name. Raises Refused and UsageError."""
+    if not way.source:
+        found = f"; files on the hosts: {listed(cluster.found)}" if cluster.found else ""
+        unusable = (f"{data.directory} on {data.member} ({data.why})" for data in cluster.set_aside if data.why)
+        found += f"; data that was set aside, but is not usable: {said}" if (said := listed(unusable)) else ""
+        find = by_hand(f"find the newest snapshot from before the incident, and run triage with --snapshot{found}")
+        return replace(way, steps=(find,))
+    bare = [m for m in cluster.members if m.bare]
+    if with_data := [m for m in bare if m.revision and not m.broken]:
+        first = f"put the manifests back on {names(with_data)}, and run triage again: a restore needs that data"
+        return replace(way, steps=(by_hand(first),))
+    silent = [m for m in cluster.members if m.silent and m.started]
+    given = {s.place.host for s in seen if s.silent}
+    left_out = [m for m in silent if 2 * len(silent) >= len(cluster.members) or m.node.host not in given]
+    if running := [m for m in left_out if m.serves]:
+        return replace(way, steps=(by_hand(f"a restore needs a login on {names(running)}: run triage with all hosts"),))
+    awaited = set() if left_out else {m.node.host for m in silent}
+    kept = {word: s for word, s in zip(asked.hosts, seen, strict=True) if not s.silent or s.place.host in awaited}
+    gone = {m.node.host for m in cluster.members if m.bare or (not m.started and m.absent)}
+    kept = {word: s for word, s in kept.items() if s.pod or not (s.api or s.place.host in gone)}
+    file = (out or Path()) / f"{way.id}.yaml"
+    file = free_name(file) if os.path.lexists(file) else file
+    init, there = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file), list(kept.values())
+    source = cluster.snapshot if way.source == cluster.snapshot.url else Source(way.source)
+    made = plan_from(init, there, replace(source, hints=(BY_TRIAGE, *source.hints)))
+
+    def again(other: Path) -> str:
+        return replace(init, out=other).typed().removesuffix(" --force")
+
+    steps = list(precautions(cluster))
+    steps += [by_hand(f"make sure that {names(silent)} can never start with the old data")] if left_out else []
+    steps += [by_hand(note) for note in made.draft.notes("upload") if note in made.warnings]
+    if out:
+        write(file, made.text, False, again)
+    else:
+        steps.append(NextStep(again(file), "writes the plan"))
+    if wiped := [m for m in cluster.members if m.data in (Data.MISSING, Data.EMPTY) and m.node.host not in gone]:
+        danger = "a host without data may serve an empty cluster"
+        steps.append(by_hand(f"keep the workers away from the API on {names(wiped)} until the run stops it: {danger}"))
+    steps += [step for m in cluster.members if not m.bare for step in services(m)]
+    name = shlex.quote(str(file))
+    steps.append(NextStep(preview_command(made.draft, there, name), "shows what is lost; changes nothing"))
+    steps.append(NextStep(run_command(made.draft, there, name)))
+    if left_out:
+        steps.append(by_hand("delete the lost nodes, and add new hosts with `kubeadm join --control-plane`"))
+    if gone:
+        steps.append(by_hand(f"run `kubeadm reset` on {listed(sorted(gone))}, and then `kubeadm join --control-plane`"))
+    return replace(way, plan=str(file) if out else "", steps=tuple(steps))

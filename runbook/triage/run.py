@@ -1,0 +1,56 @@
+"""From the command line's hosts to the ways out."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+from runbook.base.errors import NextStep, Refused
+from runbook.discovery.init import Request, ask_hosts, plan_from
+from runbook.planfile import load as planfile
+from runbook.triage import repair_plans, restores
+from runbook.triage.by_hand import investigation
+from runbook.triage.decision import Kind, Way, decide, warnings
+from runbook.triage.examine import examine, refuse_locked
+from runbook.triage.repair_plans import Digest
+from runbook.triage.repairs import REPAIRS
+from runbook.triage.report import Report
+
+
+def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Callable[[str], object] = str) -> Report:
+    """Read the hosts, and write the plans into the directory ``out``. Raises UsageError, Refused and HostLocked.
+
+    ``tell`` is called with what triage waits for.
+    """
+    tell("the first answers of the hosts")
+    seen, snapshot = ask_hosts(asked)
+    refuse_locked(seen)
+    # A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others.
+    made = plan_from(asked, [s for s in seen if s.pod or s.silent] if any(s.pod for s in seen) else seen, snapshot)
+    plan, _ = planfile.read(made.text.encode(), Path("plan.yaml"))
+    try:
+        cluster = examine(plan, made.draft, seen, since, tell)
+    except OSError as error:
+        raise Refused(
+            f"cannot copy the members' data to TMPDIR: {error}", reference="member-data-unreadable"
+        ) from error
+
+    def with_steps(way: Way) -> Way:
+        if not way.open or way.id is Kind.NOTHING:
+            return way
+        again = NextStep(asked.typed(), "afterwards: shows what is left to do")
+        if way.id is Kind.INVESTIGATE:
+            return replace(way, steps=(*investigation(cluster), again))
+        if way.id in REPAIRS:
+            way = repair_plans.with_plan(way, cluster, made.draft, out, digest)
+            return replace(way, steps=(*way.steps, again))
+        return restores.with_plan(way, cluster, asked, seen, out)
+
+    notes = list(warnings(cluster))
+    known = {m.node.host for m in cluster.members}
+    for s in (s for s in seen if s.place.host not in known):
+        notes.append(("host-ignored", f"{s.word} is no known member: {s.silent or 'it has no etcd.yaml'}"))
+    if snapshot.damage:
+        notes.append(("snapshot-doubtful", snapshot.damage))
+    return Report(cluster, tuple(map(with_steps, decide(cluster))), tuple(notes))

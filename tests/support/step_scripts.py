@@ -1,0 +1,20 @@
+"""The shell scripts of a restore's steps, whichever package has them."""
+
+from __future__ import annotations
+
+from types import ModuleType
+
+from runbook.procedures.etcd import scripts as etcd_scripts
+from runbook.supervisors.static_pods import scripts as pod_scripts
+
+HOMES: dict[str, ModuleType] = {
+    name: module
+    for module in (etcd_scripts, pod_scripts)
+    for name, text in vars(module).items()
+    if name.isupper() and isinstance(text, str)
+}
+
+
+def all_scripts() -> dict[str, str]:
+    """Return the scripts by name, as they are now: a test may have replaced one."""
+    return {name: getattr(module, name) for name, module in HOMES.items()}

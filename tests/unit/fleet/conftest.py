@@ -1,0 +1,3 @@
+from tests.unit.drill.conftest import drills
+
+__all__ = ["drills"]

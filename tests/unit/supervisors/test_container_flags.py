@@ -1,0 +1,468 @@
+"""Every form that etcd's and Kubernetes' flags, and YAML, allow for the same settings; and what is named instead."""
+
+from __future__ import annotations
+
+import base64
+import json
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+import yaml
+
+from runbook.base.untrusted import from_yaml
+from runbook.supervisors.static_pods import etcd_pod, pod_manifest
+from runbook.supervisors.static_pods.container_flags import (
+    ETCD_BOOLEANS,
+    ETCD_VALUES,
+    Word,
+    etcd_settings,
+    expand,
+    kubernetes_settings,
+)
+from runbook.supervisors.static_pods.manifest_files import files, not_running
+from tests.support.golden import golden
+from tests.support.healthy_cluster import sample
+
+Pod = dict[str, Any]
+URLS = "m1=https://10.0.1.10:2380,m2=https://10.0.1.11:2380"
+
+
+def joined() -> Pod:
+    """etcd.yaml of the second node, which names both."""
+    document: Pod = yaml.safe_load(sample("kubeadm-1.30-etcd-m2.yaml"))
+    assert f"--initial-cluster={URLS}" in command(document)
+    return document
+
+
+def command(pod: Pod) -> list[str]:
+    words: list[str] = pod["spec"]["containers"][0]["command"]
+    return words
+
+
+def _each(change: Callable[[str], list[str]]) -> Callable[[Pod], None]:
+    def edit(pod: Pod) -> None:
+        words = command(pod)
+        words[1:] = [new for word in words[1:] for new in change(word)]
+
+    return edit
+
+
+def _args(pod: Pod) -> None:
+    words = command(pod)
+    pod["spec"]["containers"][0]["args"] = words[1:]
+    words[1:] = []
+
+
+def _only_args(pod: Pod) -> None:
+    pod["spec"]["containers"][0]["args"] = pod["spec"]["containers"][0].pop("command")
+
+
+def _variables(pod: Pod) -> None:
+    words = command(pod)
+    pairs = [word[2:].split("=", 1) for word in words[1:]]
+    env = [{"name": "ETCD_" + key.upper().replace("-", "_"), "value": value} for key, value in pairs]
+    pod["spec"]["containers"][0]["env"] = env
+    words[1:] = []
+
+
+def _references(pod: Pod) -> None:
+    """All values by reference to literal variables, as the kubelet fills them in."""
+    words = command(pod)
+    pairs = [word[2:].split("=", 1) for word in words[1:]]
+    pod["spec"]["containers"][0]["env"] = [{"name": f"V{i}", "value": v} for i, (_, v) in enumerate(pairs)]
+    words[1:] = [f"--{key}=$(V{i})" for i, (key, _) in enumerate(pairs)]
+
+
+def _repeated(pod: Pod) -> None:
+    command(pod).insert(1, "--initial-cluster=x=https://10.9.9.9:2380")
+
+
+def _second(pod: Pod) -> None:
+    """A sidecar stands first: the position decides nothing."""
+    pod["spec"]["containers"].insert(0, {"name": "metrics", "image": "x", "command": ["/exporter", "--name=x"]})
+
+
+def _init(pod: Pod) -> None:
+    pod["spec"]["initContainers"] = [{"name": "prepare", "image": "x", "command": ["/prepare", "--name=x"]}]
+
+
+def _path(pod: Pod) -> None:
+    command(pod)[0] = "/usr/local/bin/etcd"
+
+
+def _bare_boolean(pod: Pod) -> None:
+    command(pod)[1:] = [w.removesuffix("=true") if "client-cert-auth" in w else w for w in command(pod)[1:]]
+
+
+FORMS: dict[str, Callable[[Pod], None]] = {
+    "kubeadm's": lambda pod: None,
+    "two words": _each(lambda word: word.split("=", 1)),
+    "one dash": _each(lambda word: [word[1:]]),
+    "one dash, two words": _each(lambda word: word[1:].split("=", 1)),
+    "args": _args,
+    "only args": _only_args,
+    "variables": _variables,
+    "references": _references,
+    "repeated": _repeated,
+    "second container": _second,
+    "init container": _init,
+    "path": _path,
+    "bare boolean": _bare_boolean,
+}
+BOOLEANS_IN_TWO_WORDS = ("two words", "one dash, two words")
+"""`--client-cert-auth true`: Go's package stops at the word `true`, and etcd refuses to start."""
+
+
+def block_scalar(pod: Pod) -> str:
+    words = command(pod)
+    pod["spec"]["containers"][0]["command"] = [f"@{i}" for i in range(len(words))]
+    text = yaml.safe_dump(pod, width=9999)
+    for i, word in reversed(list(enumerate(words))):
+        text = text.replace(f"    - '@{i}'\n", f"    - >-\n      {word}\n")
+    return text
+
+
+def quoted(mark: str) -> Callable[[Pod], str]:
+    def dump(pod: Pod) -> str:
+        text = yaml.safe_dump(pod, width=9999)
+        for word in command(pod)[1:]:
+            text = text.replace(f"- {word}\n", f"- {mark}{word}{mark}\n")
+        assert f"{mark}--initial-cluster=" in text
+        return text
+
+    return dump
+
+
+def nulls(pod: Pod) -> str:
+    """As programs write a manifest that they hold as typed data: what is not set is there, and null."""
+    keys = ("args", "env", "envFrom", "lifecycle", "securityContext", "workingDir")
+    pod["spec"]["containers"][0] |= dict.fromkeys(keys)
+    pod["spec"] |= dict.fromkeys(("initContainers", "securityContext"))
+    pod["spec"]["volumes"] = [{"emptyDir": None, **volume} for volume in pod["spec"]["volumes"]]
+    return yaml.safe_dump(pod, width=9999)
+
+
+SPELLINGS: dict[str, Callable[[Pod], str]] = {
+    "block": lambda pod: yaml.safe_dump(pod, width=9999),
+    "folded lines": lambda pod: yaml.safe_dump(pod, width=20),
+    "flow": lambda pod: yaml.safe_dump(pod, width=99999, default_flow_style=True),
+    "json": lambda pod: json.dumps(pod),
+    "json, indented": lambda pod: json.dumps(pod, indent=2),
+    "json, tabs": lambda pod: json.dumps(pod, indent="\t"),
+    "single quotes": quoted("'"),
+    "double quotes": quoted('"'),
+    "block scalars": block_scalar,
+    "null": nulls,
+    "json, null": lambda pod: json.dumps(yaml.safe_load(nulls(pod))),
+    "null as ~": lambda pod: nulls(pod).replace(": null\n", ": ~\n"),
+    "byte order mark": lambda pod: f"\ufeff{yaml.safe_dump(pod, width=9999)}",
+    "CRLF": lambda pod: yaml.safe_dump(pod, width=9999).replace("\n", "\r\n"),
+    "marker at the end": lambda pod: f"{yaml.safe_dump(pod, width=9999)}---\n",
+    "more documents": lambda pod: f"{yaml.safe_dump(pod, width=9999)}---\nkind: ConfigMap\n--- {{{{\n",
+    "document marker and comments": lambda pod: f"# mine\n---\n{yaml.safe_dump(pod, width=9999)}# end\n",
+}
+
+
+def reads(pod: pod_manifest.StaticPod) -> dict[str, object]:
+    """What every reader takes from a pod."""
+    return {
+        "program": pod.main.program,
+        "name": pod.flag("name"),
+        "cluster": pod.initial_cluster,
+        "peers": pod.urls("initial-advertise-peer-urls"),
+        "clients": pod.urls("advertise-client-urls"),
+        "listen": (pod.urls("listen-peer-urls"), pod.urls("listen-client-urls")),
+        "data": pod.data_dir,
+        "certificate": pod.on_host(pod.flag("cert-file")),
+        "token": pod.flag("initial-cluster-token", "none"),
+        "image": pod.version,
+        "destroys": list(etcd_pod.destroys(pod)),
+    }
+
+
+def usual() -> dict[str, object]:
+    found = reads(pod_manifest.manifest(yaml.safe_dump(joined())))
+    assert found["cluster"] == {"m1": ("https://10.0.1.10:2380",), "m2": ("https://10.0.1.11:2380",)}
+    return found
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_every_form_of_a_flag_is_read(form: str) -> None:
+    document = joined()
+    if form in BOOLEANS_IN_TWO_WORDS:
+        command(document)[1:] = [w for w in command(document)[1:] if not w.endswith("=true")]
+    FORMS[form](document)
+    pod = pod_manifest.manifest(yaml.safe_dump(document, width=9999))
+    assert reads(pod) == usual()
+    assert not pod.main.settings.faults
+
+
+@pytest.mark.parametrize("spelling", SPELLINGS)
+def test_every_spelling_of_a_document_is_read(spelling: str) -> None:
+    assert reads(pod_manifest.manifest(SPELLINGS[spelling](joined()))) == usual()
+
+
+def test_null_is_no_value_and_quoted_it_is_a_word() -> None:
+    pod = with_env(joined(), {"name": "ETCD_FORCE_NEW_CLUSTER", "value": None, "valueFrom": None})
+    assert not [*etcd_pod.destroys(found := pod_manifest.manifest(yaml.safe_dump(pod))), *etcd_pod.unknown(found)]
+    assert from_yaml("a: null\nb: 'null'\nc: !!str null\nd: nULL\ne:\n") == {
+        "a": None,
+        "b": "null",
+        "c": "null",
+        "d": "nULL",
+        "e": None,
+    }
+
+
+FORCE: dict[str, tuple[list[str], dict[str, str], bool]] = {
+    "two dashes": (["--force-new-cluster"], {}, True),
+    "one dash": (["-force-new-cluster"], {}, True),
+    "=true": (["--force-new-cluster=true"], {}, True),
+    "=1": (["-force-new-cluster=1"], {}, True),
+    "=T": (["-force-new-cluster=T"], {}, True),
+    "variable": ([], {"ETCD_FORCE_NEW_CLUSTER": "true"}, True),
+    "last counts": (["--force-new-cluster=false", "-force-new-cluster"], {}, True),
+    "=false": (["--force-new-cluster=false"], {}, False),
+    "=0": (["--force-new-cluster=0"], {}, False),
+    "last counts, off": (["--force-new-cluster", "--force-new-cluster=false"], {}, False),
+    "variable off": ([], {"ETCD_FORCE_NEW_CLUSTER": "false"}, False),
+    "variable empty": ([], {"ETCD_FORCE_NEW_CLUSTER": ""}, False),
+    "another program's": ([], {"FORCE_NEW_CLUSTER": "true"}, False),
+    "a value": (["--name", "--force-new-cluster"], {}, False),
+}
+
+
+@pytest.mark.parametrize("form", FORCE)
+def test_force_new_cluster_is_found_in_every_form(form: str) -> None:
+    words, env, on = FORCE[form]
+    document = joined()
+    command(document).extend(words)
+    document["spec"]["containers"][0]["env"] = [{"name": k, "value": v} for k, v in env.items()]
+    found = list(etcd_pod.destroys(pod_manifest.manifest(yaml.safe_dump(document))))
+    assert bool(found) == on
+    assert all("force-new-cluster" in what.lower().replace("_", "-") for what in found)
+
+
+def names(document: Pod) -> str:
+    """What is named of a pod that cannot be known."""
+    return "; ".join(etcd_pod.unknown(pod_manifest.manifest(yaml.safe_dump(document))))
+
+
+def with_env(document: Pod, *env: Pod, **more: Any) -> Pod:
+    document["spec"]["containers"][0] |= {"env": list(env), **more}
+    return document
+
+
+FIELD = {"name": "HOST_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.hostIP"}}}
+
+
+def flag(document: Pod, *words: str) -> Pod:
+    command(document).extend(words)
+    return document
+
+
+@pytest.mark.parametrize(
+    ("document", "named"),
+    [
+        (flag(joined(), "--name=$(NODE_NAME)"), ["--name", "$(NODE_NAME)"]),
+        (flag(joined(), "--name", "$(NODE_NAME)"), ["--name", "$(NODE_NAME)"]),
+        (
+            with_env(flag(joined(), "--initial-advertise-peer-urls=https://$(HOST_IP):2380"), FIELD),
+            ["--initial-advertise-peer-urls", "$(HOST_IP)"],
+        ),
+        (
+            with_env(joined(), {**FIELD, "name": "ETCD_INITIAL_CLUSTER_TOKEN"}),
+            ["--initial-cluster-token", "ETCD_INITIAL_CLUSTER_TOKEN"],
+        ),
+        (
+            with_env(joined(), FIELD, {"name": "ETCD_FORCE_NEW_CLUSTER", "value": "$(HOST_IP)"}),
+            ["ETCD_FORCE_NEW_CLUSTER", "$(HOST_IP)"],
+        ),
+        (with_env(joined(), envFrom=[{"configMapRef": {"name": "x"}}]), ["envFrom"]),
+        (flag(joined(), "--config-file", "/etc/etcd.yml"), ["--config-file", "/etc/etcd.yml"]),
+        (flag(joined(), "-config-file=/etc/etcd.yml"), ["-config-file"]),
+        (with_env(joined(), {"name": "ETCD_CONFIG_FILE", "value": "/e"}), ["ETCD_CONFIG_FILE"]),
+        (flag(joined(), "--discovery=https://discovery.etcd.io/x"), ["--discovery "]),
+        (flag(joined(), "-discovery-srv", "example.com"), ["-discovery-srv"]),
+        (with_env(joined(), {"name": "ETCD_DISCOVERY_SRV", "value": "x"}), ["ETCD_DISCOVERY_SRV"]),
+        (with_env(joined(), {**FIELD, "name": "ETCD_DISCOVERY"}), ["ETCD_DISCOVERY"]),
+        (flag(joined(), "stray", "--name=x"), ["'stray'"]),
+        (flag(joined(), "--", "--name=x"), ["'--name=x'"]),
+        (flag(joined(), "---name=x"), ["'---name=x'"]),
+        (flag(joined(), "--name"), ["--name"]),
+        (flag(joined(), "--force-new-cluster=maybe"), ["--force-new-cluster", "maybe"]),
+        (flag(joined(), "--brand-new", "--name=x"), ["--brand-new"]),
+    ],
+)
+def test_what_cannot_be_known_is_named(document: Pod, named: list[str]) -> None:
+    said = names(document)
+    assert all(word in said for word in named), said
+    golden(said)
+
+
+def test_every_flag_of_a_real_etcd_is_known() -> None:
+    """Which of them are boolean decides what the next word is."""
+    rows = [line.split()[:2] for line in sample("etcd-flags.txt").splitlines()]
+    assert {name for name, kind in rows if kind == "boolean"} <= ETCD_BOOLEANS
+    assert {name for name, kind in rows if kind == "value"} <= ETCD_VALUES
+    assert not ETCD_BOOLEANS & ETCD_VALUES
+    bare = flag(joined(), *(f"--{name}" for name, kind in rows if kind == "boolean"), "--snapshot-count=1")
+    assert not pod_manifest.manifest(yaml.safe_dump(bare)).main.settings.faults
+
+
+def test_a_manifest_that_is_not_utf_8_is_no_pod() -> None:
+    """The kubelet does not read it either."""
+    body = sample("kubeadm-1.30-etcd-m2.yaml").encode().replace(b"tier:", b"x: \xff\xfe\n    tier:")
+    name, text = (base64.b64encode(part).decode() for part in (b"etcd.yaml", body))
+    file = files(f"file {name} {text}\n")["etcd.yaml"]
+    assert (file.pod, "UTF-8" in file.why) == (None, True)
+
+
+def test_kubeadms_own_is_silent() -> None:
+    for host in ("m1", "m2"):
+        pod = pod_manifest.manifest(sample(f"kubeadm-1.30-etcd-{host}.yaml"))
+        assert [*etcd_pod.unknown(pod), *etcd_pod.destroys(pod), *etcd_pod.weakens(pod)] == []
+    newer = flag(joined(), "--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s")
+    newer = with_env(newer, {"name": "GOGC", "value": "50"}, FIELD)
+    pod = pod_manifest.manifest(yaml.safe_dump(newer))
+    assert [*etcd_pod.unknown(pod), *etcd_pod.destroys(pod), *etcd_pod.weakens(pod)] == []
+
+
+@pytest.mark.parametrize("form", ["--unsafe-no-fsync", "-unsafe-no-fsync=true", "--experimental-unsafe-x=true"])
+def test_what_only_weakens_is_a_warning(form: str) -> None:
+    pod = pod_manifest.manifest(yaml.safe_dump(flag(joined(), form)))
+    assert "unsafe" in "".join(etcd_pod.weakens(pod))
+    assert not [*etcd_pod.destroys(pod)]
+
+
+def test_a_shell_is_named() -> None:
+    document = joined()
+    document["spec"]["containers"][0]["command"] = ["/bin/sh", "-c", f"exec {' '.join(command(document))}"]
+    document["spec"]["containers"][0]["name"] = "db"
+    pod = pod_manifest.manifest(yaml.safe_dump(document))
+    assert "(/bin/sh -c)" in not_running(pod, "etcd")
+    golden(not_running(pod, "etcd"))
+    assert pod.runs("etcd")
+
+
+def test_other_places_of_the_data() -> None:
+    document = joined()
+    document["spec"]["volumes"] = [{"name": "etcd-data", "emptyDir": {}}, {"name": "more", "emptyDir": {}}]
+    pod = pod_manifest.manifest(yaml.safe_dump(document))
+    assert pod.data_dir is None
+    assert pod.volume_at("/var/lib/etcd").endswith(" etcd-data (emptyDir)")
+    document["spec"]["containers"][0]["volumeMounts"].append({"name": "more", "mountPath": "/var/lib/etcd/member"})
+    assert "/var/lib/etcd/member" in "".join(etcd_pod.destroys(pod_manifest.manifest(yaml.safe_dump(document))))
+    document = joined()
+    data = next(m for m in document["spec"]["containers"][0]["volumeMounts"] if m["name"] == "etcd-data")
+    data["subPathExpr"] = "$(NODE)"
+    pod = pod_manifest.manifest(yaml.safe_dump(document))
+    assert pod.data_dir is None
+    assert "$(NODE)" in pod.volume_at("/var/lib/etcd")
+    with_env(document, {"name": "NODE", "value": "m2"})
+    assert pod_manifest.manifest(yaml.safe_dump(document)).data_dir == "/var/lib/etcd/m2"
+
+
+WIPE = ["sh", "-c", "rm -rf /data/member"]
+
+
+@pytest.mark.parametrize(
+    ("path", "mount", "named"),
+    [
+        ("/var/lib/etcd", {}, True),
+        ("/var/lib/etcd/", {}, True),
+        ("/var/lib", {}, True),
+        ("/", {}, True),
+        ("/var/lib/etcd/member/snap", {}, True),
+        ("/var/lib", {"subPath": "etcd"}, True),
+        ("/var/lib", {"subPathExpr": "$(WHERE)"}, True),
+        ("/var/lib", {"subPath": "etcd-defrag"}, False),
+        ("/var/lib/etcd", {"readOnly": True}, False),
+        ("/var/lib/etcd", {"readOnly": "yes"}, False),
+        ("/var/lib/etcd", {"readOnly": False}, True),
+        ("/var/lib/etcd-backup", {}, False),
+        ("/etc/kubernetes/pki/etcd", {}, False),
+    ],
+)
+def test_another_container_that_can_write_to_the_data_is_named(path: str, mount: dict[str, Any], named: bool) -> None:
+    """An init container may wipe the data at every start; one beside etcd is only warned of."""
+    document = joined()
+    more: Pod = {"name": "seed", "image": "x", "command": WIPE}
+    more["volumeMounts"] = [{"name": "own", "mountPath": "/data", **mount}]
+    document["spec"]["volumes"].append({"name": "own", "hostPath": {"path": path}})
+    document["spec"]["initContainers"] = [more]
+    pod = pod_manifest.manifest(yaml.safe_dump(document))
+    assert (" seed" in "".join(etcd_pod.destroys(pod))) == named
+    document["spec"]["containers"].append(document["spec"].pop("initContainers")[0])
+    pod = pod_manifest.manifest(yaml.safe_dump(document))
+    assert not [*etcd_pod.destroys(pod)]
+    assert (" seed" in "".join(etcd_pod.weakens(pod))) == named
+
+
+@pytest.mark.parametrize(
+    ("hooks", "destroys", "weakens"),
+    [
+        ({"postStart": {"exec": {"command": WIPE}}}, True, False),
+        ({"preStop": {"exec": {"command": ["etcdctl", "move-leader"]}}}, False, True),
+        (
+            {"preStop": {"sleep": {"seconds": 5}}, "postStart": {"httpGet": {"port": 2381}}, "stopSignal": "SIGTERM"},
+            False,
+            False,
+        ),
+        ({"postStart": None, "preStop": {}}, False, False),
+    ],
+)
+def test_hooks_that_run_commands_are_named(hooks: dict[str, Any], destroys: bool, weakens: bool) -> None:
+    document = joined()
+    document["spec"]["containers"][0]["lifecycle"] = hooks
+    pod = pod_manifest.manifest(yaml.safe_dump(document))
+    assert ("postStart" in "".join(etcd_pod.destroys(pod))) == destroys
+    assert ("preStop" in "".join(etcd_pod.weakens(pod))) == weakens
+
+
+def test_an_empty_config_file_is_none() -> None:
+    assert not names(flag(joined(), "--config-file="))
+    assert "ETCD_CONFIG_FILE" in names(
+        with_env(flag(joined(), "--config-file="), {"name": "ETCD_CONFIG_FILE", "value": "/e"})
+    )
+
+
+def test_references_as_the_kubelet_fills_them_in() -> None:
+    known = {"A": Word("1"), "B": Word("", "valueFrom of B")}
+    told = {text: expand(text, known) for text in ("$(A)", "x$(A)$(A)y", "$$(A)", "$(", "$A", "$(B)$(C)", "$", "$$")}
+    assert {text: word.text for text, word in told.items()} == {
+        "$(A)": "1",
+        "x$(A)$(A)y": "x11y",
+        "$$(A)": "$(A)",
+        "$(": "$(",
+        "$A": "$A",
+        "$(B)$(C)": "$(B)$(C)",
+        "$": "$",
+        "$$": "$",
+    }
+    assert [text for text, word in told.items() if word.filled] == ["$(B)$(C)"]
+
+
+def words(*texts: str) -> list[Word]:
+    return [Word(text) for text in texts]
+
+
+def test_the_api_servers_flags() -> None:
+    it = kubernetes_settings(
+        words("--etcd-servers", "https://a:1", "--etcd_servers=https://b:2", "-v", "2", "--allow-privileged"), "x"
+    )
+    assert it.found["etcd-servers"].value == "https://a:1,https://b:2"
+    assert it.found["allow-privileged"].value == "true"
+    assert not it.faults
+    assert kubernetes_settings(words("-etcd-servers=https://a:1"), "kube-apiserver").faults
+    assert kubernetes_settings(words("stray"), "kube-apiserver").faults
+    assert kubernetes_settings(words("--secure-port=1", "--secure-port=2"), "x").found["secure-port"].value == "2"
+
+
+def test_etcds_settings_never_raise() -> None:
+    odd = ["", "-", "--", "=", "-=", "--=", "-=x", "--name=", "$(", "$()", "\x00"]
+    for a in odd:
+        for b in odd:
+            etcd_settings(words(a, b), {"ETCD_": Word("x"), "ETCD_NAME": Word("")})
+            kubernetes_settings(words(a, b), "x")

@@ -1,0 +1,449 @@
+"""Stopping static pods, with the real ``sh`` and a crictl that answers as a runtime would: when is a pod gone?"""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from runbook.supervisors.static_pods import scripts as pod_scripts
+from tests.support.golden import golden
+
+pytestmark = pytest.mark.slow
+
+CRICTL = r"""#!/bin/sh
+# `pods`, `ps` and `dead` beside this file have one line for each item: its id and its labels.
+# $AT/after runs after each listing of pods, $AT/on-stop and $AT/on-stopp when something is told to stop.
+AT=${0%/*}
+echo "$*" >> "$AT/log"
+verb=$1
+shift
+case $verb in
+  rm) exit 0 ;;
+  stop | stopp)
+    [ ! -e "$AT/on-$verb" ] || . "$AT/on-$verb"
+    echo "rpc error: code = NotFound" >&2
+    exit 1 ;;
+esac
+[ ! -e "$AT/silent" ] || { echo "connect: no such file or directory" >&2; exit 1; }
+labels=
+json=
+none=yes
+while [ $# -gt 0 ]; do
+  case $1 in
+    --label) labels="$labels $2"; shift ;;
+    --state) [ "$2" != exited ] || verb=dead; shift ;;
+    -o) json=yes; shift ;;
+  esac
+  shift
+done
+while read -r id rest; do
+  for label in $labels; do
+    case " $rest " in *" $label "*) ;; *) continue 2 ;; esac
+  done
+  none=
+  if [ -z "$json" ]; then echo "$id"; continue; fi
+  for pair in $rest; do echo "  \"${pair%%=*}\":$SPACE \"${pair#*=}\","; done
+done < "$AT/$verb"
+if [ -n "$json" ] && [ -n "$none" ]; then
+  if [ "$verb" = pods ]; then key=items; else key=containers; fi
+  printf '{\n  "%s": %s\n}\n' "$key" "$EMPTY"
+fi
+if [ "$verb" = pods ] && [ -n "$json" ] && [ -e "$AT/after" ]; then . "$AT/after"; fi
+exit 0
+"""
+SS = r"""#!/bin/sh
+cat "${0%/*}/ports"
+"""
+SLEEP = r"""#!/bin/sh
+# The host's clock moves only here, so a busy machine changes nothing. At the tenth in `dies`, the script is killed.
+AT=${0%/*}
+[ "$1" = 0.2 ] || exit 1
+read -r now < "$AT/uptime"
+now=$(( ${now%.*} * 10 + ${now#*.} + 2 ))
+echo "$(( now / 10 )).$(( now % 10 ))" > "$AT/uptime"
+if [ -e "$AT/dies" ] && read -r at < "$AT/dies" && [ "$now" -ge "$at" ]; then rm "$AT/dies"; kill -9 $PPID; fi
+"""
+BOOTED = 1000
+"""The host's uptime when a test begins."""
+NAMES = {"etcd": "0a1b", "kube-apiserver": "0a2b", "kube-scheduler": "0a3b"}
+SPACE = "io.kubernetes.pod.namespace=kube-system"
+OTHERS = (
+    "b1 component=etcd tier=backup io.kubernetes.pod.namespace=kube-system\n"
+    "b2 component=etcd tier=control-plane io.kubernetes.pod.namespace=monitoring\n"
+    "b3 component=etcd-backup tier=control-plane io.kubernetes.pod.namespace=kube-system\n"
+    "c1 io.kubernetes.container.name=etcd io.kubernetes.pod.namespace=monitoring\n"
+    "c2 io.kubernetes.container.name=etcd-exporter io.kubernetes.pod.namespace=kube-system\n"
+)
+API = "kube-apiserver/6443"
+
+
+def pod(name: str) -> str:
+    return f"box-{name} component={name} tier=control-plane {SPACE}\n"
+
+
+def container(name: str) -> str:
+    return f"{NAMES[name]} io.kubernetes.container.name={name} {SPACE}\n"
+
+
+@dataclass
+class Runtime:
+    """A host whose runtime has these sandboxes and containers, and whose ports are these."""
+
+    place: Path
+    space: str = ""
+    """More space after a key: crictl prints one space or two."""
+    empty: str = "[]"
+    """How crictl prints an empty list."""
+
+    def has(self, pods: str = "", ps: str = "", dead: str = "", ports: tuple[int, ...] = ()) -> None:
+        for name, text in (("dead", dead), ("pods", pods), ("ps", ps)):
+            (self.place / name).write_text(text + OTHERS)
+        (self.place / "ports").write_text("".join(f"LISTEN 0 4096 *:{port} *:*\n" for port in ports))
+
+    def when(self, event: str, script: str) -> None:
+        """``after`` each listing of pods, ``on-stop``, ``on-stopp``."""
+        (self.place / event).write_text(script + "\n")
+
+    def obeys(self) -> None:
+        """The runtime ends what it is told to end; a sandbox stays until it is stopped itself."""
+        self.when("on-stop", 'grep -v "^$3" "$AT/ps" > "$AT/new"; mv "$AT/new" "$AT/ps"; exit 0')
+        self.when("on-stopp", 'grep -v "^$1" "$AT/pods" > "$AT/new"; mv "$AT/new" "$AT/pods"; exit 0')
+
+    def stop(self, *words: str, limit: int = 60, relist: int = 0) -> subprocess.CompletedProcess[str]:
+        path = f"{self.place}:{os.environ['PATH']}"
+        words = words or ("etcd",)
+        given = [str(self.place / "manifests"), str(self.place / "saved"), str(limit), str(relist), *words]
+        text = pod_scripts.STOP.replace("/var/log/pods", str(self.place / "pods.d"))
+        text = text.replace("/proc/uptime", str(self.place / "uptime"))
+        argv = ["sh", "-c", text, "runbook", *given]
+        env = {"PATH": path, "SPACE": self.space, "EMPTY": self.empty}
+        return subprocess.run(argv, env=env, capture_output=True, text=True, timeout=240, check=False)
+
+    def asked(self, verb: str) -> list[str]:
+        log = self.place / "log"
+        lines = log.read_text().splitlines() if log.exists() else []
+        return [line for line in lines if line.split()[0] == verb and "--state exited" not in line]
+
+    @property
+    def waited(self) -> float:
+        """The seconds that have passed on the host."""
+        return round(float((self.place / "uptime").read_text()) - BOOTED, 1)
+
+    @property
+    def refused(self) -> bool:
+        """Whether it is noted that the kubelet does not stop pods."""
+        return (self.place / "kubelet-refuses").exists()
+
+
+@pytest.fixture
+def runtime(tmp_path: Path) -> Runtime:
+    for name, text in (("crictl", CRICTL), ("ss", SS), ("sleep", SLEEP)):
+        stub = tmp_path / name
+        stub.write_text(text)
+        stub.chmod(0o755)
+    (tmp_path / "uptime").write_text(f"{BOOTED}.0\n")
+    (tmp_path / "manifests").mkdir()
+    (tmp_path / "saved").mkdir()
+    found = Runtime(tmp_path)
+    found.has()
+    return found
+
+
+def put(runtime: Runtime, place: str, name: str, text: str = "kind: Pod") -> Path:
+    path = runtime.place / place / f"{name}.yaml"
+    path.write_text(text)
+    return path
+
+
+def test_what_is_not_there_is_gone_at_once_whatever_has_a_similar_name(runtime: Runtime) -> None:
+    manifest = put(runtime, "manifests", "etcd")
+    put(runtime, "saved", "etcd")
+    runtime.has(pod("etcd"), container("etcd"))
+    runtime.when("after", ': > "$AT/pods"; : > "$AT/ps"')
+    done = runtime.stop("etcd", API, "kube-scheduler/10259")
+    assert (done.returncode, done.stderr) == (0, "")
+    assert not manifest.exists()
+    listings = [line for line in (*runtime.asked("pods"), *runtime.asked("ps")) if "json" in line]
+    assert len(listings) == 3, "two of pods, one of containers, each for all names"
+
+
+@pytest.mark.parametrize("empty", ["[]", "[\n  ]"], ids=["crictl 1.34", "crictl 1.30"])
+def test_an_empty_list_means_that_no_pod_is_left(runtime: Runtime, empty: str) -> None:
+    """Crictl 1.30 prints the brackets on two lines. Etcd is the last pod of the control plane that goes."""
+    for file in ("pods", "ps", "dead"):
+        (runtime.place / file).write_text("")
+    runtime.empty = empty
+    done = runtime.stop("etcd", API, limit=3)
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_a_shutdown_delay_may_stand_there_twice(runtime: Runtime) -> None:
+    text = "  # - --shutdown-delay-duration=08s\n  - --shutdown-delay-duration=02s\n"
+    put(runtime, "saved", "kube-apiserver", text)
+    runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
+    runtime.obeys()
+    done = runtime.stop(API)
+    assert done.returncode == 0, done.stderr
+    assert 15 <= runtime.waited < 16, "5 s and the delay, 5 s for the sandbox, and 3 s of watching"
+
+
+def test_refused_pods_are_removed_together(runtime: Runtime) -> None:
+    names = ("kube-apiserver", "kube-scheduler", "kube-controller-manager")
+    runtime.has("".join(map(pod, names)))
+    runtime.obeys()
+    assert runtime.stop(API, "kube-scheduler/10259", "kube-controller-manager/10257").returncode == 0
+    assert len(runtime.asked("stopp")) == 3
+    assert runtime.waited < 9, "5 s for the kubelet, 3 s for what it starts again, and not 5 s for each"
+
+
+def test_a_manifest_without_an_equal_copy_stays_and_so_do_all(runtime: Runtime) -> None:
+    first, second = put(runtime, "manifests", "etcd"), put(runtime, "manifests", "kube-scheduler")
+    put(runtime, "saved", "etcd")
+    assert runtime.stop("etcd", "kube-scheduler/10259").returncode != 0
+    put(runtime, "saved", "kube-scheduler", "kind: Other")
+    assert runtime.stop("etcd", "kube-scheduler/10259").returncode != 0
+    assert first.exists()
+    assert second.exists()
+    assert not runtime.asked("pods")
+
+
+GOES = 'echo x >> "$AT/count"; [ "$(grep -c x "$AT/count")" -lt 3 ] || : > "$AT/{}"'
+
+
+@pytest.mark.parametrize("space", ["", " "], ids=["one space", "two spaces"])
+def test_a_crash_loop_is_not_gone_before_the_kubelet_wants_it_no_more(runtime: Runtime, space: str) -> None:
+    """No container runs; the sandbox is ready until the kubelet has seen that the manifest is gone."""
+    runtime.space = space
+    runtime.has(pods=pod("etcd"))
+    runtime.when("after", GOES.format("pods"))
+    done = runtime.stop()
+    assert (done.returncode, done.stderr) == (0, "")
+    assert len([line for line in runtime.asked("pods") if "json" in line]) == 4
+    assert not runtime.asked("stop")
+    assert not runtime.asked("stopp")
+
+
+def test_a_container_may_outlive_its_sandbox(runtime: Runtime) -> None:
+    runtime.has(ps=container("etcd"), ports=(2379,))
+    runtime.when("after", GOES.format("ps"))
+    assert runtime.stop().returncode == 0
+    assert not runtime.asked("stop")
+
+
+def test_what_has_ended_goes_too(runtime: Runtime) -> None:
+    """The kubelet would read off it how long the next one has to wait."""
+    runtime.has(dead=container("etcd").replace("0a1b", "d1") + container("etcd").replace("0a1b", "d2"))
+    assert runtime.stop().returncode == 0
+    assert runtime.asked("rm") == ["rm d1", "rm d2"]
+
+
+def test_an_api_server_is_stopped_as_soon_as_its_port_is_closed(runtime: Runtime) -> None:
+    """It keeps open watches for 30 s more. The kubelet, which began it, stops the sandbox."""
+    runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
+    runtime.when("after", 'echo x >> "$AT/count"; [ "$(grep -c x "$AT/count")" -lt 3 ] || : > "$AT/ports"')
+    runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
+    done = runtime.stop(API)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert runtime.asked("stop") == ["stop --timeout 0 0a2b"]
+    assert runtime.waited < 1
+    assert not runtime.refused
+
+
+def test_an_api_server_with_a_shutdown_delay_is_waited_for_while_its_port_is_open(runtime: Runtime) -> None:
+    put(runtime, "saved", "kube-apiserver", "  - --shutdown-delay-duration=8s\n")
+    runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
+    runtime.when("after", f'[ "$(cut -d. -f1 "$AT/uptime")" -lt {BOOTED + 8} ] || : > "$AT/ports"')
+    runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
+    assert runtime.stop(API).returncode == 0
+    assert runtime.waited >= 7, "longer than a kubelet is waited for"
+    assert runtime.asked("stop") == ["stop --timeout 0 0a2b"]
+
+
+def test_an_api_server_that_was_not_ready_is_ended_at_once(runtime: Runtime) -> None:
+    put(runtime, "saved", "kube-apiserver", "  - --shutdown-delay-duration=300s\n")
+    runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
+    runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
+    (runtime.place / "api-unready").touch()
+    done = runtime.stop(API)
+    assert (done.returncode, done.stderr, runtime.asked("stop")) == (0, "", ["stop --timeout 0 0a2b"])
+
+
+def test_a_shutdown_delay_above_the_time_limit_ends_with_the_limit(runtime: Runtime) -> None:
+    put(runtime, "saved", "kube-apiserver", "  - --shutdown-delay-duration=300s\n")
+    runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
+    runtime.obeys()
+    done = runtime.stop(API, limit=7)
+    assert (done.returncode, runtime.asked("stop")) == (0, ["stop --timeout 1 0a2b"]), done.stderr
+    golden(done.stderr.splitlines()[-1])
+
+
+def test_a_time_that_a_power_cut_tore_is_read_as_now(runtime: Runtime) -> None:
+    (runtime.place / "kubelet-refuses").write_text("")
+    done = runtime.stop(relist=5)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert runtime.waited >= 4
+
+
+def test_etcd_gets_its_whole_grace_although_its_ports_are_closed(runtime: Runtime) -> None:
+    runtime.has(pod("etcd"), container("etcd"))
+    runtime.obeys()
+    done = runtime.stop()
+    assert done.returncode == 0
+    assert runtime.asked("stop") == ["stop --timeout 30 0a1b"]
+    assert runtime.asked("stopp") == ["stopp box-etcd"]
+    golden(done.stderr.splitlines()[-1])
+    assert runtime.waited >= 9, "5 s for the kubelet to begin, 5 s for it to end the sandbox"
+
+
+@pytest.mark.parametrize("late", [False, True], ids=["at once", "once it was stopped"])
+def test_the_watch_over_etcd_goes_on_although_the_script_was_killed(runtime: Runtime, late: bool) -> None:
+    """The kubelet reads its manifests every 20 s: until then it may start etcd again, into data that moves."""
+    put(runtime, "manifests", "etcd")
+    put(runtime, "saved", "etcd")
+    runtime.has(pod("etcd"), container("etcd"), ports=(2379,))
+    runtime.obeys()
+    (runtime.place / "dies").write_text(f"{(BOOTED + (13 if late else 10)) * 10 + 2}\n")
+    assert runtime.stop(relist=20).returncode == -9
+    assert runtime.refused
+    assert runtime.stop(relist=20).returncode == 0
+    assert 20 <= runtime.waited < 21
+
+
+def test_an_etcd_that_the_kubelet_may_be_about_to_start_is_watched_too(runtime: Runtime) -> None:
+    """Its manifest was there, and no pod yet."""
+    put(runtime, "manifests", "etcd")
+    put(runtime, "saved", "etcd")
+    assert runtime.stop(relist=6).returncode == 0
+    assert 6 <= runtime.waited < 7
+
+
+def test_where_an_api_server_starts_the_kubelet_can_see_one_again(runtime: Runtime) -> None:
+    put(runtime, "saved", "kube-apiserver")
+    (runtime.place / "kubelet-refuses").write_text("5\n")
+    words = [str(runtime.place / "manifests"), str(runtime.place / "saved"), "run", "", "kube-apiserver"]
+    subprocess.run(["sh", "-c", pod_scripts.START, "runbook", *words], check=True)
+    assert not runtime.refused
+
+
+def test_what_the_kubelet_starts_again_is_stopped_again(runtime: Runtime) -> None:
+    """It has not seen yet that the manifest is gone. Its new container does not listen yet."""
+    runtime.has(pod("kube-apiserver"), container("kube-apiserver"))
+    runtime.obeys()
+    (runtime.place / "again").write_text(container("kube-apiserver").replace("0a2b", "0a9b"))
+    back = 'if [ -e "$AT/again" ] && ! grep -q 0a2b "$AT/ps"; then cat "$AT/again" >> "$AT/ps"; rm "$AT/again"; fi'
+    runtime.when("after", back)
+    assert runtime.stop(API).returncode == 0
+    assert runtime.asked("stop") == ["stop --timeout 0 0a2b", "stop --timeout 0 0a9b"]
+
+
+CASES: dict[str, tuple[Callable[[Runtime], None], int]] = {
+    "it ended by itself just before": (lambda r: r.when("on-stop", ': > "$AT/ps"'), 0),
+    "it stays": (lambda r: None, 1),
+    "the runtime falls silent": (lambda r: r.when("on-stop", ': > "$AT/silent"'), 1),
+    "the runtime was silent all the time": (lambda r: r.when("silent", ""), 1),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_what_crictl_could_not_stop(runtime: Runtime, case: str) -> None:
+    """Then crictl knows no such container, and it is gone all the same; what stays is not, nor what is unheard of."""
+    make, code = CASES[case]
+    runtime.has(ps=container("etcd"))
+    make(runtime)
+    done = runtime.stop(limit=0)
+    assert done.returncode == code
+    if code:
+        golden(done.stderr.splitlines()[-1])
+
+
+def log_of(runtime: Runtime, name: str, number: int, text: str) -> Path:
+    path = runtime.place / f"pods.d/kube-system_{name}-m1_0a1b/{name}/{number}.log"
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    return path
+
+
+def kept(runtime: Runtime, name: str) -> list[str]:
+    return sorted(path.read_text() for path in (runtime.place / "logs").glob(f"{name}.*.log"))
+
+
+def test_the_end_of_each_log_is_kept_for_the_kubelet_deletes_them(runtime: Runtime) -> None:
+    """Also of the container before, which tells of a crash loop; nobody but root can read them."""
+    runtime.has(pods=pod("etcd"))
+    logs = [log_of(runtime, "etcd", 0, "panic: why\n"), log_of(runtime, "etcd", 1, "x" * 300_000 + "\nthe end\n")]
+    log_of(runtime, "etcd-exporter", 0, "another pod's")
+    runtime.when("after", f': > "$AT/pods"; rm -f {logs[0]} {logs[1]}')
+    done = runtime.stop(limit=9)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert [len(text) for text in kept(runtime, "etcd")] == [11, 262_144]
+    assert kept(runtime, "etcd")[1].endswith("\nthe end\n")
+    assert {path.stat().st_mode & 0o777 for path in (runtime.place / "logs").iterdir()} == {0o600}
+    assert not any("another" in text for text in kept(runtime, "*"))
+
+
+def test_a_kept_log_outlives_the_next_stop(runtime: Runtime) -> None:
+    """The step is repeated after a crash, and what is started again is stopped again: the first log is still wanted."""
+    first = log_of(runtime, "etcd", 0, "before the run\n")
+    assert runtime.stop().returncode == runtime.stop().returncode == 0
+    assert kept(runtime, "etcd") == ["before the run\n"], "once, not twice"
+    first.rename(first.with_name("gone"))
+    assert runtime.stop().returncode == 0
+    log_of(runtime, "etcd", 0, "restored\n")
+    assert runtime.stop().returncode == 0
+    assert kept(runtime, "etcd") == ["before the run\n", "restored\n"]
+
+
+def test_logs_that_cannot_be_kept_stop_nothing(runtime: Runtime) -> None:
+    log_of(runtime, "etcd", 0, "x")
+    (runtime.place / "logs").write_text("a file in the way")
+    manifest = put(runtime, "manifests", "etcd")
+    put(runtime, "saved", "etcd")
+    assert runtime.stop().returncode == 0
+    assert not manifest.exists()
+
+
+def parkable(runtime: Runtime, name: str) -> None:
+    put(runtime, "manifests", name)
+    put(runtime, "saved", name)
+
+
+def test_a_late_etcd_is_watched_although_another_pod_was_there(runtime: Runtime) -> None:
+    parkable(runtime, "etcd")
+    runtime.has(pod("kube-apiserver"), container("kube-apiserver"))
+    runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
+    assert runtime.stop("etcd", API, relist=4).returncode == 0
+    assert runtime.waited >= 3
+
+
+def test_a_late_etcd_is_watched_although_the_script_died_before_its_first_listing(runtime: Runtime) -> None:
+    parkable(runtime, "etcd")
+    killer = runtime.place / "sync"
+    killer.write_text('#!/bin/sh\nrm "$0"; kill -9 $PPID\n')
+    killer.chmod(0o755)
+    assert runtime.stop(relist=4).returncode == -9
+    assert runtime.stop(relist=4).returncode == 0
+    assert runtime.waited >= 3
+
+
+def test_an_api_server_that_starts_late_is_stopped(runtime: Runtime) -> None:
+    parkable(runtime, "kube-apiserver")
+    (runtime.place / "late").write_text(pod("kube-apiserver"))
+    runtime.when("after", '[ ! -e "$AT/late" ] || mv "$AT/late" "$AT/pods"')
+    runtime.obeys()
+    assert runtime.stop(API, limit=1).returncode == 0
+    assert runtime.asked("stopp") == ["stopp box-kube-apiserver"]
+
+
+@pytest.mark.parametrize(("value", "seconds"), [("\n  - 20s", 20), ('"\n  - "20s"', 20), ("=70s", 70), ("=1m10s", 60)])
+def test_a_shutdown_delay_is_reported_in_each_form(runtime: Runtime, value: str, seconds: int) -> None:
+    put(runtime, "saved", "kube-apiserver", f"  - --shutdown-delay-duration{value}\n  - --event-ttl=5s\n")
+    runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
+    runtime.when("after", GOES.format("ports"))
+    runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
+    assert re.findall(r"\d+", runtime.stop(API).stderr) == [str(seconds)]

@@ -1,0 +1,294 @@
+"""Triage's decision on made-up facts. tests/faults/triage has real clusters."""
+
+from __future__ import annotations
+
+import itertools
+import re
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+
+from runbook.base.errors import NextStep
+from runbook.base.layout import Screen
+from runbook.cli.triage import triage
+from runbook.discovery.draft import Source
+from runbook.model.plan import Node
+from runbook.snapshots.recovery.disks import CopiedDisk
+from runbook.snapshots.recovery.history import Event
+from runbook.triage.by_hand import by_hand, investigation
+from runbook.triage.decision import Kind, Way, decide, warnings
+from runbook.triage.deletions import deletions
+from runbook.triage.exits import Cause, Exit
+from runbook.triage.facts import API, ETCD, KUBELET, PODS, Cluster, Data, Deletion, Listed, Member, Salvage
+from runbook.triage.member_data import judge
+from runbook.triage.repairs import REPAIRS
+from runbook.triage.report import Report
+from tests.support.golden import golden
+
+UP = {"data": Data.INTACT, "answers": True, "serves": True, "api_ready": True, "revision": 900, "has_database": True}
+
+
+def fails(cause: Cause, **more: Any) -> dict[str, Any]:
+    return {"data": Data.INTACT, "stopped": (ETCD,), "exits": (Exit(ETCD, cause, "fatal: etcd's own line"),), **more}
+
+
+STATES: dict[str, dict[str, Any]] = {
+    "up": UP,
+    "waits": UP | {"serves": False, "api_ready": False},
+    "no-api": UP | {"api_ready": False, "stopped": (API,)},
+    "expired": UP | {"expired": ("peer.crt",)},
+    "corrupt": UP | {"data": Data.CORRUPT},
+    "empty": UP | {"data": Data.EMPTY, "serves": False, "revision": 9},
+    "stopped": {"data": Data.INTACT, "stopped": (KUBELET, ETCD)},
+    "wiped": {"data": Data.MISSING},
+    "silent": {},
+    "no-ssh": {"serves": True},
+    "unverified": UP | {"data": Data.UNKNOWN, "unverified": True},
+    "slow-api": UP | {"api_ready": False},
+    "killed": {"data": Data.INTACT, "stopped": (ETCD,)},
+    "crashes": fails(Cause.UNKNOWN),
+    "bad-flag": fails(Cause.FLAG),
+    "was-full": fails(Cause.NO_SPACE, has_room=True),
+    "moved": fails(Cause.ADDRESS, lost_addresses=("10.0.0.9",)),
+    "refused": fails(Cause.INCONSISTENT, hash=1),
+    "diverged": UP | {"data": Data.CORRUPT, "fault": "hash-differs", "hash": 2},
+    "hash-1": UP | {"hash": 1},
+    "hash-2": UP | {"hash": 2},
+    "reset": {"data": Data.MISSING, "no_manifest": PODS},
+    "unstarted": {"data": Data.MISSING, "started": False, "absent": True},
+    "learner": UP | {"learner": True, "api_ready": False},
+    "waiting-learner": {"data": Data.INTACT, "learner": True, "stopped": (KUBELET, ETCD)},
+    "wiped-learner": {"data": Data.MISSING, "learner": True},
+    "forced": UP | {"forces_new_cluster": True, "dangers": ("--force-new-cluster is set",)},
+    "future": UP | {"expired": ("peer.crt",), "clock": 40_000_000},
+    "past": UP | {"premature": ("peer.crt",), "clock": -40_000_000},
+    "kubelet-loops": {"data": Data.INTACT, "stopped": (KUBELET, ETCD), "kubelet_fails": True},
+    "kubelet-expired": UP | {"stopped": (KUBELET,), "expired": ("k.pem",), "kubelet_certificate": "k.pem"},
+}
+ASIDE = Salvage("member://m1?dir=/var/lib/etcd/member.bak", 700, "the data in member.bak", "later changes")
+DELETED = (Deletion("payments", 500, "", 3),)
+UNTIL = "until=before-delete:namespace/payments"
+
+
+def cluster(states: str, **facts: Any) -> Cluster:
+    members = []
+    for n, state in enumerate(states.split(), 1):
+        node = Node(f"m{n}", f"cp{n}", (f"https://cp{n}:2380",), (f"https://cp{n}:2379",))
+        members.append(Member(node, id=n, **STATES[state]))
+    survivor = "member://freshest" * any(m.data is Data.INTACT for m in members)
+    roster = tuple(Listed(m.id, m.name, m.node.peer_urls, m.learner) for m in members)
+    return replace(Cluster(tuple(members), len(members), Source(), survivor, roster=roster), **facts)
+
+
+@pytest.mark.parametrize(
+    ("states", "facts", "ways"),
+    [
+        ("up up up", {"snapshot": Source("file:///s")}, "nothing snapshot"),
+        ("up no-ssh no-ssh", {}, "nothing"),
+        ("up up no-api", {}, "restart"),
+        ("up up silent", {}, "restart replace-member"),
+        ("waits waits waits", {}, "investigate survivor"),
+        ("waits silent silent", {}, "restart survivor"),
+        ("empty silent silent", {}, "restart snapshot"),
+        ("wiped stopped waits", {}, "restart survivor"),
+        ("up up up wiped stopped", {}, "restart replace-member"),
+        ("expired up wiped", {}, "renew-certificates replace-member"),
+        ("no-api up up", {"alarms": ("NOSPACE",)}, "clear-alarm restart"),
+        ("waits stopped stopped", {"alarms": ("NOSPACE",)}, "restart survivor"),
+        ("no-api no-api corrupt", {"alarms": ("CORRUPT",)}, "replace-member restart"),
+        ("up up stopped corrupt", {"voters": 3}, "restart"),
+        ("corrupt corrupt corrupt", {"alarms": ("CORRUPT",)}, "snapshot"),
+        ("empty up up", {}, "replace-member"),
+        ("up wiped up", {"voters": 2}, "replace-member"),
+        ("up up up wiped wiped", {}, "replace-member"),
+        ("waits wiped", {}, "survivor"),
+        ("empty wiped stopped", {"snapshot": Source("file:///s")}, "survivor snapshot"),
+        ("up up up", {"deletions": DELETED}, "point-in-time nothing"),
+        ("up up wiped", {"deletions": DELETED}, "point-in-time replace-member"),
+        ("up up wiped", {"deletions": DELETED, "compacted": 600}, "replace-member point-in-time"),
+        ("up up slow-api", {"deletions": DELETED}, "point-in-time investigate"),
+        ("up", {"deletions": DELETED, "alarms": ("NOSPACE",)}, "point-in-time clear-alarm"),
+        ("expired", {"deletions": DELETED}, "renew-certificates point-in-time"),
+        ("stopped", {"deletions": DELETED}, "restart survivor point-in-time"),
+        ("up up unverified", {}, "nothing"),
+        ("up up slow-api", {}, "investigate"),
+        ("up up waits", {}, "investigate replace-member"),
+        ("killed", {}, "restart survivor"),
+        ("was-full", {}, "restart survivor"),
+        ("crashes", {}, "investigate survivor"),
+        ("up up crashes", {}, "investigate replace-member"),
+        ("up up bad-flag", {}, "investigate"),
+        ("stopped crashes crashes", {}, "investigate survivor"),
+        ("stopped stopped crashes", {}, "restart investigate survivor"),
+        ("moved", {}, "investigate"),
+        ("up up moved", {}, "investigate"),
+        ("moved wiped wiped", {}, "investigate"),
+        ("hash-1 hash-1 diverged", {}, "replace-member"),
+        ("refused hash-1 diverged", {}, "replace-member"),
+        ("refused hash-1 hash-2", {}, "investigate"),
+        ("wiped hash-1 hash-2", {}, "investigate"),
+        ("silent hash-1 hash-2", {}, "investigate restart"),
+        ("reset up up", {}, "replace-member"),
+        ("waits unstarted", {}, "survivor"),
+        ("up up up unstarted", {}, "replace-member"),
+        ("stopped wiped wiped waiting-learner", {"voters": 3}, "survivor"),
+        ("up up wiped wiped-learner", {"voters": 3}, "replace-member"),
+        ("up learner", {"voters": 1}, "replace-member"),
+        ("forced up up", {}, "restart"),
+        ("future up up", {}, "investigate"),
+        ("past up up", {}, "investigate"),
+        ("kubelet-loops", {}, "investigate survivor"),
+        ("kubelet-expired up up", {}, "renew-certificates investigate"),
+        ("empty", {"salvage": ASIDE}, "survivor"),
+        ("empty", {"salvage": ASIDE, "snapshot": Source("file:///s", revision=600)}, "survivor snapshot"),
+        ("empty", {"salvage": ASIDE, "snapshot": Source("file:///s", revision=800)}, "snapshot survivor"),
+        ("up", {"unconfigured": True, "snapshot": Source("file:///s", revision=5000)}, "investigate snapshot"),
+        ("empty wiped wiped", {}, "snapshot"),
+        ("empty", {}, "snapshot"),
+    ],
+)
+def test_the_open_ways_in_their_order(states: str, facts: dict[str, Any], ways: str) -> None:
+    assert [way.id for way in decide(cluster(states, **facts)) if way.open] == ways.split()
+
+
+def test_every_mix_has_a_way_and_no_restore_while_a_majority_has_data() -> None:
+    for states in itertools.combinations_with_replacement(STATES, 3):
+        c = cluster(" ".join(states))
+        first, *others = ways = decide(c)
+        assert first.open, states
+        assert sorted(way.id for way in ways) == sorted(Kind)
+        assert all(way.why_not and way.loses and way.outage for way in others if way.open)
+        work = (REPAIRS[way.id](c) for way in ways if way.open and way.id in REPAIRS)
+        assert all(one.repairs or one.by_hand for one in work), states
+        if sum(m.broken or m.learner for m in c.members) < 2:
+            assert first.id in (Kind.NOTHING, Kind.INVESTIGATE, *REPAIRS), states
+
+
+@pytest.mark.parametrize(
+    ("taken", "compacted", "kind", "source"),
+    [
+        (400, 0, Kind.POINT, f"s3://b/?latest&{UNTIL}"),
+        (500, 499, Kind.POINT, f"member://freshest?{UNTIL}"),
+        (100, 499, Kind.POINT, f"member://freshest?{UNTIL}"),
+        (500, 500, Kind.POINT, ""),
+        (None, 500, Kind.POINT, f"s3://b/?latest&{UNTIL}"),
+        (100, 500, Kind.SNAPSHOT, "s3://b/?latest"),
+    ],
+)
+def test_the_source_for_a_deletion(taken: int | None, compacted: int, kind: Kind, source: str) -> None:
+    snapshot = Source("s3://b/?latest", revision=taken)
+    way = decide(cluster("up", deletions=DELETED, snapshot=snapshot, compacted=compacted, logged=300))[0]
+    assert (way.id, way.source) == (kind, source)
+
+
+def test_a_deletion_counts_from_its_start_and_only_if_it_is_recent() -> None:
+    log = ["delete namespaces/old", "terminate namespaces/a", "delete pods/a/p", "delete namespaces/a", "put pods/b/p"]
+    changes = (
+        Event(n, True, n * 100, verb, f"/registry/{key}".encode(), b"", 0)
+        for n, (verb, key) in enumerate(map(str.split, log), 1)
+    )
+    assert deletions(changes, 150) == (1, (Deletion("a", 2, "1970-01-01T00:03:20Z", 1),))
+
+
+def events(*lines: str) -> list[Event]:
+    """Each line is ``SECONDS VERB KEY``."""
+    return [
+        Event(n, True, int(at), verb, f"/registry/{key}".encode(), b"", 0)
+        for n, (at, verb, key) in enumerate(map(str.split, lines), 1)
+    ]
+
+
+@pytest.mark.parametrize(
+    ("log", "target"),
+    [
+        (["100 delete namespaces/ci", "110 put pods/x/p", "130 delete namespaces/a", "131 delete namespaces/b"], "a"),
+        (["100 delete namespaces/a", "110 put pods/x/p", "112 delete namespaces/b", "124 delete namespaces/c"], "a"),
+        (["100 delete namespaces/a", "150 delete namespaces/b"], "a"),
+        (["100 delete namespaces/ci", "900 delete namespaces/b"], "b"),
+        (["0 delete namespaces/ci", "0 put pods/x/p", "0 delete namespaces/a", "0 delete namespaces/b"], "a"),
+    ],
+)
+def test_the_restore_goes_back_before_the_first_of_a_burst(log: list[str], target: str) -> None:
+    c = cluster("up", deletions=deletions(events(*log), 0)[1])
+    assert decide(c)[0].source == f"member://freshest?until=before-delete:namespace/{target}"
+    assert ("more-deletions" in dict(warnings(c))) == ("ci" in log[0])
+
+
+def test_of_a_burst_that_was_compacted_in_part_the_rest_comes_back() -> None:
+    found = deletions(events("1 put pods/x/p", "9 delete namespaces/a", "9 delete namespaces/b"), 0)[1]
+    assert decide(cluster("up", deletions=found, compacted=2))[0].source.endswith("namespace/b")
+
+
+def test_kubeadms_config_map_counts_with_those_that_went_just_before_it() -> None:
+    maps = "configmaps/kube-system"
+    log = events(f"10 delete {maps}/old", f"90 delete {maps}/coredns", f"91 delete {maps}/kubeadm-config")
+    assert [one.target for one in deletions(log, 0)[1]] == [f"/registry/{maps}/coredns"]
+    assert not deletions(log[:2], 0)[1]
+    assert not deletions([*log, *events(f"99 create {maps}/kubeadm-config")], 0)[1]
+    whole = Event(5, True, 9, "delete-range", b"/registry/configmaps/", b"/registry/configmaps0", 0)
+    assert [one.target for one in deletions([whole], 0)[1]] == [f"/registry/{maps}/kubeadm-config"]
+
+
+def test_a_failed_read_condemns_no_member_that_serves(tmp_path: Path) -> None:
+    unread = CopiedDisk(tmp_path, "m1")
+    assert decide(judge(cluster("up", survivor=""), [unread], {}, 0))[0].id is Kind.NOTHING
+    assert decide(judge(cluster("waits", survivor=""), [unread], {}, 0))[0].id is Kind.SNAPSHOT
+    unread.close()
+
+
+@pytest.mark.parametrize("word", ["--snapshot=member://m1", "--snapshot=a?until=5", "--since=x", "-o/dev/null/a"])
+def test_bad_options(word: str) -> None:
+    assert CliRunner().invoke(triage, ["--host=cp1.invalid", word]).exit_code == 2
+
+
+def report(c: Cluster) -> Report:
+    def steps(way: Way) -> tuple[NextStep, ...]:
+        if way.id not in REPAIRS:
+            return tuple(investigation(c)) if way.id is Kind.INVESTIGATE else ()
+        work = REPAIRS[way.id](c)
+        return (*[NextStep(f"runbook run {way.id}.yaml")] * bool(work.repairs), *map(by_hand, work.by_hand))
+
+    return Report(c, tuple(replace(w, steps=steps(w)) if w.open else w for w in decide(c)), tuple(warnings(c)))
+
+
+def test_the_last_screen_has_the_verdict_the_cause_and_the_next_command() -> None:
+    screen = Screen(80, 24)
+    for states in itertools.combinations(STATES, 2):
+        made = report(cluster(" ".join(("up", *states))))
+        lines, commands = made.text(screen).splitlines(), [s.command for w in made.ways for s in w.steps if s.command]
+        last = lines[max(at for at, line in enumerate(lines) if not line) + 1 :]
+        assert screen.rows(last) <= screen.room, states
+        assert made.ways[0].why.split()[0] in last[1]
+        if first := next((step.command for step in made.ways[0].steps if step.command), ""):
+            assert last[-1].strip() == first, states
+        assert set(commands) <= {line.strip() for line in lines}
+        assert all(len(line) <= 80 or line.strip() in commands or "`" in line for line in lines), states
+
+
+def test_wording() -> None:
+    clusters = (
+        cluster("empty up no-api"),
+        cluster("expired up silent", alarms=("NOSPACE",), deletions=DELETED),
+        cluster("refused hash-1 diverged", compared=900),
+        cluster("forced up crashes"),
+    )
+    golden("\n\n".join(report(c).text(Screen(80, 24)) for c in clusters))
+
+
+@pytest.mark.parametrize("data", [Data.EMPTY, Data.FOREIGN])
+def test_a_member_with_a_cluster_of_its_own_is_not_shown_like_one_that_lacks_quorum(data: Data) -> None:
+    c = cluster("empty waits waits")
+    c = replace(c, members=(replace(c.members[0], data=data), *c.members[1:]))
+    own, waiting = (re.split(" {2,}", row)[2] for row in Report(c, tuple(decide(c)), ()).text().splitlines()[1:3])
+    assert own != waiting
+    golden(own, waiting)
+
+
+@pytest.mark.parametrize("commands", [("a",), ("a", "b"), ("", "", "a", "b")])
+def test_the_last_screen_says_which_of_the_steps_it_shows(commands: tuple[str, ...]) -> None:
+    c = cluster("up up no-api")
+    way = replace(decide(c)[0], steps=tuple(NextStep(command, "" if command else "look") for command in commands))
+    golden(Report(c, (way,), ()).text().rpartition("Verdict")[2])

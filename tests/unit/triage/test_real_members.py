@@ -1,0 +1,126 @@
+"""Triage's judgement of the disks and the last words of real etcd processes."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from collections.abc import Sequence
+from dataclasses import replace
+
+import pytest
+
+from runbook.triage.decision import Kind, decide, to_replace
+from runbook.triage.exits import Cause, failure
+from runbook.triage.facts import EMPTIED, ETCD, Cluster, Data
+from runbook.triage.member_data import judge
+from runbook.triage.report import Report
+from tests.support import members as real
+from tests.support.series import EVERY
+from tests.unit.triage.test_decision import cluster
+
+pytestmark = pytest.mark.slow
+CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
+
+
+def judged(members: Sequence[real.Member], states: str, **configured: bool) -> Cluster:
+    with real.disks_of(members) as disks:
+        for disk in disks:
+            disk.read_log()
+        c = cluster(states)
+        unread = tuple(replace(m, data=Data.UNKNOWN, has_database=True) for m in c.members)
+        return judge(replace(c, members=unread), disks, configured, 0)
+
+
+def stop(*members: real.Member) -> None:
+    for member in members:
+        member.snapshot()  # commits the database
+    for member in members:
+        member.kill()
+
+
+def cause(member: real.Member, *flags: str) -> Cause:
+    log = member.box.log(member.name)
+    log.write_text("")
+    member.start([member], *flags)
+    code = member.process.wait(60)
+    return failure(ETCD, f"{json.dumps({'status': {'exitCode': code}})}\n----\n{log.read_text()}").cause
+
+
+@pytest.mark.parametrize("series", EVERY)
+def test_etcds_own_fatal_messages_are_known(series: str) -> None:
+    with real.cluster(1, series, "--snapshot-count=5") as (m,):
+        m.put("/marker", "M" * 2000)
+        early = m.snapshot().read_bytes()[:-32]
+        for _ in range(30):
+            m.put("/key")
+        stop(m)
+        assert cause(m, "--no-such-flag") is Cause.FLAG
+        assert cause(m, "--listen-peer-urls=http://192.0.2.1:2380") is Cause.ADDRESS
+        database, (log,) = m.data / "member/snap/db", m.data.glob("member/wal/*.wal")
+        whole = database.read_bytes()
+        database.write_bytes(b"x" * len(whole))
+        assert cause(m) is Cause.DATABASE
+        assert judged([m], "killed").members[0].data is Data.DAMAGED
+        if series == "3.5":
+            database.write_bytes(early)
+            assert cause(m) is Cause.DATABASE
+            c = judged([m], "killed")
+            assert (c.members[0].fault, decide(c)[0].id) == ("database-behind-snap-file", Kind.SURVIVOR)
+        database.write_bytes(whole)
+        with log.open("r+b") as file:
+            file.seek(file.read(100_000).index(b"M" * 2000) + 1000)
+            file.write(b"x")
+        assert cause(m) is Cause.LOG
+
+
+def test_a_wrong_value_below_the_compaction_is_outvoted_also_by_a_stopped_member() -> None:
+    with real.cluster(3) as members:
+        for key, value in ((CONFIG, "v"), ("/balance", "GOODVALUE"), ("/later", "v")):
+            revision = members[0].put(key, value)
+        members[0].call("kv/compaction", revision=revision, physical=True)
+        for member in members:
+            member.wait()
+        stop(*members)
+        assert {m.data for m in judged(members, "killed killed killed").members} == {Data.INTACT}
+        database = members[2].data / "member/snap/db"
+        database.write_bytes(database.read_bytes().replace(b"GOODVALUE", b"EVILVALUE"))
+        c = judged(members, "killed up up", m2=True, m3=True)
+        assert (decide(c)[0].id, [m.name for m in to_replace(c)]) == (Kind.REPLACE, ["m3"])
+        shutil.rmtree(members[0].data)
+        c = judged(members, "killed up up", m2=True)  # without a third database, the log shows which one is wrong
+        assert (decide(c)[0].id, [m.data for m in c.members[1:]]) == (Kind.SURVIVOR, [Data.INTACT, Data.DAMAGED])
+
+
+def test_a_cluster_is_empty_only_if_it_never_had_kubeadms_config_map() -> None:
+    with real.cluster(1) as (m,):
+        m.put("/registry/namespaces/kube-system")
+        m.snapshot()
+        assert judged([m], "up", m1=False).members[0].data is Data.EMPTY
+        assert judged([m], "killed").members[0].data is Data.EMPTY
+        m.put(CONFIG)
+        m.delete(CONFIG)
+        stop(m)
+        assert decide(judged([m], "up", m1=False))[0].source == f"member://freshest?until=before-delete:{CONFIG}"
+        shutil.rmtree(m.data / "member/wal")
+        c = judged([m], "killed")
+        assert (c.members[0].fault, decide(c)[0].id, c.salvage.revision) == ("no-log", Kind.SURVIVOR, 4)
+
+
+@pytest.mark.parametrize("series", EVERY)
+def test_a_member_whose_data_was_emptied_is_empty_and_not_damaged(series: str) -> None:
+    with real.cluster(3, series) as members:
+        members[0].put("/registry/configmaps/kube-system/kubeadm-config")
+        wiped = members[2]
+        wiped.wait()
+        wiped.kill()
+        shutil.rmtree(wiped.data)
+        wiped.start(members)
+        assert wiped.process.wait(60)  # the others know it as a member that has started before
+        assert (wiped.data / "member/snap/db").stat().st_size
+        stop(*members[:2])
+        c = judged(members, "up up killed")
+        assert (c.members[2].data, c.members[2].fault, decide(c)[0].id) == (Data.MISSING, EMPTIED, Kind.REPLACE)
+        text = Report(c, tuple(decide(c)), ()).text()
+        assert (text.splitlines()[3].split()[-2], f"{Data.DAMAGED} " in text) == ("empty", False)
+        (wiped.data / "member/snap/db").write_bytes(b"x" * 20_000)
+        assert judged(members, "up up killed").members[2].data is Data.DAMAGED

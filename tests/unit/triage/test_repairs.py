@@ -1,0 +1,110 @@
+"""The repair plans that triage writes."""
+
+from __future__ import annotations
+
+import itertools
+import subprocess
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from runbook.discovery.draft import Draft
+from runbook.model import repair_order
+from runbook.planfile import load as planfile
+from runbook.triage import repair_plans
+from runbook.triage.by_hand import DROP_FORCE
+from runbook.triage.decision import Kind, decide
+from runbook.triage.facts import Cluster
+from runbook.triage.repairs import REPAIRS
+from runbook.triage.report import Report
+from tests.unit.triage.test_decision import DELETED, STATES, cluster, report
+
+
+def entries(c: Cluster, kind: Kind) -> str:
+    return ", ".join(" ".join((r.verb, r.target, *r.then_start)) for r in REPAIRS[kind](c).repairs)
+
+
+@pytest.mark.parametrize(
+    ("states", "kind", "expected"),
+    [
+        ("stopped stopped up", Kind.RESTART, "restart m1, restart m2"),
+        ("forced up up", Kind.RESTART, "restart m1"),
+        ("stopped silent up", Kind.RESTART, "restart m1"),
+        ("stopped silent silent", Kind.RESTART, ""),
+        ("expired expired stopped", Kind.RENEW, "renewCertificates m1, renewCertificates m2"),
+        ("kubelet-expired up up", Kind.RENEW, "renewCertificates m1"),
+        ("up up wiped", Kind.REPLACE, "replace m3"),
+        ("up up silent", Kind.REPLACE, "remove 3"),
+        ("reset up up", Kind.REPLACE, "remove 1"),
+        ("up wiped up wiped up", Kind.REPLACE, "remove m2, remove m4, add m2, add m4"),
+        ("refused hash-1 diverged", Kind.REPLACE, "replace m3 m1"),
+    ],
+)
+def test_the_entries(states: str, kind: Kind, expected: str) -> None:
+    assert entries(cluster(states), kind) == expected
+
+
+@pytest.mark.slow
+def test_every_plan_is_valid_and_talks_to_a_sound_member() -> None:
+    written = set()
+    for states in itertools.combinations_with_replacement(STATES, 2):
+        c = cluster(" ".join((*states, "up")))
+        for way in (way for way in decide(c) if way.open and way.id in REPAIRS):
+            repairs, sound = REPAIRS[way.id](c).repairs, tuple(m.name for m in c.sound)
+            if repairs and (case := (tuple(repairs), sound)) not in written:
+                written.add(case)
+                text = repair_plans.render(repairs, c, Draft(), way.why, datetime.now(UTC))
+                plan, _ = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)
+                assert list(plan.repair) == repairs, states
+                assert set(repair_order.witnesses(plan)) <= set(sound), states
+    assert len(written) > 20
+
+
+def test_the_step_for_programs_approves_the_plan_and_no_file_is_overwritten(tmp_path: Path) -> None:
+    c = cluster("up up wiped")
+    first, second = (repair_plans.with_plan(decide(c)[0], c, Draft(), tmp_path, lambda _: "abc") for _ in range(2))
+    assert first.plan != second.plan
+    assert first.steps[0].command == f"runbook run {first.plan}"
+    (way,) = Report(c, (first,), ()).document()["ways"]
+    assert way["steps"][0]["command"] == f"runbook run {first.plan} --approve abc"
+
+
+def test_a_plan_that_cannot_be_written_does_not_hide_the_findings(tmp_path: Path) -> None:
+    c = cluster("up up wiped")
+    way = repair_plans.with_plan(decide(c)[0], c, Draft(), tmp_path / "missing", str)
+    assert (way.plan, [step.command for step in way.steps]) == ("", [""])
+
+
+def test_clearing_the_alarm_keeps_a_deletion_within_reach() -> None:
+    c = cluster("up", alarms=("NOSPACE",), deletions=DELETED, compacted=100)
+    assert [repair.compact_to for repair in REPAIRS[Kind.ALARM](c).repairs] == [499]
+
+
+def test_no_defragmentation_without_room() -> None:
+    c = cluster("up up up", alarms=("NOSPACE",))
+    work = REPAIRS[Kind.ALARM](replace(c, members=(replace(c.members[0], room_to_defragment=False), *c.members[1:])))
+    assert (work.repairs, len(work.by_hand)) == ([], 1)
+
+
+def test_no_command_selects_a_container_outside_kube_system() -> None:
+    for states in itertools.combinations(STATES, 2):
+        lines = [step.command for way in report(cluster(" ".join(("up", *states)))).ways for step in way.steps]
+        assert all("kube-system" in line for line in lines if "crictl" in line)
+
+
+@pytest.mark.parametrize(
+    ("line", "removed"),
+    [
+        ("    - --force-new-cluster", True),
+        ("    - -force-new-cluster=true", True),
+        ("    command: [etcd, --force-new-cluster]", False),
+        ("    - name: ETCD_FORCE_NEW_CLUSTER", False),
+    ],
+)
+def test_the_removal_before_a_restore_fails_if_the_setting_stays(line: str, removed: bool, tmp_path: Path) -> None:
+    manifest = tmp_path / "etcd.yaml"
+    manifest.write_text(f"    - etcd\n{line}\n    - --name=m1\n")
+    ended = subprocess.run(["sh", "-c", DROP_FORCE, manifest], capture_output=True, check=False)
+    assert (ended.returncode == 0) == removed == (manifest.read_text() == "    - etcd\n    - --name=m1\n")

@@ -1,0 +1,44 @@
+"""Made-up clusters in which the obvious repair would harm the good data."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.model.step import Result
+from runbook.procedures.etcd.repair.sequence import procedure
+from runbook.snapshots.recovery.disks import CopiedDisk
+from runbook.snapshots.wal.reader import Reader
+from runbook.triage.decision import Kind, decide
+from runbook.triage.examine import _with_etcds_view
+from runbook.triage.member_data import judge
+from runbook.triage.repairs import REPAIRS
+from tests.unit.triage.test_decision import cluster
+
+
+@pytest.mark.parametrize("third", ["no-ssh", "silent"])
+def test_a_corrupt_member_without_a_login_is_removed_before_the_alarm_is_cleared(third: str) -> None:
+    status = {"header": {"cluster_id": 1, "member_id": 1}, "errors": ["memberID:3 alarm:CORRUPT "]}
+    answers = {"members": Result(1), "status": Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}]))}
+    c = _with_etcds_view(cluster(f"up up {third}"), [answers])
+    assert [way.id for way in decide(c) if way.open] == [Kind.REPLACE]
+    steps = [step.id() for step in procedure(REPAIRS[Kind.REPLACE](c).repairs, ("m1", "m2")).steps]
+    assert steps[-3:-1] == ["RemoveMember-1", "DisarmCorrupt-1"]
+
+
+@pytest.mark.parametrize("old_cluster_id", [1, 2])
+def test_an_empty_majority_does_not_replace_the_last_good_disk(tmp_path: Path, old_cluster_id: int) -> None:
+    with contextlib.ExitStack() as held:
+        disks = [held.enter_context(contextlib.closing(CopiedDisk(tmp_path, f"m{n}"))) for n in (1, 2, 3)]
+        for disk, cluster_id, revision in zip(disks, (1, 1, old_cluster_id), (900, 900, 50_000), strict=True):
+            disk.log = replace(Reader().log(), cluster_id=cluster_id, last_index=revision)
+            disk.position = replace(disk.position, revision=revision)
+        assert judge(cluster("up up stopped"), disks, {"m1": True, "m2": True}, 0).quorum
+        with pytest.raises(Refused) as caught:
+            judge(cluster("up up stopped"), disks, {"m1": False, "m2": False}, 0)
+    assert caught.value.reference == "members-disagree"
