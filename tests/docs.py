@@ -16,20 +16,20 @@ import click
 import runbook
 from runbook.base.errors import Halted, Refused, RunbookError, UsageError
 from runbook.base.references import ERRORS
-from runbook.checks.base import Check
-from runbook.checks.registry import all_checks
 from runbook.cli.main import cli
 from runbook.cli.verbs import Verbs
 from runbook.engine.lifecycle import RUN_TRANSITIONS, STEP_TRANSITIONS, Row
 from runbook.guidance.approved_plan import PlanMissing
 from runbook.hosts.connecting import LOCAL_FILES, LOCAL_FILES_TITLE
 from runbook.model import webhook
+from runbook.model.check import Check
 from runbook.model.finding import Severity, reference
 from runbook.model.trouble import MEANINGS
 from runbook.procedures import registry
 from runbook.restore.adopt.journal_choice import Contradiction
 from runbook.runs.journal import JournalDamaged
 from tests import event_reference, man_page, plan_reference
+from tests.support.check_lists import all_checks
 
 HEAD = """\
 # The checks
@@ -218,21 +218,13 @@ def _reference(context: click.Context) -> Iterator[str]:
 
 
 def steps() -> str:
-    """The steps of each distribution's restore, from their classes."""
-    lines = []
-    for procedure in map(registry.by_name, registry.names()):
-        lines += [f"| phase | step ({procedure.name}) | undo | ID in the journal |", "|---|---|---|---|"]
-        lines += [
-            f"| {s.phase.name.lower()} | {s.title()} | {s.undo_short or '–'} | `{s.id()}` |" for s in procedure.steps
-        ]
-        own = [s for s in procedure.back if s.id() not in {step.id() for step in procedure.steps}]
-        lines += [
-            "",
-            "A rollback after the API servers have started uses most of these steps again, and also these:",
-            "",
-        ]
-        lines += [*(f"- {s.title()} (`{s.id()}`)." for s in own), ""]
-    return "\n".join(lines)
+    """The steps of a restore, from their classes."""
+    procedure = registry.RESTORE
+    lines = ["| phase | step | undo | ID in the journal |", "|---|---|---|---|"]
+    lines += [f"| {s.phase.name.lower()} | {s.title()} | {s.undo_short or '–'} | `{s.id()}` |" for s in procedure.steps]
+    lines += ["", "A rollback after the API servers have started uses most of these steps again, and also these:", ""]
+    lines += [f"- {s.title()} (`{s.id()}`)." for s in procedure.rollback_steps if s not in procedure.steps]
+    return "\n".join([*lines, ""])
 
 
 def drawing() -> str:

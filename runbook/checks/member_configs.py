@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from runbook.base import untrusted
-from runbook.checks.base import Answers, heard
+from runbook.model.check import Answers, heard
 from runbook.model.plan import Plan
 from runbook.supervisors.static_pods import pod_manifest
 from runbook.supervisors.static_pods.manifest_files import files

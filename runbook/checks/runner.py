@@ -1,4 +1,4 @@
-"""Run all checks of a group on all hosts at once, and collect their findings.
+"""Run a list of checks on all hosts at once, and collect their findings.
 
 A check must not pass without an answer: lost answers block, and so does a failure of the check itself.
 """
@@ -19,8 +19,7 @@ from functools import partial
 from runbook.base.clock import Clock
 from runbook.base.text import duration, listed, plural
 from runbook.base.untrusted import brief
-from runbook.checks.base import Check
-from runbook.checks.registry import all_checks
+from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.sequels import ask_whole
@@ -53,21 +52,20 @@ def awaited() -> str:
 
 
 def inspect(
-    group: str,
+    checks: CheckList,
     plan: Plan,
     bound: Binding,
     hosts: Hosts,
     targets: Sequence[Target],
     clock: Clock,
-    checks: Sequence[Check] | None = None,
     tell: Callable[[str], None] = lambda _: None,
 ) -> list[Finding]:
-    """Return all findings of the group for these hosts, in table order, including ok.
+    """Return all findings of the checks for these hosts, in table order, including ok.
 
-    A blocking check is repeated until it passes or its time is over. ``checks`` replaces the checks of the group.
+    A blocking check is repeated until it passes or its time is over.
     ``tell`` is called with a progress message before each round.
     """
-    asked = [c for c in (all_checks(group) if checks is None else checks) if c.applies(plan)]
+    asked = [c for c in checks if c.applies(plan)]
     start = clock.monotonic()
     try:
         found = _Pass(hosts, plan, bound, targets, tell=tell).run(asked)

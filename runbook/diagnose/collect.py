@@ -14,7 +14,6 @@ from pathlib import Path
 from runbook.base.errors import NextStep, Refused, RunbookError
 from runbook.base.redaction import masked
 from runbook.base.text import duration, plural
-from runbook.checks.base import places
 from runbook.diagnose.archive import Archive, refuse_existing
 from runbook.diagnose.ask_hosts import Answer, Ended, Told, gather
 from runbook.diagnose.manifest import Contents, Entry, entry_texts, of
@@ -22,6 +21,7 @@ from runbook.diagnose.questions import topics
 from runbook.diagnose.scripts import CUT
 from runbook.diagnose.subject import Piece, Subject, pieces
 from runbook.hosts.connecting import hosts_of, targets
+from runbook.model.check import places
 from runbook.model.transport import Claim
 from runbook.runs.journal import now
 

@@ -25,6 +25,7 @@ from runbook.lab.errors import LabError
 from runbook.lab.fill import etcd_of
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Cluster
+from runbook.model.step import Effect
 from runbook.planfile.load import load
 from runbook.procedures.registry import for_plan
 from runbook.procedures.replay import replay
@@ -99,7 +100,7 @@ def install(lab: Lab, host: str, path: str, text: str, mode: str = "600") -> Non
 def _kill_and_resume(box: Sandbox, plan: Path) -> None:
     """Kill `run` once the first host has the restored data in place."""
     env = {"RUNBOOK_STATE_DIR": str(box.directory / "state")}
-    swapped = {"event": "end", "step": for_plan(load(plan)).roles.swap}.items()
+    swapped = {"event": "end", "step": for_plan(load(plan)).effects[Effect.REPLACES_DATA]}.items()
     process = box.start("runbook", [*RUNBOOK, "run", plan, "--yes", "--output=json"], env)
     limit = time.monotonic() + RESTORE
     while not any(swapped <= event.items() for event in _events(box)):

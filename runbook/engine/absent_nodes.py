@@ -22,11 +22,12 @@ from runbook.engine.undoing import may_roll_back
 from runbook.guidance import next_steps
 from runbook.guidance.findings import in_the_way, reason
 from runbook.model.absent import most_absent
+from runbook.model.check import CheckStep
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.states import FINISHED, Verdict, Views
-from runbook.model.step import Phase, Scope, Step, Target
+from runbook.model.step import Effect, Phase, Scope, Step, Target
 from runbook.procedures.replay import replay
 
 if TYPE_CHECKING:
@@ -52,7 +53,7 @@ class CatchUp:
         live.copies.names = tuple({*live.copies.names, name})
         self.executor = Executor(live.context, live.plan, bound)
         states = past.absent[name]
-        own = (s for s in live.kinds if s.on in (Scope.ALL, Scope.NAMED) and not s.checks)
+        own = (s for s in live.kinds if s.on in (Scope.ALL, Scope.NAMED) and not isinstance(s, CheckStep))
         steps = [s for s in own if self.executor.targets(s)]
         self.steps = [StepRun(step, self.executor, _own(step, states)) for step in steps]
         self.lock = RunLock(next(s for s in self.steps if s.step is live.procedure.lock), self.executor)
@@ -66,7 +67,7 @@ class CatchUp:
     def catch_up(self) -> None:
         """Run the node's pending steps, then release its lock. Raises HostLocked, Halted."""
         self._has_company()
-        if any(s.step.supplied and s.state not in FINISHED for s in self.steps):
+        if any(Effect.STAGES_SNAPSHOT in s.step.effects and s.state not in FINISHED for s in self.steps):
             self.live.plan = self.live.context.supply(self.live.plan)
             self.executor.plan = self._at_hand(self.live.plan)
             self.executor.bind(self.executor.bound)
@@ -96,7 +97,7 @@ class CatchUp:
     def _at_hand(self, plan: Plan) -> Plan:
         """If the plan takes the snapshot from a node, take it from any node that has it: the first may be gone."""
         live, from_ = self.live, plan.snapshot.node
-        staged = next(s.step for s in self.steps if s.step.supplied)
+        staged = next(s.step for s in self.steps if Effect.STAGES_SNAPSHOT in s.step.effects)
         for n in sorted(live.executor.nodes, key=lambda n: n.name != from_) if from_ else ():
             if ask_once(live.hosts, {n.name: staged.done(n)})[n.name].verdict is Verdict.YES:
                 return replace(plan, snapshot=replace(plan.snapshot, node=n.name, path=live.back.snapshot(n.run_dir)))
@@ -106,7 +107,7 @@ class CatchUp:
         """Raises Halted if a later run has replaced the others' data: this node could then join no cluster."""
         live = self.live
         others = [n for n in live.executor.nodes if n.name != self.name]
-        views = ask_once(live.hosts, {n.name: live.procedure.mine(n) for n in others})
+        views = ask_once(live.hosts, {n.name: live.procedure.data_is_from_this_run(n) for n in others})
         verdicts = {view.verdict for view in views.values()}
         if Verdict.NO in verdicts and Verdict.YES not in verdicts:
             self._stopped(
@@ -122,7 +123,7 @@ class CatchUp:
         if self.live.past.holds(self.name) or self.live.plan.repair:
             return
         everyone = [n for n in self._everyone() if n.name not in self.executor.bound.absent]
-        found = self.executor.look("preflight", everyone)
+        found = self.executor.look(self.live.procedure.first_checks, everyone)
         if held := {f.host: Reason(HOST_LOCKED, f.saw) for f in found if f.severity is Severity.HELD}:
             raise self.lock.anothers(held)
         self._journal_findings(found, f"{self.name} was not changed, because checks failed before its pending steps")
@@ -131,7 +132,7 @@ class CatchUp:
         """Run the final checks; the node stays absent until they pass. Raises Halted."""
         if self.live.plan.repair:  # it has only released its lock
             return
-        found = self.executor.look("verify", self.executor.nodes)
+        found = self.executor.look(self.live.procedure.last_checks, self.executor.nodes)
         self._journal_findings(found, f"{self.name} ran its pending steps and joined the cluster, but checks failed")
 
     def _journal_findings(self, found: Sequence[Finding], what: str) -> None:

@@ -15,19 +15,19 @@ from dataclasses import dataclass, replace
 from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.base.text import plural, printable
-from runbook.checks.base import Check
-from runbook.checks.registry import all_checks
 from runbook.checks.runner import LOCAL
 from runbook.engine.executor import Executor
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.guidance import next_steps, run_commands
 from runbook.model import data_places
+from runbook.model.check import Check
 from runbook.model.finding import Severity
 from runbook.model.plan import Plan
 from runbook.model.states import FINISHED, Verdict, Views, complaint
 from runbook.model.step import Phase, Result, Target
 from runbook.model.transport import Hosts
+from runbook.procedures.registry import for_plan
 from runbook.runs.run_state import Replay
 from runbook.supervisors.static_pods.manifest_files import read_all, read_elsewhere
 
@@ -158,7 +158,7 @@ def _objection(
     card = []
     for host in hosts:
         names = [m.name for m in changed if m.host == host]
-        card += [f"as root on {host}:", *live.procedure.give_back(nodes[host], names)]
+        card += [f"as root on {host}:", *live.procedure.manifest_repair_commands(nodes[host], names)]
     sentences = next_steps.describe(past, run)
     sentences["means"] = (
         f"the run cannot continue or roll back until these manifests are restored or accepted; {sentences['means']}"
@@ -187,7 +187,7 @@ def _accept(
             NextStep(f"{goes} --accept-manifest {n.name}", f"after correcting {names} on {n.name}"),
             NextStep(goes, 'after putting the saved copy back: see "By hand" below'),
         )
-        card = [f"as root on {n.name}:", *live.procedure.give_back(n, [m.name for m in changed])]
+        card = [f"as root on {n.name}:", *live.procedure.manifest_repair_commands(n, [m.name for m in changed])]
         raise Halted(
             f"{n.name}: the changed {names} cannot be accepted: {'; '.join(bad)}",
             reference="manifest-not-accepted",
@@ -223,7 +223,7 @@ def blocked(plan: Plan, n: Target, manifests: Sequence[Manifest], hosts: Hosts) 
     if plan.moves and any(moved.encode() in (m.saved or b"") for m in manifests):  # the swap has edited the hostPath
         node = replace(n.node, paths=replace(n.node.paths, data_dir=moved))
         plan = replace(plan, nodes=tuple(node if other.name == n.name else other for other in plan.nodes))
-    checks = [c for c in all_checks("preflight") if c.applies(plan) and _on_manifests(c, n)]
+    checks = [c for c in for_plan(plan).first_checks if c.applies(plan) and _on_manifests(c, n)]
     found = [f for c in checks for f in c.judge(plan, n.bound, answers)]
     return [f.saw for f in found if f.severity is Severity.BLOCKS and f.host == n.name]
 

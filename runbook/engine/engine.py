@@ -11,13 +11,15 @@ from typing import NoReturn
 from runbook.base.errors import Halted, Refused, Unverified
 from runbook.engine import changed_manifests, finishing, outcome_check
 from runbook.engine.absent_nodes import CatchUp
+from runbook.engine.context import RunContext
 from runbook.engine.counting import Counting
+from runbook.engine.generations import Generations
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import NOT_BEGUN, LiveRun
-from runbook.engine.rollback_restore import RollbackRestore
 from runbook.engine.undoing import may_undo, undo
 from runbook.guidance import findings, next_steps
 from runbook.guidance.foreign_lock import by_another
+from runbook.model.check import CheckStep
 from runbook.model.finding import Severity
 from runbook.model.reason import CHECK, HOST_LOCKED, NEWER_WRITES, PREPARING_FAILED, Reason
 from runbook.model.states import FINISHED, Verdict, View, first_code
@@ -26,6 +28,10 @@ from runbook.model.step import Phase, Scope
 
 class Engine(LiveRun):
     """One run, driven by this process, which has locked the run's local directory."""
+
+    def __init__(self, context: RunContext, generations: type[Generations]) -> None:
+        super().__init__(context)
+        self.generations = generations(self)
 
     # Forward.
 
@@ -46,7 +52,7 @@ class Engine(LiveRun):
         self.lock.hold()
         past = self.past
         if past.undoing:
-            RollbackRestore(self).refused(past.why or "resumed", "the rollback was cancelled")
+            self.generations.refused(past.why or "resumed", "the rollback was cancelled")
         outcome_check.forward(self)
         self.carry_on()
 
@@ -61,8 +67,8 @@ class Engine(LiveRun):
             if current.step.phase is Phase.VERIFY:
                 counting.begin()
             if self.back.number:
-                RollbackRestore(self).before(current)
-            elif not current.step.checks:
+                self.generations.before(current)
+            elif not isinstance(current.step, CheckStep):
                 self.bind()
             if current.state != "PENDING":
                 current.resume()
@@ -94,7 +100,7 @@ class Engine(LiveRun):
         """After the lock step, repeat the checks before it, if the context wants that. Undo the run if one blocks."""
         if not self.context.review or done is not self.lock.run:
             return
-        for step in (s.step for s in self.steps[: self.steps.index(done)] if s.step.checks):
+        for step in (s.step for s in self.steps[: self.steps.index(done)] if isinstance(s.step, CheckStep)):
             self.executor.check_again(step, self.context.review)
             if blocking := findings.in_the_way(self.executor.findings):
                 why = "; ".join(group.said for group in blocking)
@@ -156,7 +162,7 @@ class Engine(LiveRun):
             halted = f"{objections}\nhalted in the step `{current.step.short}`; {log}"
         says_no = any(view.verdict is Verdict.NO for view in current.views.values())
         if current.step.phase is Phase.PREPARE and says_no and self.back.number:
-            RollbackRestore(self).refused(why, self._reason(current, why))
+            self.generations.refused(why, self._reason(current, why))
         if current.step.phase is Phase.PREPARE and says_no:
             self._undo_preparing(why, self._reason(current, why))
         if current.step.phase is Phase.VERIFY and current.state == "FAILED":
@@ -170,7 +176,7 @@ class Engine(LiveRun):
         """Return why a step failed, for the error message; for checks, their findings and what to do."""
         if log := self.log_note(current.views):
             return f"{next_steps.objections(current.views)}\nthe step `{current.step.name()}` failed; {log}"
-        if not current.step.checks:
+        if not isinstance(current.step, CheckStep):
             return why
         return findings.reason("checks failed", findings.in_the_way(self.executor.findings))
 
@@ -201,7 +207,7 @@ class Engine(LiveRun):
         """Go back to the data ``to`` (old or restored), from any state of the run.
 
         If no API server was ever started on the data in place, swap the data back. Otherwise restore it
-        (``runbook.engine.rollback_restore``). Raises Refused or HostLocked (the run is unchanged), Halted, Unverified.
+        (``runbook.engine.generations``). Raises Refused or HostLocked (the run is unchanged), Halted, Unverified.
         """
         if self.run.state != "rolled-back" and self.past.unproven:
             self.lock.not_anothers()
@@ -211,7 +217,7 @@ class Engine(LiveRun):
         if self.back.number and self.back.to == to:
             self.forward()
         elif past.shown:
-            RollbackRestore(self).begin(to, why, self.carry_on)
+            self.generations.begin(to, why, self.carry_on)
         elif self.back.number:
             self._undo_generation(why)
         else:
@@ -241,7 +247,7 @@ class Engine(LiveRun):
         if self.run.state == "stuck":
             self.run.go("resume")
         self.lock.hold()
-        left = RollbackRestore(self).abandon(why)
+        left = self.generations.abandon(why)
         if self.run.state == "unverified":
             raise Unverified(
                 "the rollback was cancelled; the run is unverified, as it was before",

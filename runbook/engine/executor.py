@@ -11,7 +11,6 @@ from dataclasses import replace
 from runbook.base import formats
 from runbook.base.clock import Clock
 from runbook.base.errors import Halted, HostLocked, NextStep, UsageError
-from runbook.checks.registry import all_checks
 from runbook.checks.runner import inspect
 from runbook.engine import newer_writes
 from runbook.engine.context import Review, RunContext
@@ -19,6 +18,7 @@ from runbook.engine.probing import ask_before, ask_once, ask_until
 from runbook.guidance import explanation, run_commands
 from runbook.guidance.findings import decisive, telling
 from runbook.guidance.host_facts import together
+from runbook.model.check import CheckList, CheckStep
 from runbook.model.command_lines import adoption
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
@@ -80,8 +80,12 @@ class Executor:
             views = ask_until(self.hosts, {n.name: step.undone(n) for n in targets}, self.clock, set(self.trouble))
             return {h: self.trouble[h] if h in self.unsettled else self._with_trouble(h, v) for h, v in views.items()}
         if state == "PENDING":
-            return dict.fromkeys((n.name for n in targets), READY) if step.checks else self._may_start(step, targets)
-        if step.checks:
+            return (
+                dict.fromkeys((n.name for n in targets), READY)
+                if isinstance(step, CheckStep)
+                else self._may_start(step, targets)
+            )
+        if isinstance(step, CheckStep):
             return self._inspect(step)
         probes = {n.name: step.done(n) for n in targets}
         at: dict[str, float] = {}
@@ -131,7 +135,7 @@ class Executor:
                 found = {"check": f.check, "severity": f.severity, "saw": f.saw, "do": f.do, **figures}
                 self.journal.append("finding", found, step=step.id(), host=f.host)
 
-    def check_again(self, step: Step, review: Review) -> None:
+    def check_again(self, step: CheckStep, review: Review) -> None:
         """Repeat the step's checks, and let ``review`` add findings. Journal only the checks with another result."""
         before = [(f.check, f.host, f.severity, f.data) for f in self.findings]
         found = self._check(step)
@@ -139,11 +143,11 @@ class Executor:
         changed = {f.check for f in self.findings if (f.check, f.host, f.severity, f.data) not in before}
         self.record_findings(step, [f for f in self.findings if f.check in changed])
 
-    def _check(self, step: Step) -> list[Finding]:
+    def _check(self, step: CheckStep) -> list[Finding]:
         found = inspect(step.checks, self.plan, self.bound, self.hosts, self.targets(step), self.clock)
         return decisive(found)
 
-    def _inspect(self, step: Step) -> Views:
+    def _inspect(self, step: CheckStep) -> Views:
         targets = self.targets(step)
         self.findings = self._check(step)
         self.record_findings(step, self.findings)
@@ -158,11 +162,11 @@ class Executor:
                 views[f.host] = View(verdict, (*before, Reason(CHECK, f.saw, {"check": f.check})))
         return views
 
-    def look(self, group: str, targets: Sequence[Target]) -> list[Finding]:
-        """Return a check group's findings, without checks that matter only before the restore (``Check.at_first``)."""
-        asked = [check for check in all_checks(group) if not check.at_first and check.applies(self.plan)]
+    def look(self, checks: CheckList, targets: Sequence[Target]) -> list[Finding]:
+        """Return the findings of these checks, without those that a node which catches up skips."""
+        asked = checks.only(lambda check: not check.skip_on_catch_up)
         bound = replace(self.bound, joining="")  # here the joining node is asked and counted like any other
-        return decisive(inspect(group, self.plan, bound, self.hosts, targets, self.clock, asked))
+        return decisive(inspect(asked, self.plan, bound, self.hosts, targets, self.clock))
 
     def act(self, step: Step) -> None:
         """Settle the hosts, then run the step only on those that report it as not done."""

@@ -14,7 +14,7 @@ from runbook.engine.probing import ask_once, ask_until
 from runbook.guidance import next_steps, run_commands
 from runbook.model.plan import Node
 from runbook.model.states import Verdict, View
-from runbook.model.step import Target
+from runbook.model.step import Effect, Target
 from runbook.runs.run_state import Replay
 
 NOT_BEGUN = ("PENDING", "BLOCKED")
@@ -70,7 +70,7 @@ def _card(live: LiveRun, nodes: Sequence[Target]) -> list[str]:
     for n in nodes:
         if names := [m.name for m in found.get(n.name, ()) if m.saved is not None and m.place != m.saved]:
             card += [f"as root on {n.name}, if the saved manifest is the right one:"]
-            card += live.procedure.give_back(n, names)
+            card += live.procedure.manifest_repair_commands(n, names)
     return card
 
 
@@ -78,7 +78,7 @@ def _refused(past: Replay, run: str, views: Mapping[str, View], *, old: bool) ->
     silent = [host for host, view in views.items() if view.verdict is Verdict.UNKNOWN]
     discarded = (
         "the restored data that the rollback discarded"
-        if past.begun(past.roles.swap)
+        if past.began(Effect.REPLACES_DATA)
         else "the data that the run still keeps"
     )
     new, aside = past.back.data

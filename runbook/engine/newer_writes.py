@@ -14,7 +14,7 @@ from runbook.model.plan import Plan
 from runbook.model.reason import NEWER_WRITES, NO_ANSWER, Reason
 from runbook.model.recovery_url import FRESHEST
 from runbook.model.states import Verdict, View
-from runbook.model.step import Step, Target
+from runbook.model.step import Effect, Step, Target
 from runbook.model.transport import Hosts
 from runbook.procedures.kept_data import place_in_use
 from runbook.runs.run_state import RECOVERED, Replay
@@ -30,7 +30,8 @@ def promises_all_writes(plan: Plan) -> bool:
 def objections(hosts: Hosts, step: Step, nodes: Sequence[Target], past: Replay) -> dict[str, View]:
     """Return the views of the hosts on which this step must not begin."""
     account = past.header.get(RECOVERED)
-    if not (nodes and account) or step.id() not in (past.roles.stop_api, past.roles.swap) or nodes[0].bound.joining:
+    guarded = Effect.BEGINS_OUTAGE in step.effects or Effect.REPLACES_DATA in step.effects
+    if not (nodes and account and guarded) or nodes[0].bound.joining:
         return {}
     places = {n.name: (data_places.before_swap(n), place_in_use(n).directory) for n in nodes}
     try:

@@ -30,9 +30,9 @@ def may_roll_back(live: LiveRun, nodes: Sequence[Target]) -> None:
     """
     views = ask_once(live.hosts, {n.name: live.procedure.may_roll_back(n) for n in nodes})
     noes = [n for n in nodes if views[n.name].verdict is Verdict.NO]
-    kept = ask_once(live.hosts, {n.name: live.procedure.kept(n) for n in noes})
+    kept = ask_once(live.hosts, {n.name: live.procedure.old_data_present(n) for n in noes})
     gone = [n for n in noes if kept[n.name] == views[n.name]]  # their first objection is the missing old data
-    card = [line for n in gone for line in (f"as root on {n.name}:", *live.procedure.put_back(n))]
+    card = [line for n in gone for line in (f"as root on {n.name}:", *live.procedure.data_repair_commands(n))]
     repairable = len(gone) == len(noes)
     for verdict, kind in ((Verdict.NO, Halted if repairable else Refused), (Verdict.UNKNOWN, Halted)):
         seen = {host: view for host, view in views.items() if view.verdict is verdict}

@@ -9,6 +9,7 @@ from runbook.guidance import repairs
 from runbook.guidance.outage import last_seen, serving, stopped
 from runbook.guidance.run_commands import awaited, owing
 from runbook.model.states import FINISHED
+from runbook.model.step import Effect
 from runbook.runs import first_release, program_source
 from runbook.runs.run_state import Replay
 
@@ -41,7 +42,7 @@ def closed(past: Replay) -> str:
 
 
 def _only_checks_pending(past: Replay) -> bool:
-    return all(states.get(past.roles.last_change) in FINISHED for states in past.absent.values())
+    return all(states.get(past.step_that(Effect.REFRESHES)) in FINISHED for states in past.absent.values())
 
 
 def _pending(past: Replay) -> list[str]:
@@ -108,12 +109,12 @@ def statements(past: Replay) -> list[str]:
     if ended:
         left = [f"the run's files are still on {', '.join(past.left)}"] if past.left else []
         return [*ended, *left, *_pending(past)]
-    if past.back.number and not past.begun(past.roles.stop_api):
+    if past.back.number and not past.began(Effect.BEGINS_OUTAGE):
         said = [*statements(past.before), "a rollback is being prepared, and has not stopped anything"]
-    elif not stopped(past, past.roles.stop_api) and stopped(past, first_release.STOP_CONTROLLERS):
+    elif not stopped(past, past.step_that(Effect.BEGINS_OUTAGE)) and stopped(past, first_release.STOP_CONTROLLERS):
         said = ["the controllers may be stopped; the API servers, etcd and the old data are as before the run"]
-    elif not stopped(past, past.roles.stop_api):
-        said = [PUT_BACK if past.begun(past.roles.stop_api) else NOT_STOPPED]
+    elif not stopped(past, past.step_that(Effect.BEGINS_OUTAGE)):
+        said = [PUT_BACK if past.began(Effect.BEGINS_OUTAGE) else NOT_STOPPED]
     else:
         said = [serving(past), _data(past)]
     waits = awaited(past)
@@ -131,7 +132,7 @@ def _unreached(past: Replay) -> list[str]:
 
 def _ended(past: Replay) -> list[str]:
     """The meaning for a run that is over, or that is being removed; empty for others."""
-    served = past.begun(past.roles.stop_api)
+    served = past.began(Effect.BEGINS_OUTAGE)
     if past.state == "rolled-back" and past.back.number:
         return _returned(past)
     if past.state == "rolled-back" and past.unproven:
@@ -148,7 +149,7 @@ def _ended(past: Replay) -> list[str]:
         discarded = f"the discarded data is kept until `runbook finish`, as {where}"
         return [PUT_BACK, discarded] if past.discarded_on else [PUT_BACK]
     if past.state == "rolled-back":
-        prepared = past.begun(past.roles.lock)
+        prepared = past.began(Effect.LOCKS)
         return [UNCHANGED, "the prepared files were removed"] if prepared else [UNCHANGED]
     if past.closed and served:
         others = "the other hosts" if past.left else "the hosts"
@@ -171,7 +172,7 @@ def _returned(past: Replay) -> list[str]:
 
 
 def _data(past: Replay) -> str:
-    state, kept = past.steps.get(past.roles.swap, "PENDING"), past.back.data[1]
+    state, kept = past.steps.get(past.step_that(Effect.REPLACES_DATA), "PENDING"), past.back.data[1]
     if state in FINISHED:
         return ASIDE.format(kept=kept)
     if state in ("PENDING", "BLOCKED", "UNDONE"):

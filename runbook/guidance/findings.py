@@ -8,15 +8,14 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base.layout import Screen
 from runbook.base.text import listed, plural, printable
-from runbook.checks.base import REPAIR, REPAIRED, first_group
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.revision_bump import UNREAD, Bump
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
-from runbook.checks.registry import all_checks
 from runbook.hosts.connecting import LOCAL_FILES, LOCAL_FILES_TITLE
+from runbook.procedures.registry import RESTORE, for_plan, known_checks
 
 if TYPE_CHECKING:
-    from runbook.checks.base import Check
+    from runbook.model.check import Check
     from runbook.model.finding import Finding
     from runbook.model.plan import Plan
     from runbook.model.step import Target
@@ -90,8 +89,8 @@ def _mark(passed: Finding) -> str:
 
 
 def telling() -> set[str]:
-    """The checks with findings that are always shown (``Check.tells``)."""
-    return {c.id() for group in ("preflight", "verify") for c in all_checks(group) if c.tells}
+    """The checks with findings that are always shown (``Check.always_shown``)."""
+    return {c.id() for c in known_checks().values() if c.always_shown}
 
 
 def in_the_way(findings: Iterable[Finding]) -> list[Group]:
@@ -153,7 +152,7 @@ def _hosts(groups: Iterable[Group]) -> str:
 
 def not_asked(plan: Plan, targets: Sequence[Target], findings: Sequence[Finding]) -> dict[str, list[str]]:
     """By check, the hosts that could not be asked because they did not answer."""
-    checks = [c for c in all_checks(first_group(plan)) if c.applies(plan)]
+    checks = [c for c in for_plan(plan).first_checks if c.applies(plan)]
     first = {c.id() for c in checks if c.round == 0}
     silent = {f.host for f in findings if f.check in first and f.host and f.severity == "blocks"}
     missed = {c.id(): _asked(c, [t for t in targets if t.name in silent]) for c in checks if c.round}
@@ -168,7 +167,7 @@ def honest(
     findings: Sequence[Finding], targets: Sequence[Target], missed: Mapping[str, Collection[str]]
 ) -> list[Finding]:
     """Remove the "ok" findings of a check if no host has answered it."""
-    checks = {c.id(): c for group in ("preflight", REPAIR) for c in all_checks(group)}
+    checks = known_checks()
     blind = {check for check, hosts in missed.items() if len(_asked(checks[check], targets)) == len(hosts)}
     return [f for f in findings if not (f.severity == "ok" and f.check in blind)]
 
@@ -225,18 +224,13 @@ def table(
 
 def _in_order(ids: Iterable[str]) -> list[str]:
     """Sort checks in the order in which they run; unknown ones come last."""
-    order = {c.id(): i for i, c in enumerate(all_checks("preflight"))}
+    order = {c.id(): i for i, c in enumerate(RESTORE.first_checks)}
     return sorted(dict.fromkeys(ids), key=lambda check: order.get(check, len(order)))
 
 
 def _titles(ids: set[str]) -> dict[str, str]:
     """The titles of the checks, with their references; an unknown check keeps its ID."""
-    titles = {
-        c.id(): f"{c.title()} [{c.reference()}]"
-        for group in ("preflight", "verify", REPAIR, REPAIRED)
-        for c in all_checks(group)
-        if c.id() in ids
-    }
+    titles = {c.id(): f"{c.title()} [{c.reference()}]" for c in known_checks().values() if c.id() in ids}
     return {LOCAL_FILES: LOCAL_FILES_TITLE, **titles}
 
 

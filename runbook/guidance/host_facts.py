@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from runbook.model.generation import FORWARD, Generation
 from runbook.model.states import FINISHED
-from runbook.model.step import Phase, Scope
+from runbook.model.step import Effect, Phase, Scope
 from runbook.procedures.registry import of_run
 
 if TYPE_CHECKING:
@@ -76,7 +76,9 @@ def gather(lines: Sequence[Line], past: Replay) -> dict[str, Fact]:
     facts = reader.facts
     if not _verified(past, procedure):
         for fact in facts.values():
-            fact.true = UNSURE.format(achieved=procedure.achieved) if fact.by == past.roles.verify else fact.true
+            fact.true = (
+                UNSURE.format(achieved=procedure.achieved) if fact.by == past.step_that(Effect.VERIFIES) else fact.true
+            )
     if past.closed and lines:
         swept = Fact(REMOVED, at=lines[-1]["at"])
         kept = "the run was closed without this host ({why}); the run's files are still on it"
@@ -213,6 +215,6 @@ def before(step: str, procedure: Procedure, back: Generation) -> State:
     index = ids.index(step)
     if order[index].phase is Phase.REPAIR:
         return "", order[index].after_undo or "the repair was taken back as far as possible", ""
-    if order[index].sources:
+    if Effect.MAKES_SNAPSHOT in order[index].effects:
         return "", worded("the {kept} cluster is the same as before this rollback", back), ""
     return after(ids[index - 1], procedure, back) if index else ("", OLD_AND_WHOLE, "")

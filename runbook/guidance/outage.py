@@ -5,6 +5,7 @@ from __future__ import annotations
 from runbook.base.clock import between
 from runbook.base.text import duration, stamp
 from runbook.model.states import FINISHED, Verdict
+from runbook.model.step import Effect
 from runbook.runs.run_state import Replay
 
 
@@ -15,9 +16,12 @@ def stopped(past: Replay, step: str) -> bool:
 
 def api_is_down(past: Replay) -> bool:
     """True if this run stopped the API servers, and they are not confirmed as ready again."""
-    if past.back.number and not past.begun(past.roles.stop_api):
+    if past.back.number and not past.began(Effect.BEGINS_OUTAGE):
         return api_is_down(past.before)
-    return stopped(past, past.roles.stop_api) and past.steps.get(past.roles.start_api) not in FINISHED
+    return (
+        stopped(past, past.step_that(Effect.BEGINS_OUTAGE))
+        and past.steps.get(past.step_that(Effect.ENDS_OUTAGE)) not in FINISHED
+    )
 
 
 def outage(past: Replay) -> str:
@@ -49,9 +53,9 @@ def last_seen(past: Replay) -> str:
         return f"the {which} cluster is not confirmed to work on {hosts}, and `runbook finish --accept` accepted that"
     if past.served_at:
         return f"the {which} cluster served on all checked hosts at {stamp(past.served_at)}"
-    if at := past.done_at(past.roles.verify):
+    if at := past.done_at(past.step_that(Effect.VERIFIES)):
         return f"the {which} cluster was verified at {stamp(at)}"
-    if at := past.done_at(past.roles.start_api):
+    if at := past.done_at(past.step_that(Effect.ENDS_OUTAGE)):
         return f"the API servers of the {which} cluster were ready at {stamp(at)}"
     return f"the {which} cluster is not confirmed to work"
 
@@ -66,7 +70,7 @@ def serving(past: Replay) -> str:
             "but nothing is scheduled or repaired"
         )
     seen = last_seen(past)
-    if past.steps.get(past.roles.start_controllers) in FINISHED:
+    if past.steps.get(past.step_that(Effect.STARTS_CONTROLLERS)) in FINISHED:
         doubt = ", but a check failed, so the cluster may not be healthy" if past.state == "unverified" else ""
         return seen + doubt
     return f"{seen}, but the scheduler and the controller-manager are stopped: nothing is scheduled or repaired"
@@ -82,9 +86,13 @@ def so_far(past: Replay) -> str:
 
 def _ready(past: Replay) -> list[str]:
     """Hosts on which the API server was ready when the step that starts it failed, if it was not on others."""
-    if past.steps.get(past.roles.start_api) not in ("FAILED", "UNKNOWN"):
+    if past.steps.get(past.step_that(Effect.ENDS_OUTAGE)) not in ("FAILED", "UNKNOWN"):
         return []
-    steps = (line for line in reversed(past.lines) if line["event"] == "step" and line["step"] == past.roles.start_api)
+    steps = (
+        line
+        for line in reversed(past.lines)
+        if line["event"] == "step" and line["step"] == past.step_that(Effect.ENDS_OUTAGE)
+    )
     saw = next(steps, {}).get("saw", {})
     ready = [host for host, view in saw.items() if view == Verdict.YES]
     return ready if len(ready) < len(saw) else []

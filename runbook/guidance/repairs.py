@@ -9,7 +9,7 @@ from runbook.base.text import listed, stamp
 from runbook.model import repair_order
 from runbook.model.repair import THROUGH_A_MEMBER
 from runbook.model.states import FINISHED
-from runbook.model.step import Phase, Scope, Step
+from runbook.model.step import Effect, Phase, Scope, Step
 from runbook.procedures.registry import of_run
 from runbook.runs.run_state import Replay
 
@@ -63,7 +63,7 @@ def statements(past: Replay) -> list[str]:
     kept = [] if past.closed or past.finishing or not changed(past) else [KEPT]
     if past.state == "complete":
         done = listed(str(repair) for repair in past.repairs)
-        return [f"the repair was verified at {stamp(past.done_at(past.roles.verify))}: {done}", *kept]
+        return [f"the repair was verified at {stamp(past.done_at(past.step_that(Effect.VERIFIES)))}: {done}", *kept]
     if not changed(past):
         return [UNCHANGED]
     if past.state == "rolled-back":

@@ -9,6 +9,7 @@ from runbook.base.errors import NextStep
 from runbook.guidance import host_facts, repairs
 from runbook.model.generation import OLD, RESTORED
 from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
+from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.run_state import Replay
 
@@ -62,7 +63,7 @@ def _advice(past: Replay, run: str) -> tuple[NextStep, ...]:
         return superseded(past.superseded, run)
     if past.never_began:
         return (NextStep("runbook run PLAN", "starts a new run"),)
-    if past.refused and (past.closed or not past.begun(past.roles.lock)):
+    if past.refused and (past.closed or not past.began(Effect.LOCKS)):
         return _anew(past)
     if past.closed:
         steps = (NextStep(f"runbook report {run}"),) if _has_acted(past) else _anew(past)
@@ -75,7 +76,7 @@ def _advice(past: Replay, run: str) -> tuple[NextStep, ...]:
 
 
 def _has_acted(past: Replay) -> bool:
-    return repairs.changed(past) if past.repairs else past.begun(past.roles.stop_api)
+    return repairs.changed(past) if past.repairs else past.began(Effect.BEGINS_OUTAGE)
 
 
 def without_finish(steps: Iterable[str]) -> tuple[NextStep, ...]:
@@ -164,7 +165,10 @@ def _forward(past: Replay, run: str) -> tuple[NextStep, ...]:
         )
         if not (past.repairs and repairs.needs(past, silent)):
             other = (*other, *without(past, f"runbook resume {run}", silent))
-    elif past.current == past.roles.start_controllers and past.steps[past.current] in ("BLOCKED", "FAILED"):
+    elif past.current == past.step_that(Effect.STARTS_CONTROLLERS) and past.steps[past.current] in (
+        "BLOCKED",
+        "FAILED",
+    ):
         on = "checks the Secrets again"
         other = (
             _with_plan(past, run, "if spec.verify.secrets is wrong: correct it in that file before you type this"),
@@ -217,6 +221,6 @@ def back(past: Replay, run: str) -> NextStep:
         return NextStep(f"runbook rollback {run} --discard-writes", thrown)
     return (
         NextStep(f"runbook rollback {run}", "back to the old data")
-        if past.begun(past.roles.stop_api)
+        if past.began(Effect.BEGINS_OUTAGE)
         else (NextStep(f"runbook rollback {run}", "removes the prepared files"))
     )

@@ -1,73 +1,38 @@
-"""A distribution's procedure for the engine, the preview and the reports: steps, and related probes and commands."""
+"""An operation's procedure for the engine, the preview and the reports: steps, and related probes and commands."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 
+from runbook.model.check import CheckList, CheckStep
 from runbook.model.generation import Generation
-from runbook.model.plan import Plan
-from runbook.model.repair import Repair
-from runbook.model.step import NOTHING, Command, Probe, Step, Target
-
-
-@dataclass(frozen=True)
-class Roles:
-    """The ids of steps that other parts of the program need to know, by role. One step may have several roles.
-
-    The journal's readers, the preview and the reports look up a role, never a step by its name. "" means that no step
-    has the role: a repair neither swaps data nor stops the whole control plane.
-    """
-
-    lock: str
-    """Locks the hosts: the first step that leaves anything on them."""
-    save: str
-    """Saves the manifests and stages the plan."""
-    verify: str
-    """Verifies the serving cluster."""
-    stage: str = ""
-    """Gives every host the snapshot."""
-    restore: str = ""
-    """Restores the snapshot next to the current data."""
-    stop_api: str = ""
-    """Stops the API servers: the outage begins. Once it is undone, the old cluster serves again."""
-    stop_etcd: str = ""
-    swap: str = ""
-    """Puts the data in place."""
-    start_etcd: str = ""
-    """Starts etcd and waits until all members are verified to hold the same data."""
-    start_api: str = ""
-    """Starts the API servers: the outage ends, and clients may write to the data in place."""
-    start_controllers: str = ""
-    last_change: str = ""
-    """The last step that changes a control-plane host; only checks follow there."""
+from runbook.model.step import NOTHING, Command, Effect, Probe, Step, Target
 
 
 @dataclass(frozen=True)
 class Procedure:
-    """A distribution's procedure: its steps, and related probes and commands."""
+    """A restore or a repair: its steps with their checks, and related probes and commands."""
 
     name: str
     """The name in the journal's first line."""
-    roles: Roles
     steps: tuple[Step, ...]
-    back: tuple[Step, ...]
-    """The steps of a generation, which is a rollback that restores. Those that are also in ``steps`` and come before
-    the snapshot are done once per run."""
     may_roll_back: Callable[[Target], Probe]
     """Asked before anything is undone."""
     may_return: Callable[[Target], Probe]
     """Asked before a generation begins."""
     sweep: Callable[[Target], Sequence[Command]]
     """Removes the run's traces for ``finish``."""
-    claims: Callable[[Plan], bool] = lambda _: False
-    """True if the plan describes a cluster of this distribution. A plan that no procedure claims is kubeadm's."""
+    rollback_steps: tuple[Step, ...] = ()
+    """The steps of a generation, which is a rollback that restores. Those that are also in ``steps`` and come before
+    the snapshot are done once per run."""
     by_hand: Callable[[Target], Sequence[str]] = lambda _: ()
     """Commands to type on a host if a rollback cannot continue."""
-    kept: Callable[[Target], Probe] = lambda _: NOTHING
+    old_data_present: Callable[[Target], Probe] = lambda _: NOTHING
     """The part of ``may_roll_back`` that a person can correct: the old data is still where the run put it."""
-    put_back: Callable[[Target], Sequence[str]] = lambda _: ()
-    """Commands to type to correct ``kept``."""
+    data_repair_commands: Callable[[Target], Sequence[str]] = lambda _: ()
+    """Commands to type to correct ``old_data_present``."""
     swept: Callable[[Target], Probe] = lambda _: NOTHING
     """Nothing of the run is left on the host."""
     emptied: Callable[[Target], Probe] = lambda _: NOTHING
@@ -80,31 +45,50 @@ class Procedure:
     """Reads every manifest, both in place and as saved."""
     accept: Callable[[Target, str, str], Command] = lambda *_: Command(("false",))
     """Saves the manifest that is in place."""
-    give_back: Callable[[Target, Sequence[str]], Sequence[str]] = lambda *_: ()
+    manifest_repair_commands: Callable[[Target, Sequence[str]], Sequence[str]] = lambda *_: ()
     """Commands to type to put a saved manifest back."""
     etcd_status: Callable[[Target], Command] = lambda _: Command(("false",), changes=False)
     """Asks the host's own etcd for its status, as JSON."""
-    figures: Callable[[Target], Command] = lambda _: Command(("false",), changes=False)
+    snapshot_stats: Callable[[Target], Command] = lambda _: Command(("false",), changes=False)
     """Asks the host that made a generation's snapshot for its SHA-256, its size and its status."""
-    mine: Callable[[Target], Probe] = lambda _: NOTHING
+    data_is_from_this_run: Callable[[Target], Probe] = lambda _: NOTHING
     """No later run has put other data in place."""
-    repairing: Callable[[Sequence[Repair], Sequence[str]], Procedure] | None = None
-    """Returns the procedure of these repairs on the same distribution, given the nodes that take part."""
     achieved: str = "restored"
     """What a complete run has done to the cluster, for messages."""
 
     def steps_of(self, generation: Generation) -> tuple[Step, ...]:
         """Return the steps that put this generation's data in place."""
-        return self.back if generation.number else self.steps
+        return self.rollback_steps if generation.number else self.steps
+
+    @cached_property
+    def effects(self) -> Mapping[Effect, str]:
+        """The ID of the first step with each effect. A repair neither swaps data nor stops the whole control plane."""
+        return {effect: step.id() for step in reversed((*self.steps, *self.rollback_steps)) for effect in step.effects}
+
+    @property
+    def check_lists(self) -> tuple[CheckList, ...]:
+        """The checks of all steps."""
+        steps = dict.fromkeys((*self.steps, *self.rollback_steps))
+        return tuple(step.checks for step in steps if isinstance(step, CheckStep))
+
+    @property
+    def first_checks(self) -> CheckList:
+        """The checks that run before anything is changed."""
+        return self.check_lists[0]
+
+    @property
+    def last_checks(self) -> CheckList:
+        """The checks of the serving cluster."""
+        return next(step.checks for step in reversed(self.steps) if isinstance(step, CheckStep))
 
     @property
     def lock(self) -> Step:
         """The step that takes and releases the hosts' locks."""
-        return self.step(self.roles.lock)
+        return self.step(self.effects[Effect.LOCKS])
 
     def find(self, step: str) -> Step | None:
         """Return a step by its id, or None."""
-        return next((found for found in (*self.steps, *self.back) if found.id() == step), None)
+        return next((found for found in (*self.steps, *self.rollback_steps) if found.id() == step), None)
 
     def step(self, step: str) -> Step:
         """Return a step by its id. Raises KeyError."""

@@ -11,7 +11,7 @@ import inspect
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from enum import StrEnum
+from enum import Enum, StrEnum, auto
 from typing import ClassVar
 
 from runbook.base.redaction import redact
@@ -44,12 +44,40 @@ class Scope(StrEnum):
     """The hosts on which a step acts."""
 
     ALL = "all"
-    FIRST = "first"
     WORKERS = "workers"
     NAMED = "named"
     """The nodes that a repair concerns."""
     WITNESS = "witness"
     """A serving member, through which a repair talks to etcd. Any other one would do as well."""
+
+
+class Effect(Enum):
+    """What a step brings about. The journal's readers, the preview and the reports know a step only by its effects."""
+
+    LOCKS = auto()
+    """Locks the hosts: the first step that leaves anything on them."""
+    SAVES_CONFIG = auto()
+    """Gives each host the plan, and saves the services' configuration if the run will stop them all."""
+    MAKES_SNAPSHOT = auto()
+    """Makes a generation's snapshot. Earlier steps do not need that snapshot's figures."""
+    STAGES_SNAPSHOT = auto()
+    """Gives the hosts the snapshot, so a snapshot in a store must be on this machine first."""
+    RESTORES_DATA = auto()
+    """Restores the snapshot next to the current data."""
+    BEGINS_OUTAGE = auto()
+    """Stops the API servers. Once it is undone, the old cluster serves again."""
+    STOPS_ETCD = auto()
+    REPLACES_DATA = auto()
+    """Puts the restored data in place."""
+    STARTS_ETCD = auto()
+    """Starts etcd, and waits until all members are verified to hold the same data."""
+    EXPOSES_DATA = auto()
+    """Lets clients see the data in place and write to it. Once it has begun, a rollback discards writes."""
+    ENDS_OUTAGE = auto()
+    STARTS_CONTROLLERS = auto()
+    REFRESHES = auto()
+    """Restarts programs that watch the cluster. It is repeated when the next generation is undone."""
+    VERIFIES = auto()
 
 
 SECOND_CHANCE = 3
@@ -333,23 +361,23 @@ class Step(ABC):
     """The action that was started on a host, for a step that is not verified as done; "" if not worth a message."""
     undoing: ClassVar[str] = ""
     """The same for a step that is being undone."""
-    checks: ClassVar[str] = ""
-    """The group of checks that decides together with ``done``: "preflight", "verify", or "" for none."""
-    supplied: ClassVar[bool] = False
-    """True if the step gives the hosts the snapshot, so a snapshot in a store must be on this machine first."""
+    effects: ClassVar[tuple[Effect, ...]] = ()
+    """What the step brings about, as far as other parts of the program need to know."""
     lasts: ClassVar[tuple[str, ...]] = ()
     """Postconditions that no other step ends: "done" holds for a complete run, "undone" for one that is rolled back."""
-    consent: ClassVar[bool] = False
-    """True if a rollback discards writes to the restored cluster once this step has begun."""
-    sources: ClassVar[bool] = False
-    """True if the step makes a generation's snapshot. Earlier steps do not need that snapshot's figures."""
-    again: ClassVar[bool] = False
-    """True if the step is repeated when the next generation is undone, to refresh the programs that watch the cluster.
-    """
+    _id: ClassVar[str]
 
-    def __init_subclass__(cls) -> None:
-        """Raise TypeError for a step that the preview or the status could not describe."""
+    def __init_subclass__(cls, id: str = "", base: bool = False) -> None:
+        """Raise TypeError for a step that the journal, the preview or the status could not describe.
+
+        ``id`` is released: it stays when the class is renamed. ``base``: the class only serves as a base of steps.
+        """
         super().__init_subclass__()
+        cls._id = id
+        if base:
+            return
+        if not id:
+            raise TypeError(f'step {cls.__name__} has no ID; write class {cls.__name__}(Step, id="{cls.__name__}")')
         for name in ("phase", "after"):
             if not hasattr(cls, name):
                 raise TypeError(f"step {cls.__name__} has no `{name}`; set it in the class")
@@ -360,7 +388,7 @@ class Step(ABC):
 
     def id(self) -> str:
         """Return the step's name in the journal."""
-        return type(self).__name__
+        return self._id
 
     def title(self) -> str:
         """Return the first line of the docstring, without its full stop."""
@@ -370,15 +398,13 @@ class Step(ABC):
         """Return the short title."""
         return self.short or self.title()
 
-    def effect(self) -> str:
+    def changes(self) -> str:
         """Return what the step changes, in a few words."""
-        return self.changes_short or ("nothing" if self.checks else "see --commands")
+        return self.changes_short or "see --commands"
 
     def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
-        """Return those of the hosts that take part on which the step acts, or which its checks ask."""
-        if self.checks:
-            return (*nodes, *workers)
-        return tuple({Scope.ALL: nodes, Scope.FIRST: nodes[:1], Scope.WORKERS: workers}[self.on])
+        """Return those of the hosts that take part on which the step acts."""
+        return tuple(workers if self.on is Scope.WORKERS else nodes)
 
     def ready(self, n: Target) -> Probe:
         """Return the precondition: may the step start on this host?"""

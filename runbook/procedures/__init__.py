@@ -1,1 +1,1 @@
-"""The procedures: one package per distribution, each a list of steps as pure data."""
+"""The procedures of a restore and of the repairs: lists of steps and checks, as pure data."""

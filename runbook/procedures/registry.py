@@ -1,69 +1,54 @@
-"""Find procedures by name. Each package in this folder with a ``procedure.py`` is one, and defines ``PROCEDURE``."""
+"""Find the procedure of a plan, or of a run."""
 
 from __future__ import annotations
 
-import importlib
-import pkgutil
 from collections.abc import Collection, Mapping
-from dataclasses import replace
 from functools import cache
-from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from runbook import procedures
 from runbook.base.errors import UsageError
 from runbook.model import repair
+from runbook.model.check import Check
+from runbook.model.plan import Plan
+from runbook.model.procedure import Procedure
+from runbook.procedures.etcd.procedure import PROCEDURE
+from runbook.procedures.etcd.repair import sequence
 
-if TYPE_CHECKING:
-    from runbook.model.plan import Plan
-    from runbook.model.procedure import Procedure
-
-DEFAULT = "kubeadm"
-REPAIR = "-repair"
-"""Ends the procedure's name in the journal of a repair, so that a release without repairs refuses to continue it."""
-
-
-def names() -> list[str]:
-    """The names of all procedures, sorted. An installation over 0.1.0 has another package here, which is none."""
-    packages = (found.name for found in pkgutil.iter_modules(procedures.__path__) if found.ispkg)
-    return sorted(name for name in packages if _has_procedure(name))
-
-
-def _has_procedure(package: str) -> bool:
-    """Look at the files only: importing a package of 0.1.0 may fail."""
-    return any(Path(folder, package, "procedure.py").is_file() for folder in procedures.__path__)
+RESTORE = PROCEDURE
 
 
 def for_plan(plan: Plan, absent: Collection[str] = ()) -> Procedure:
     """Return the procedure for a new run of this plan. An existing run keeps the procedure that its journal names."""
-    own = next((found for found in map(by_name, names()) if found.claims(plan)), by_name(DEFAULT))
-    return _repairing(own.name, plan.repair, tuple(node.name for node in plan.nodes if node.name not in absent))
+    present = tuple(node.name for node in plan.nodes if node.name not in absent)
+    return _of_repairs(plan.repair, present) if plan.repair else RESTORE
 
 
 def of_run(header: Mapping[str, Any]) -> Procedure:
-    """Return the procedure that the first line of a journal names; kubeadm's if it names none. Raises UsageError."""
-    name, repairs = str(header.get("procedure", DEFAULT)), repair.of_header(header)
-    return _repairing(name.removesuffix(REPAIR) if repairs else name, repairs, tuple(header.get("nodes", ())))
-
-
-@cache
-def _repairing(name: str, repairs: tuple[repair.Repair, ...], nodes: tuple[str, ...]) -> Procedure:
-    own = by_name(name)
-    if not repairs:
-        return own
-    return replace(own.repairing(repairs, nodes), name=name + REPAIR) if own.repairing else by_name(name + REPAIR)
-
-
-@cache
-def by_name(name: str) -> Procedure:
-    """Return the procedure with this name. Raises UsageError if this program does not have it."""
-    if name not in names():
+    """Return the procedure that the first line of a journal names; a restore's if it names none. Raises UsageError."""
+    repairs = repair.of_header(header)
+    found = _of_repairs(repairs, tuple(header.get("nodes", ()))) if repairs else RESTORE
+    if (name := str(header.get("procedure", found.name))) != found.name:
         raise UsageError(
-            f"this version of runbook does not know the procedure {name!r} of the run, only {', '.join(names())}",
+            f"this version of runbook does not know the procedure {name!r} of the run, only {found.name}",
             reference="other-version",
             true="this command changed nothing on any host",
             means="another version of runbook started the run",
             next=("runbook runs",),
         )
-    found: Procedure = importlib.import_module(f"{procedures.__name__}.{name}.procedure").PROCEDURE
     return found
+
+
+def operations() -> tuple[Procedure, ...]:
+    """Return one procedure of each operation. That of a repair has only the steps that all repairs share."""
+    return RESTORE, _of_repairs((), ())
+
+
+@cache
+def known_checks() -> Mapping[str, Check]:
+    """Return the checks of all operations, by ID."""
+    return {check.id(): check for one in operations() for checks in one.check_lists for check in checks}
+
+
+@cache
+def _of_repairs(repairs: tuple[repair.Repair, ...], nodes: tuple[str, ...]) -> Procedure:
+    return sequence.procedure(repairs, nodes)

@@ -1,4 +1,4 @@
-"""Replay a journal with the roles of the procedure that its first line names."""
+"""Replay a journal with the effects of the procedure that its first line names."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ if TYPE_CHECKING:
 
 
 def replay(lines: Sequence[Line]) -> Replay:
-    """Derive a run's state from its journal. A journal that names no procedure is kubeadm's."""
+    """Derive a run's state from its journal. A journal that names no procedure is a restore's."""
     header = next((line for line in lines if line["event"] == "run"), {})
-    return replay_by(of_run(header).roles, lines)
+    return replay_by(of_run(header).effects, lines)
 
 
 def replay_run(run: Run) -> Replay:

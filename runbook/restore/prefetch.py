@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 from runbook.base import debug_log
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.checks.preflight.snapshot_integrity import summed_up
-from runbook.checks.registry import all_checks
 from runbook.hosts.connecting import dial_ahead
 from runbook.model.plan import Plan
 from runbook.model.step import Binding
@@ -44,7 +43,6 @@ def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[Binding, str]:
     if agreed:
         dial_ahead(plan)
     debug_log.load()
-    all_checks("preflight")
     planned = planned_binding(plan)
     if agreed and (plan.snapshot.sha256 or is_late(plan, planned)):
         return planned, ""

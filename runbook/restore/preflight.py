@@ -13,7 +13,6 @@ from runbook.base.clock import RealClock
 from runbook.base.errors import NextStep, Refused, RunbookError, closing
 from runbook.base.layout import Screen
 from runbook.base.text import listed, plural
-from runbook.checks.base import first_group
 from runbook.checks.preflight.connectivity import SILENT
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.checks.preflight.snapshot_integrity import summed_up
@@ -28,6 +27,7 @@ from runbook.model.plan import Plan
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.step import Target
 from runbook.model.transport import Claim
+from runbook.procedures.registry import for_plan
 from runbook.restore import snapshot_supply
 from runbook.restore.binding import check_again
 from runbook.restore.repair_hosts import without_silent
@@ -144,7 +144,7 @@ def checked(plan: Plan, bound: Binding, *, measure: bool = False) -> Verdict:
     try:
         with waiting.busy(sys.stderr, "checking the hosts"):
             say = partial(waiting.say, sys.stderr)
-            found = inspect(first_group(plan), plan, bound, hosts, there, RealClock(), tell=say)
+            found = inspect(for_plan(plan).first_checks, plan, bound, hosts, there, RealClock(), tell=say)
             rate = None
             if measure and isinstance(hosts, Fleet) and not finding_text.in_the_way(found):
                 rate = hosts.rate([n.name for n in plan.nodes if n.name not in bound.absent])

@@ -32,6 +32,7 @@ from runbook.restore import builds
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.final_count import final_count
 from runbook.restore.prefetch import learned
+from runbook.restore.rollback_data import RollbackData
 from runbook.runs import crash_log, program_source, silent_hosts
 from runbook.runs import directory as runs
 from runbook.runs.run_state import Replay
@@ -134,7 +135,7 @@ def _engine(on: EngineSession, procedure: Procedure, progress: Progress) -> Iter
         if isinstance(fleet, Fleet):  # the count opens SSH connections of its own
             context = replace(context, count=partial(final_count, run.path))
         with silent_hosts.noted(run.path):
-            yield Engine(context)
+            yield Engine(context, RollbackData)
     finally:
         hosts.close()
 

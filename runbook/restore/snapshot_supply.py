@@ -28,7 +28,7 @@ from runbook.model.plan import ChoiceWarning, Place, Plan, Recovery, Snapshot
 from runbook.model.recovery_url import as_a_store
 from runbook.model.snapshot_url import Reference, about, is_reference, parse_reference
 from runbook.model.states import FINISHED
-from runbook.model.step import Binding
+from runbook.model.step import Binding, Effect
 from runbook.restore import recovered_snapshot
 from runbook.runs import directory as runs
 from runbook.runs.run_state import FOUND, RECOVERED
@@ -164,7 +164,7 @@ class Supply:
         """
         done = [step.id() for step in steps if self.past.steps.get(step.id()) in FINISHED]
         back = self.past.state in ("rolling-back", "stuck", "rolled-back")
-        wanted = not back and any(step.supplied and step.id() not in done for step in steps)
+        wanted = not back and any(Effect.STAGES_SNAPSHOT in step.effects and step.id() not in done for step in steps)
         return self(plan, stream) if wanted and not missing_files(plan) else plan
 
     def __call__(self, plan: Plan, stream: TextIO | None = None) -> Plan:

@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from runbook.model.states import FINISHED
-from runbook.model.step import Phase, Step
+from runbook.model.step import Effect, Phase, Step
 from runbook.runs.run_state import ADOPTED, Replay
 
 KEY = re.compile(r"([A-Za-z]+(?:-[0-9]{1,3})?)(?:@([0-9]{1,6}))?\.(do|undo)\.[0-9]{1,19}\.[0-9]{1,9}\.[0-9]{1,9}")
@@ -128,7 +128,7 @@ def records(commands: Mapping[str, Sequence[str]], past: Replay) -> list[Found]:
 
 def lines(evidence: Evidence, past: Replay, steps: Sequence[Step]) -> list[Found]:
     """Return the lines that add the evidence to the journal, in order."""
-    serves = past.roles.start_api
+    serves = past.step_that(Effect.EXPOSES_DATA)
     speak = evidence.doubtful.get(serves, ())
     careful = [Found("evidence", {"hosts": list(speak)}, serves)] if speak else []
     back = _goes_back(past) or bool(evidence.taken_back)

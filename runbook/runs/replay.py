@@ -6,15 +6,15 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.model.generation import OLD, Generation
-from runbook.model.procedure import Roles
+from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.journal import Line
 from runbook.runs.run_state import ADOPTED, Earlier, Replay, at
 
 
-def replay_by(roles: Roles, lines: Sequence[Line]) -> Replay:
+def replay_by(effects: Mapping[Effect, str], lines: Sequence[Line]) -> Replay:
     """Replay the lines. Unknown events are skipped, so that older programs can read newer journals."""
-    past = Replay(roles, lines=lines)
+    past = Replay(effects, lines=lines)
     for line in lines:
         update(past, line)
     return past
@@ -39,7 +39,7 @@ def _step(past: Replay, line: Line) -> None:
     if "joining" in line:
         past.absent.setdefault(line["joining"], {})[line["step"]] = line["to"]
         return
-    past.served |= line["step"] == past.roles.start_api and _may_serve(line)
+    past.served |= line["step"] == past.step_that(Effect.EXPOSES_DATA) and _may_serve(line)
     past.steps.pop(line["step"], None)
     past.steps[line["step"]] = line["to"]
     if line["step"] == _first_stop(past) and line["trigger"] == ADOPTED:
@@ -48,7 +48,7 @@ def _step(past: Replay, line: Line) -> None:
 
 
 def _begin(past: Replay, line: Line) -> None:
-    past.served |= line.get("step") == past.roles.start_api and ".do." in line.get("key", "")
+    past.served |= line.get("step") == past.step_that(Effect.EXPOSES_DATA) and ".do." in line.get("key", "")
     if past.state in ("outage", "rolling-back"):
         _outage_begins(past, line)
 
@@ -59,7 +59,7 @@ def _engine(past: Replay, line: Line) -> None:
 
 def _adopted(past: Replay, line: Line) -> None:
     # A copy ends before its engine's last commands: a started step may have acted.
-    past.served |= past.steps.get(past.roles.start_api) == "ACTING"
+    past.served |= past.steps.get(past.step_that(Effect.EXPOSES_DATA)) == "ACTING"
     past.superseded, past.superseded_at = "", None
     past.withheld, past.unproven = str(line.get("withheld", "")), str(line.get("unproven", ""))
     if past.unproven == "finishing":  # reported by too few hosts: ask the hosts themselves
@@ -111,7 +111,7 @@ def _proven(past: Replay, _: Line) -> None:
 
 def _evidence(past: Replay, line: Line) -> None:
     """Too few hosts report the step, so it does not count as started; but there may be writes."""
-    past.served |= line["step"] == past.roles.start_api
+    past.served |= line["step"] == past.step_that(Effect.EXPOSES_DATA)
 
 
 def _closed(past: Replay, line: Line) -> None:
@@ -213,7 +213,7 @@ def _state(past: Replay, line: Line) -> None:
 
 
 def _first_stop(past: Replay) -> str:
-    return first_release.STOP_CONTROLLERS if past.unsigned else past.roles.stop_api
+    return first_release.STOP_CONTROLLERS if past.unsigned else past.step_that(Effect.BEGINS_OUTAGE)
 
 
 def _outage_begins(past: Replay, line: Line) -> None:
@@ -221,10 +221,10 @@ def _outage_begins(past: Replay, line: Line) -> None:
 
     If only the hosts know of the outage, it starts at the last line written before their report.
     """
-    stops = past.roles.start_api if past.state == "rolling-back" else _first_stop(past)
+    stops = past.step_that(Effect.ENDS_OUTAGE) if past.state == "rolling-back" else _first_stop(past)
     starts = False
     if past.back.number:
-        stops = past.roles.stop_api
+        stops = past.step_that(Effect.BEGINS_OUTAGE)
         starts = ".undo." in line.get("key", "")  # undoing a stop step starts services
     if line.get("step") != stops or starts or past.in_outage:
         return
@@ -236,8 +236,8 @@ def _outage_begins(past: Replay, line: Line) -> None:
 def _outage(past: Replay, line: Line) -> None:
     """End the outage when the last API server is ready, restored or old."""
     step, to = line["step"], line["to"]
-    served = (step == past.roles.start_api and to in ("DONE", "SKIPPED")) or (
-        step == past.roles.stop_api and to == "UNDONE"
+    served = (step == past.step_that(Effect.ENDS_OUTAGE) and to in ("DONE", "SKIPPED")) or (
+        step == past.step_that(Effect.BEGINS_OUTAGE) and to == "UNDONE"
     )
     if past.in_outage and served:
         past.outages[-1] = (past.outages[-1][0], at(line))

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
 from runbook.base.clock import between
 from runbook.model.generation import FORWARD, OLD, Generation
-from runbook.model.procedure import Roles
 from runbook.model.reason import PREPARING_FAILED
 from runbook.model.repair import Repair, of_header
+from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.journal import Line
 
@@ -45,8 +45,8 @@ class Earlier:
 class Replay:
     """The derived state. ``steps`` has the newest generation's steps by ID, in the order in which they started."""
 
-    roles: Roles
-    """The step for each role."""
+    effects: Mapping[Effect, str]
+    """The ID of the step with each effect."""
     run: str = ""
     state: str = "planned"
     halted_from: str = ""
@@ -208,6 +208,14 @@ class Replay:
         """Return True if the step was started, or may have been, in the newest generation."""
         return self.steps.get(step, "PENDING") not in ("PENDING", "BLOCKED")
 
+    def step_that(self, effect: Effect) -> str:
+        """Return the ID of the step with this effect; "" if the run has none."""
+        return self.effects.get(effect, "")
+
+    def began(self, effect: Effect) -> bool:
+        """Return True if the step with this effect has :meth:`begun`."""
+        return self.begun(self.step_that(effect))
+
     @property
     def given_up(self) -> bool:
         """True if the responder has agreed to end a repair half-way."""
@@ -244,7 +252,7 @@ class Replay:
 
         A host's report of a started API server is not enough: data that was never swapped in was never seen.
         """
-        return self.served and self.steps.get(self.roles.swap) in ("DONE", "SKIPPED")
+        return self.served and self.steps.get(self.step_that(Effect.REPLACES_DATA)) in ("DONE", "SKIPPED")
 
     @property
     def undoing(self) -> bool:
@@ -254,7 +262,7 @@ class Replay:
 
     def holds(self, absent: str) -> bool:
         """Return True if an absent node may have something of the run: the lock step was at least started there."""
-        return self.absent[absent].get(self.roles.lock, "PENDING") not in ("PENDING", "BLOCKED")
+        return self.absent[absent].get(self.step_that(Effect.LOCKS), "PENDING") not in ("PENDING", "BLOCKED")
 
     @property
     def discarded_on(self) -> str:
@@ -263,11 +271,13 @@ class Replay:
         "" if no API server was ever started (nothing to save), or if etcd has not been stopped again yet.
         """
         if self.back.number:
-            stopped = [s for s in self.lines if s["event"] == "step" and s["step"] == self.roles.stop_etcd]
+            stopped = [s for s in self.lines if s["event"] == "step" and s["step"] == self.step_that(Effect.STOPS_ETCD)]
             mine = [s for s in stopped if s.get("generation") == self.back.number and "joining" not in s]
             return next(iter(mine[-1].get("saw") or {}), "") if mine and mine[-1]["to"] == "DONE" else ""
         undone = [
-            s for s in self.lines if s["event"] == "step" and s["step"] == self.roles.start_etcd and "joining" not in s
+            s
+            for s in self.lines
+            if s["event"] == "step" and s["step"] == self.step_that(Effect.STARTS_ETCD) and "joining" not in s
         ]
         seen = (undone[-1].get("saw") or {}) if undone and undone[-1]["to"] == "UNDONE" else {}
         return next(iter(seen), "") if self.served else ""

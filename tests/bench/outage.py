@@ -36,8 +36,8 @@ sys.path.insert(0, str(ROOT))  # as a script it knows only its own directory
 
 from runbook.engine.probing import POLL  # noqa: E402
 from runbook.lab import Lab  # noqa: E402
-from runbook.model.step import Phase  # noqa: E402
-from runbook.procedures.kubeadm.procedure import PROCEDURE  # noqa: E402
+from runbook.model.step import Effect, Phase  # noqa: E402
+from runbook.procedures.etcd.procedure import PROCEDURE  # noqa: E402
 from runbook.procedures.replay import replay  # noqa: E402
 from runbook.runs.journal import read as read_journal  # noqa: E402
 from tests.bench import shares, traced  # noqa: E402
@@ -51,7 +51,7 @@ GOAL_RATIOS = {SMALL: 0.8, LARGE: 0.4}
 GOAL_OWN = 1.0
 """Seconds of the outage that are the engine's own share, at most."""
 STEPS = [step.id() for step in PROCEDURE.steps if step.phase is Phase.OUTAGE]
-IN_OUTAGE = STEPS[: STEPS.index(PROCEDURE.roles.start_api) + 1]
+IN_OUTAGE = STEPS[: STEPS.index(PROCEDURE.effects[Effect.ENDS_OUTAGE]) + 1]
 BUMP = 1_000_000_000
 SETTLE = 3.0
 """Seconds between two restores: the kubelets, restarted at the end of one, have seen their API servers by then."""

@@ -19,8 +19,9 @@ from runbook.model.generation import FORWARD, OLD, RESTORED
 from runbook.model.plan import Node, Paths, Plan, Snapshot, default_client_urls
 from runbook.model.step import Binding, Target
 from runbook.model.transport import LOCK
-from runbook.procedures.kubeadm.procedure import PROCEDURE
+from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.procedures.replay import replay
+from runbook.restore.rollback_data import RollbackData
 from runbook.runs.journal import ZEROS, Journal, Line, now
 from tests.fake.hosts import EngineKilled, FakeHosts, Fuse
 from tests.fake.leftovers import created, leftovers
@@ -190,7 +191,8 @@ class Life:
         self.world.absent = set(replay(self.lines).absent)
         hosts = FakeHosts(self.world, targets, journal.epoch, fuse)
         return Engine(
-            RunContext(self.plan, bound, PROCEDURE, hosts, journal, self.world, dict, without, lambda *_: LEARNED)
+            RunContext(self.plan, bound, PROCEDURE, hosts, journal, self.world, dict, without, lambda *_: LEARNED),
+            RollbackData,
         )
 
     def adopt(self) -> bool:

@@ -20,14 +20,13 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from runbook.base.clock import RealClock
-from runbook.checks.base import Check
 from runbook.checks.preflight.connectivity import PeerNames
 from runbook.checks.preflight.data_loss import taken
-from runbook.checks.registry import all_checks
 from runbook.checks.runner import inspect
 from runbook.cluster.etcd_versions import BAD
 from runbook.hosts.parallel import connect
 from runbook.lab import Lab
+from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Node, Plan, Snapshot, Ssh, Timeouts, Tools, Verify
 from runbook.model.step import Binding, Target
@@ -35,6 +34,7 @@ from runbook.model.transport import Claim
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk, mentions
 from tests.patience import PATIENT, patient
+from tests.support.check_lists import all_checks
 
 pytestmark = pytest.mark.lab
 
@@ -61,11 +61,12 @@ def plan(lab: Lab, snapshot: Path) -> Plan:
 def survey(lab: Lab, plan: Plan, group: str = "preflight", checks: Sequence[Check] | None = None) -> list[Finding]:
     bound = Binding(run=RUN)
     targets = [Target(plan, bound, n) for n in plan.nodes]
+    asked = CheckList(group, all_checks(group) if checks is None else tuple(checks))
 
     def ask() -> list[Finding]:
         hosts = connect(targets, Claim(1))
         try:
-            return inspect(group, plan, bound, hosts, targets, RealClock(), checks)
+            return inspect(asked, plan, bound, hosts, targets, RealClock())
         finally:
             hosts.close()
 

@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.preflight import peer_network, running_jobs
-from runbook.checks.registry import all_checks
 from runbook.lab import Lab
 from runbook.model.finding import Finding
 from runbook.model.plan import Cluster, OwnCheck, Plan, Snapshot, Tools, Verify
@@ -20,6 +19,7 @@ from tests.lab import test_checks_lab as kit
 from tests.lab.conftest import eventually
 from tests.lab.kit import mentions
 from tests.lab.test_checks_lab import M, etcdctl, told
+from tests.support.check_lists import all_checks
 
 pytestmark = pytest.mark.lab
 plan = kit.plan

@@ -12,13 +12,13 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.registry import all_checks
 from runbook.lab import Lab
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan, Snapshot, Verify
 from tests.lab import test_checks_lab as kit
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
+from tests.support.check_lists import all_checks
 
 pytestmark = pytest.mark.lab
 plan = kit.plan

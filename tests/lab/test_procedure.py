@@ -13,6 +13,7 @@ import pytest
 from runbook.model.step import Probe, Step, Target
 from runbook.procedures.etcd.cluster import api_ready
 from runbook.procedures.etcd.data import sweep
+from runbook.procedures.etcd.procedure import may_roll_back
 from runbook.procedures.etcd.proof import same_data_everywhere
 from runbook.procedures.etcd.steps.outage import (
     StartApiServers,
@@ -30,7 +31,6 @@ from runbook.procedures.etcd.steps.prepare import (
     StageSnapshot,
 )
 from runbook.procedures.etcd.steps.verify import RestartKubelets, RestartWorkerKubelets, VerifyCluster
-from runbook.procedures.kubeadm.procedure import may_roll_back
 from tests.lab.proofkit import DATA, MANIFESTS, objection, on_all, said, sh, succeeded
 from tests.lab.walkkit import FORWARD, Walk, a_walk, all_object, index_of, key, keys_of, objected, put
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from runbook.lab import Lab
+from runbook.model.check import CheckStep
 from runbook.model.plan import Plan, Timeouts
 from runbook.model.states import Verdict
 from runbook.model.step import Action, Probe, Scope, Step, Target
@@ -23,7 +24,7 @@ from tests.lab.conftest import NAME, eventually
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, on_all, plan_of, said, sh, succeeded
 from tests.patience import PATIENT
 
-FORWARD = tuple(step for step in STEPS if not step.checks)
+FORWARD = tuple(step for step in STEPS if not isinstance(step, CheckStep))
 """The steps that act; the checks have tests of their own."""
 
 

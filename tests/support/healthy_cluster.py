@@ -26,7 +26,6 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from runbook.base.shell import Script
-from runbook.checks.base import places
 from runbook.checks.preflight import (
     certificates,
     client_access,
@@ -55,6 +54,7 @@ from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
 from runbook.cluster.key_listing import LIST
 from runbook.hosts.address import Address
+from runbook.model.check import places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Node, Plan, Snapshot, Ssh, Timeouts, Verify, Worker
 from runbook.model.step import Action, Binding, Command, Result, Target
@@ -63,6 +63,7 @@ from runbook.snapshots.format.content import read
 from runbook.snapshots.format.integrity import inspect_file
 from runbook.snapshots.format.reader import Fetched, There
 from runbook.supervisors.static_pods import manifest_files
+from tests.support.check_lists import LISTS
 
 SAMPLES = Path(__file__).parent / "samples"
 DB = SAMPLES / "etcd-3.5.16-kubernetes.db"
@@ -508,7 +509,7 @@ def findings(
     targets = [Target(plan, bound, p) for p in places(plan) if p.name not in bound.absent]
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(snapshot_content, "begin_there", fetching or Fetching())
-        return inspect(group, plan, bound, fake, targets, FakeClock())
+        return inspect(LISTS[group], plan, bound, fake, targets, FakeClock())
 
 
 def bad(found: Sequence[Finding]) -> list[Finding]:

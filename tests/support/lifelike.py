@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.model.check import CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding
@@ -168,10 +169,10 @@ ALL: dict[str, Callable[[], Told]] = {
 def checked(patch: pytest.MonkeyPatch) -> None:
     """The checks find ``SEEN``, and hosts that do not answer; the fake hosts cannot answer the real ones."""
 
-    def inspect(group: str, _plan: Plan, _bound: Binding, hosts: FakeHosts, *_: object) -> list[Finding]:
+    def inspect(group: CheckList, _plan: Plan, _bound: Binding, hosts: FakeHosts, *_: object) -> list[Finding]:
         silent = [name for name, host in hosts.world.hosts.items() if not host.reachable]
         blocks = [Finding("Reachable", m, Severity.BLOCKS, "no answer on port 22", "start the host") for m in silent]
-        return [*SEEN, *blocks] if group == "preflight" else []
+        return [*SEEN, *blocks] if group.name == "preflight" else []
 
     everywhere(patch, "runbook.engine.executor.inspect", inspect)
 

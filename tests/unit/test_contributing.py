@@ -19,11 +19,11 @@ PLAN = Path(__file__).parents[2] / "plans" / "ha.yaml"
 PAGE = Path(__file__).parents[2] / "CONTRIBUTING.md"
 CHECK = '''"""A check from scratch."""
 
-from runbook.checks.base import Check
+from runbook.model.check import Check
 from runbook.checks.commands import ask
 
 
-class ToyCheck(Check):
+class ToyCheck(Check, id="ToyCheck"):
     """The hosts have a name."""
 
     def asks(self, n):
@@ -32,7 +32,7 @@ class ToyCheck(Check):
     def judge(self, plan, bound, answers):
         yield self.ok("", "they have")
 '''
-STEP = '''class ToyStep(Step):
+STEP = '''class ToyStep(Step, id="ToyStep"):
     """Say that all is done."""
 
     phase = Phase.VERIFY
@@ -68,7 +68,9 @@ other = Life(plan())
 other.until("SwapData", "DONE")
 print("rolled back", other.session("backward"))
 """
-IMPORTS = "import NOTHING, Command, probe,"
+IMPORTS = """from runbook.cluster.commands import in_generation
+from runbook.model.step import NOTHING, Command, probe
+"""
 STORE = '''"""A store from scratch."""
 
 from runbook.snapshots.stores.files import Files
@@ -86,21 +88,6 @@ import click
 def hello():
     """Say hello."""
     click.echo("hello")
-'''
-DISTRIBUTION = '''"""A distribution from scratch."""
-
-from collections.abc import Sequence
-from dataclasses import replace
-
-from runbook.model.step import Action, Command, Phase, Probe, Step, Target, probe
-from runbook.procedures.etcd import host
-from runbook.procedures.kubeadm.procedure import PROCEDURE as KUBEADM
-from runbook.cluster.commands import in_generation
-
-STEP
-
-steps = (*KUBEADM.steps[:3], LeaveNote(), *KUBEADM.steps[3:])
-PROCEDURE = replace(KUBEADM, name="toy", steps=steps, claims=lambda plan: plan.name == "fake")
 '''
 TYPED = """
 import json, pathlib, pytest
@@ -168,15 +155,18 @@ def copy(tmp_path: Path) -> Copy:
     return Copy(tmp_path)
 
 
-def test_a_check_is_one_file(copy: Copy) -> None:
+def test_a_check_is_one_file_and_a_line_in_a_list(copy: Copy) -> None:
     copy.add("checks/preflight/toy.py", CHECK)
+    lists = copy.package / "procedures/etcd/check_lists.py"
+    text = lists.read_text().replace("PREFLIGHT = ", "from runbook.checks.preflight.toy import ToyCheck\nPREFLIGHT = ")
+    lists.write_text(text.replace("Webhooks()", "Webhooks(), ToyCheck()"))
     first = json.loads(copy.type("preview", "--output", "json", str(PLAN)))["steps"][0]
     assert "ToyCheck" in [check["id"] for check in first["checks"]]
 
 
 def test_a_step_is_one_class_in_its_phase(copy: Copy) -> None:
     phase = copy.package / "procedures/etcd/steps/verify.py"
-    text = phase.read_text().replace("VERIFY: tuple", STEP, 1)
+    text = phase.read_text().replace("VERIFY: tuple", IMPORTS + STEP, 1)
     phase.write_text(text.replace("    VerifyCluster(),\n", "    VerifyCluster(),\n    ToyStep(),\n"))
     assert json.loads(copy.type("preview", "--output", "json", str(PLAN)))["steps"][-1]["id"] == "ToyStep"
     assert "Say that all is done" in copy.type("preview", str(PLAN))
@@ -196,6 +186,7 @@ def test_the_step_on_the_page_and_its_test(copy: Copy) -> None:
     preview = copy.type("preview", str(PLAN))
     assert "remove the note" in preview
     assert copy.python("-c", f"{test}\n\ntest_a_note_is_removed_by_a_rollback()\nprint('passed')") == "passed\n"
+    assert copy.python("-c", TYPED) == "passed\n"
 
 
 def test_a_step_that_leaves_a_file_behind_fails_its_test(copy: Copy) -> None:
@@ -216,8 +207,7 @@ def examples() -> list[str]:
 def add_after_stage_snapshot(copy: Copy, step: str) -> None:
     phase = copy.package / "procedures/etcd/steps/prepare.py"
     text = phase.read_text().replace("    StageSnapshot(),\n", "    StageSnapshot(),\n    LeaveNote(),\n")
-    text = text.replace("PREPARE: tuple", f"{step}\n\nPREPARE: tuple").replace("import NOTHING,", IMPORTS, 1)
-    text = text.replace("STATIC_PODS, in_run", "STATIC_PODS, in_generation, in_run", 1)
+    text = text.replace("PREPARE: tuple", f"{IMPORTS}{step}\n\nPREPARE: tuple")
     phase.write_text(text)
     (copy.home / "tests").symlink_to(Path(__file__).parents[1])
 
@@ -235,11 +225,3 @@ def test_a_command_is_one_file(copy: Copy) -> None:
     copy.add("cli/hello.py", VERB)
     assert copy.type("hello") == "hello\n"
     assert "Say hello" in copy.type("--help")
-
-
-def test_a_distribution_is_one_folder(copy: Copy) -> None:
-    copy.add("procedures/toy/__init__.py", '"""A distribution from scratch."""\n')
-    copy.add("procedures/toy/procedure.py", DISTRIBUTION.replace("STEP", examples()[0]))
-    (copy.home / "tests").symlink_to(Path(__file__).parents[1])
-    assert "Leave a note" not in copy.type("preview", str(PLAN)), "the toy does not claim this plan"
-    assert copy.python("-c", TYPED) == "passed\n"

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.checks.base import Answers
 from runbook.checks.commands import ssh_command
 from runbook.checks.preflight.certificates import OnFiles, all_seen, beside, pki
 from runbook.cluster import certificates
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding
@@ -32,12 +32,12 @@ def _pairs(node: Node) -> dict[str, tuple[str, bool]]:
     }
 
 
-class SnapshotsCluster(OnFiles):
+class SnapshotsCluster(OnFiles, id="SnapshotsCluster"):
     """The snapshot is from a cluster with the same CAs."""
 
     advice = "Check that the snapshot is from this cluster."
-    at_first = True
-    severity, order = Severity.WARNS, 58
+    skip_on_catch_up = True
+    severity = Severity.WARNS
 
     def applies(self, plan: Plan) -> bool:
         """Only for snapshots with CA fingerprints in their sidecar."""
@@ -72,11 +72,10 @@ class SnapshotsCluster(OnFiles):
             yield self.ok("", "the CA fingerprints in the snapshot's sidecar file match the hosts' CAs")
 
 
-class Chain(OnFiles):
+class Chain(OnFiles, id="Chain"):
     """Each certificate was signed by the right CA."""
 
     advice = "Replace the certificate, or the CA, with the right one."
-    order = 57
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Find a renewed CA with old certificates, or files of another cluster. Other checks report missing files."""

@@ -17,11 +17,11 @@ from urllib.parse import urlsplit
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.member_configs import etcd_pods
 from runbook.checks.scripts import shell
 from runbook.cluster import certificates
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Target
@@ -154,11 +154,10 @@ class OnFiles(Check):
         return [script(READ, *(f.path for f in _files(n.node))), read_all(n)]
 
 
-class Certificates(OnFiles):
+class Certificates(OnFiles, id="Certificates"):
     """The certificates are valid for 30 days and for all addresses."""
 
     advice = "Renew the certificate, or correct the plan."
-    order = 55
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Judge by the host's own clock, because its programs use that too."""
@@ -272,11 +271,10 @@ def _address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
         return None
 
 
-class SameCertificates(OnFiles):
+class SameCertificates(OnFiles, id="SameCertificates"):
     """All hosts have the same CAs and service account key."""
 
     advice = "Copy the right file, with its key, to all hosts."
-    order = 56
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Compare checksums. A restore does not fix differences, and many of them would break the restored cluster."""

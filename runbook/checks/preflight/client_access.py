@@ -8,13 +8,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base import untrusted
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.member_configs import etcd_pods
 from runbook.checks.preflight.certificates import OnFiles, all_seen, covers
 from runbook.checks.preflight.members import members_listing, nodes_listing, own_status, statuses
 from runbook.checks.scripts import shell
 from runbook.cluster import certificates
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Paths, Plan
 from runbook.model.step import SECOND_CHANCE, Binding, Command, Result, Target
@@ -108,11 +108,10 @@ def _list(flag: str) -> list[str]:
     return [word.strip() for word in flag.split(",") if word.strip()]
 
 
-class ClientCertificate(OnFiles):
+class ClientCertificate(OnFiles, id="ClientCertificate"):
     """Etcd accepts the certificate in the plan."""
 
     advice = "Set `spec.paths.etcdCert` and `etcdKey` to a pair that etcd accepts."
-    order = 29
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The certificate files and manifests, the member's status, and TLS handshakes, which show why etcd refuses."""
@@ -156,11 +155,10 @@ def remedy(node: Node, tried: Sequence[Tried]) -> str:
     return f"{do}; to see the current certificate: {look}"
 
 
-class StepCommands(Check):
+class StepCommands(Check, id="StepCommands"):
     """Etcdctl and kubectl work on every host."""
 
     advice = "Run the command on the host, and fix the error that it prints."
-    order = 13
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The exact commands of the steps; other checks share most of them."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node
 from runbook.checks.member_configs import etcd_pods
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.cluster import etcd
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
@@ -18,12 +18,11 @@ DEFAULT = "etcd-cluster"
 """etcd's own token if ``--initial-cluster-token`` is not set; kubeadm does not set it."""
 
 
-class Token(Check):
+class Token(Check, id="Token"):
     """The cluster token in the plan is new."""
 
     advice = "Remove `spec.cluster.token`."
-    at_first = True
-    order = 44
+    skip_on_catch_up = True
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan sets a fixed token; one with the run ID is always new."""

@@ -10,9 +10,9 @@ from urllib.parse import urlsplit
 
 from runbook.base.text import listed, plural
 from runbook.base.untrusted import brief, shown
-from runbook.checks.base import Answers, Check, heard, places
 from runbook.checks.commands import ask, is_node, script, ssh_command
 from runbook.checks.scripts import shell
+from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Binding, Command, Result, Target
@@ -75,7 +75,7 @@ def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequen
 
 def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] = ()) -> Iterator[Finding]:
     silent, most = _silent(plan, answers), (len(plan.nodes) - 1) // 2
-    if check.group != "preflight" or plan.repair:
+    if not isinstance(check, Reachable) or plan.repair:
         silent = []
     without: dict[str, str] = {}
     if len(silent) + len(absent) <= most:
@@ -83,7 +83,7 @@ def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] =
     elif silent and most:
         yield _quorum_lost(check, plan, silent, absent, most)
     for place in places(plan):
-        spare = isinstance(place, Worker) and check.group == "preflight"
+        spare = isinstance(place, Worker) and isinstance(check, Reachable)
         say, more = (check.warns, WORKER) if spare else (check.blocks, "")
         for result in answers.get(place.name, ())[:1]:
             if result.unknown:
@@ -104,13 +104,11 @@ def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] =
                 yield check.ok(place.name, f"{place.ssh.user}@{place.host} answers, and runs commands as root")
 
 
-class Reachable(Check):
+class Reachable(Check, id="Reachable"):
     """Every host is reachable by SSH, as root."""
 
     advice = "Fix the SSH login, the host key or sudo, as the message says."
-    order, round = 0, 0
-    repairs = True
-    returns = True
+    round = 0
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The user ID. An answer shows that the host key and sudo work."""
@@ -121,12 +119,11 @@ class Reachable(Check):
         return _reached(self, plan, answers, bound.absent)
 
 
-class StillReachable(Check):
+class StillReachable(Check, id="StillReachable"):
     """Every host is still reachable by SSH, as root."""
 
     advice = "Fix the connection to the host, then resume the run."
-    group, order, round = "verify", 0, 0
-    repairs = True
+    round = 0
 
     def within(self, plan: Plan) -> float:
         """A host may be busy for a moment."""
@@ -141,12 +138,11 @@ class StillReachable(Check):
         return _reached(self, plan, answers)
 
 
-class Clocks(Check):
+class Clocks(Check, id="Clocks"):
     """The hosts' clocks match this machine's within one second."""
 
     advice = "Synchronize the clocks."
-    severity, order, round = Severity.WARNS, 15, 1
-    repairs = True
+    severity, round = Severity.WARNS, 1
     limit = 1.0
 
     def asks(self, n: Target) -> Sequence[Command]:
@@ -185,12 +181,10 @@ class Clocks(Check):
 RESOLVE = shell("unknown_names", "reach.RESOLVE")
 
 
-class PeerNames(Check):
+class PeerNames(Check, id="PeerNames"):
     """Every host can resolve the names in the peer URLs."""
 
     advice = "Add the names to DNS or to `/etc/hosts`."
-    order = 20
-    repairs = True
 
     def applies(self, plan: Plan) -> bool:
         """Only if peer URLs contain names."""

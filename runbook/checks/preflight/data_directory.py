@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.text import listed
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.scripts import shell
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Target
@@ -41,11 +41,10 @@ def _directories(text: str) -> list[_Directory]:
     return found
 
 
-class DataDirectory(Check):
+class DataDirectory(Check, id="DataDirectory"):
     """The old data can be moved aside, and no earlier run left data."""
 
     advice = "Make the directory `member` a plain directory on the same file system."
-    order = 60
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Data and WAL directory: type, mount points, hidden files."""

@@ -14,10 +14,10 @@ from typing import Any
 
 from runbook.base.text import duration, plural
 from runbook.base.untrusted import whole
-from runbook.checks.base import Answers, heard
 from runbook.checks.commands import is_node, script
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.cluster import clients, key_listing
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, Target
@@ -111,12 +111,11 @@ class _Source:
         return {"taken": stamp, **({"dated": True} if self.dated else {})}
 
 
-class WhatIsLost(OfContent):
+class WhatIsLost(OfContent, id="WhatIsLost"):
     """Writes since the snapshot, which a restore loses."""
 
     advice = "Use a newer snapshot, or save the new objects first."
-    severity, tells = Severity.WARNS, True
-    order = 46
+    severity, always_shown = Severity.WARNS, True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """All keys with their revisions, from the first host with a running etcd. This needs no quorum."""

@@ -8,10 +8,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from runbook.base.text import listed, plural, size
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import ask, script, ssh_command
 from runbook.checks.scripts import shell
 from runbook.model import data_places
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
@@ -42,12 +42,10 @@ def reserve(total: int) -> int:
     return min(max(total // 20, 64 * MIB), 1024 * MIB)
 
 
-class DiskSpace(Check):
+class DiskSpace(Check, id="DiskSpace"):
     """The disks have room for the snapshot and the restored data."""
 
     advice = "Free disk space on the host."
-    order = 50
-    returns = True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The file systems, and the size of a snapshot on this host."""

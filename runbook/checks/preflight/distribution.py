@@ -6,11 +6,11 @@ import base64
 from collections.abc import Collection, Iterator, Sequence
 
 from runbook.base.text import listed
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.preflight.node_names import places_of
 from runbook.checks.scripts import shell
 from runbook.cluster import distributions
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Plan
@@ -61,11 +61,10 @@ def _own_etcd(lines: Sequence[str], members: Collection[str]) -> bool:
     return bool(hosts & {"localhost", "::1", *members}) or any(host.startswith("127.") for host in hosts)
 
 
-class Distribution(Check):
+class Distribution(Check, id="Distribution"):
     """The hosts are kubeadm control planes with their own etcd."""
 
     advice = "Use the restore command of the host's distribution."
-    order = 3
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Signs of other distributions. This comes first, because most other checks would make no sense there."""

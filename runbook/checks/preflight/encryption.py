@@ -13,10 +13,10 @@ from dataclasses import dataclass, field
 
 from runbook.base.text import listed, plural
 from runbook.base.untrusted import ParseError
-from runbook.checks.base import Answers, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, Target
@@ -85,12 +85,10 @@ def configurations(text: str) -> Mapping[str, Names]:
     return found
 
 
-class Encryption(OfContent):
+class Encryption(OfContent, id="Encryption"):
     """Every API server has the keys that encrypt the snapshot."""
 
     advice = "Give the API server the encryption keys from the time of the snapshot."
-    order = 43
-    returns = True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The manifests, which name the configuration."""

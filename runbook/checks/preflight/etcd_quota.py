@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import size
-from runbook.checks.base import Answers, heard
 from runbook.checks.commands import is_node, ssh_command
 from runbook.checks.member_configs import etcd_pods
 from runbook.checks.preflight.disk_space import DiskSpace, snapshot_size
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
@@ -26,11 +26,10 @@ def _number(text: str) -> int | None:
         return None
 
 
-class Quota(DiskSpace):
+class Quota(DiskSpace, id="Quota"):
     """The snapshot is below etcd's quota on every host."""
 
     advice = "Raise `--quota-backend-bytes` in `etcd.yaml`."
-    order = 51
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The manifests, and the size of the snapshot."""

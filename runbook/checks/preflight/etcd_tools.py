@@ -8,13 +8,13 @@ from dataclasses import dataclass
 
 from runbook.base import untrusted
 from runbook.base.text import listed, printable
-from runbook.checks.base import Answers, Check, heard, places
 from runbook.checks.commands import ask, is_node, script, ssh_command
 from runbook.checks.preflight.members import own_status
 from runbook.checks.scripts import shell
 from runbook.cluster import clients, tools
 from runbook.cluster import etcd as parse
 from runbook.cluster.etcd_versions import BUMP_SINCE, Version, better, dots, faults, release
+from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -97,11 +97,10 @@ def _upload(version: Version | None, machine: str) -> str:
     )
 
 
-class Tools(Check):
+class Tools(Check, id="Tools"):
     """Every host has the programs that the steps need."""
 
     advice = "Install the package that the message names, or upload the program with `spec.tools.upload`."
-    order = 10
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Missing tools and missing options; for the download command, the machine and etcd's version."""
@@ -133,11 +132,10 @@ OPTION_QUESTIONS = (
 )
 
 
-class EtcdTools(Check):
+class EtcdTools(Check, id="EtcdTools"):
     """Etcdctl and etcdutl have all options that the steps need."""
 
     advice = "Set `spec.tools.upload` to a directory with newer tools."
-    order = 11
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Where the tools are, and their help texts. Etcdctl is called with all flags that the steps use."""
@@ -213,11 +211,10 @@ class EtcdTools(Check):
         return self.ok(host, f"all options are there in {listed(n for n in tools.ETCD_TOOLS if n in names)}")
 
 
-class EtcdVersion(Check):
+class EtcdVersion(Check, id="EtcdVersion"):
     """Etcd and its tools have matching versions without known faults."""
 
     advice = "Set `spec.tools.upload` to a directory with tools of etcd's version."
-    order = 12
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The versions of the manifest's image, the member and the tools."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base import formats
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.scripts import shell
+from runbook.model.check import Answers, Check, heard
 from runbook.model.command_lines import adoption
 from runbook.model.finding import Finding, Severity
 from runbook.model.host_lock import Holder, holder
@@ -18,13 +18,12 @@ from runbook.model.transport import LOCK
 READ = shell("read_lock", "locks.READ")
 
 
-class Locks(Check):
+class Locks(Check, id="Locks"):
     """No other run has locked a host."""
 
     advice = "Ask the holder of the other run to finish it, or adopt that run."
     severity = Severity.HELD
-    order, round = 5, 1
-    repairs = True
+    round = 1
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The lock at its fixed path, regardless of the other run's workspace."""

@@ -1,7 +1,7 @@
 """Check that each host keeps an etcd server for a rollback: after all preparations, before anything is stopped.
 
 Once restored API servers have started, a rollback replays the old data with this server
-(``runbook.engine.rollback_restore``). Earlier checks only find possible sources; this one confirms that a server was
+(``runbook.engine.generations``). Earlier checks only find possible sources; this one confirms that a server was
 kept.
 """
 
@@ -9,19 +9,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node
 from runbook.cluster.kept_server import ask_server, kept_version
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
 
 
-class KeptServer(Check):
+class KeptServer(Check, id="KeptServer"):
     """Each host keeps an etcd server for a rollback."""
 
     advice = "Install an etcd server of the same version, or set `spec.tools.etcd`."
-    group = "prepared"
     severity = Severity.WARNS
 
     def asks(self, n: Target) -> Sequence[Command]:

@@ -14,9 +14,9 @@ from urllib.parse import urlsplit
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node
 from runbook.cluster import clients, etcd, kubernetes
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -77,13 +77,11 @@ def statuses(result: Result) -> tuple[etcd.EndpointStatus, ...]:
         return ()
 
 
-class Members(Check):
+class Members(Check, id="Members"):
     """Every running member of the cluster is in the plan."""
 
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
-    at_first = True
-    order = 30
-    returns = True
+    skip_on_catch_up = True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The member list, which needs a quorum, and the status of each member, which does not."""
@@ -199,12 +197,11 @@ def is_down(said: str) -> bool:
     return any(words in said for words in DOWN)
 
 
-class ControlPlaneNodes(Check):
+class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
     """Every control-plane node in Kubernetes is in the plan."""
 
     advice = "Add the node to `spec.nodes`, or delete it from Kubernetes."
-    at_first = True
-    order = 31
+    skip_on_catch_up = True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The nodes, from each host's own API server; one answer is enough."""

@@ -8,10 +8,10 @@ from datetime import datetime
 
 from runbook.base.text import duration, utc
 from runbook.base.untrusted import whole
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
@@ -21,12 +21,12 @@ BEHIND = 60
 """Seconds by which a followed log may end before a member's: a follower ships every few seconds, and clocks differ."""
 
 
-class SnapshotChoice(Check):
+class SnapshotChoice(Check, id="SnapshotChoice"):
     """Choice of the snapshot from the store."""
 
     advice = "Look at `runbook snapshot list`. To use the followed log, restore from `STORE?latest`."
-    at_first = True
-    severity, order = Severity.WARNS, 29
+    skip_on_catch_up = True
+    severity = Severity.WARNS
 
     def applies(self, plan: Plan) -> bool:
         """Only for a snapshot from a store."""
@@ -40,12 +40,12 @@ class SnapshotChoice(Check):
             yield self.ok("", plan.snapshot.shown)
 
 
-class FollowedLogEnd(Check):
+class FollowedLogEnd(Check, id="FollowedLogEnd"):
     """End of the followed log, compared with the members' logs."""
 
     advice = "Find out why the log ends early. If the members' disks are intact, restore from `member://freshest`."
-    at_first = True
-    severity, order = Severity.WARNS, 29
+    skip_on_catch_up = True
+    severity = Severity.WARNS
 
     def applies(self, plan: Plan) -> bool:
         """Only if the end of the log is restored."""

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.member_configs import etcd_pods
 from runbook.checks.scripts import shell
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
@@ -16,11 +16,10 @@ from runbook.supervisors.static_pods.manifest_files import read_all
 LOOK = shell("data_owner", "ownership.LOOK")
 
 
-class Ownership(Check):
+class Ownership(Check, id="Ownership"):
     """Etcd can use data with the current owner, mode and label."""
 
     advice = "Set `spec.restore.owner`, or correct the directory's mode."
-    order = 64
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The data directory, which is the model for the new data, and the manifest, which names etcd's user."""

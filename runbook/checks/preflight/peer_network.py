@@ -7,10 +7,10 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from runbook.base.text import listed
-from runbook.checks.base import Answers, Check, heard, places
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
+from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
@@ -34,11 +34,10 @@ def _peers(node: Node) -> list[tuple[str, str]]:
     return [(p.hostname or "", p.netloc.rpartition(":")[2]) for p in parts]
 
 
-class PeerPorts(Check):
+class PeerPorts(Check, id="PeerPorts"):
     """The hosts can reach each other's peer ports."""
 
     advice = "Open the peer ports in the firewalls between the hosts."
-    order = 21
 
     def applies(self, plan: Plan) -> bool:
         """Not for a single node, which has no peers."""
@@ -129,12 +128,12 @@ HOLDERS = {
 """Static pods that hold a virtual IP, by a part of their name."""
 
 
-class ApiAddress(Check):
+class ApiAddress(Check, id="ApiAddress"):
     """Clients reach the API servers without a load balancer."""
 
     advice = "After the restore, check that the address reaches all API servers."
-    at_first = True
-    severity, order = Severity.WARNS, 33
+    skip_on_catch_up = True
+    severity = Severity.WARNS
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The API URLs of the kubelet and the administrator, and the static pods that may hold a virtual IP."""

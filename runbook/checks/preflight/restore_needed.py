@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import QUICK, members_listing, nodes_listing, own_status, statuses
 from runbook.cluster import clients, identity
 from runbook.cluster.identity import Identity, Profile
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -18,16 +18,16 @@ from runbook.snapshots.format.content import Content
 from runbook.supervisors.static_pods import manifest_files, pod_manifest
 
 
-class RestoreNeeded(Check):
+class RestoreNeeded(Check, id="RestoreNeeded"):
     """State of the cluster before the restore."""
 
     advice = (
         "Restore a healthy cluster only to undo a mistake, such as deleted objects. To get one object back, use "
         "`runbook snapshot extract`. To replace one member, join it to the cluster again."
     )
-    at_first = True
+    skip_on_catch_up = True
     slow, fetches = True, True
-    severity, order = Severity.WARNS, 29
+    severity = Severity.WARNS
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The commands of other checks, which run only once."""

@@ -11,12 +11,12 @@ from pathlib import Path
 
 from runbook.base import untrusted
 from runbook.base.text import listed
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.preflight.snapshot_integrity import status_there
 from runbook.cluster import etcd
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.generation import HIGHEST
 from runbook.model.plan import Plan
@@ -63,12 +63,12 @@ def local_revision(path: Path) -> Result:
         os.close(fd)
 
 
-class Bump(Check):
+class Bump(Check, id="Bump"):
     """The restored revision is above the cluster's current one."""
 
     advice = "Set `spec.cluster.bumpRevision` to the number in the message."
-    at_first = True
-    order, slow, fetches = 45, True, True
+    skip_on_catch_up = True
+    slow, fetches = True, True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The member's revision, and that of a snapshot on this host."""

@@ -1,7 +1,7 @@
 """Check that a rollback stays possible after restored API servers start: it needs an etcd server and disk space.
 
 This rollback replays the old data with an etcd server of the same minor version, on the host with the newest WAL
-(``runbook.engine.rollback_restore``). The server is copied during preparation: from the running etcd, from its image,
+(``runbook.engine.generations``). The server is copied during preparation: from the running etcd, from its image,
 or from the path in the plan.
 """
 
@@ -11,11 +11,11 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed, size
 from runbook.base.untrusted import whole
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.preflight.disk_space import WAL, DiskSpace, reserve, snapshot_size
 from runbook.checks.scripts import shell
 from runbook.model import data_places
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -26,12 +26,11 @@ LOOK = shell("rollback_requirements", "way_back.LOOK")
 KINDS = ("bytes", "room")
 
 
-class WayBack(Check):
+class WayBack(Check, id="WayBack"):
     """What a rollback needs after the API servers have started."""
 
     advice = "Install an etcd server of the same version, or free disk space."
     severity = Severity.WARNS
-    order = 51
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Possible sources of an etcd server, the size of the data, and the free space."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.scripts import shell
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
@@ -15,11 +15,10 @@ from runbook.model.step import Binding, Command, Target
 LOOK = shell("running_etcd_jobs", "jobs.LOOK")
 
 
-class OtherJobs(Check):
+class OtherJobs(Check, id="OtherJobs"):
     """No backup and no manual restore is running."""
 
     advice = "Wait until the job is finished, or stop it."
-    order = 6
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Running jobs of etcdctl and etcdutl."""

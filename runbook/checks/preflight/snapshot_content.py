@@ -16,10 +16,10 @@ from concurrent.futures import Future
 from runbook.base import untrusted
 from runbook.base.errors import RunbookError
 from runbook.base.text import listed, plural
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import ask, is_node
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.hosts.address import Address
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -112,7 +112,7 @@ def names(them: Sequence[str], most: int = 20) -> str:
 class OfContent(Check):
     """A check of what the snapshot holds."""
 
-    at_first = True
+    skip_on_catch_up = True
     slow, fetches = True, True
 
     def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
@@ -132,11 +132,11 @@ class OfContent(Check):
         """Yield findings from the content and the hosts' answers; ``now`` is the local time in seconds since 1970."""
 
 
-class SnapshotContent(OfContent):
+class SnapshotContent(OfContent, id="SnapshotContent"):
     """The snapshot contains a cluster with the same etcd version."""
 
     advice = "Use another snapshot."
-    order, tells = 41, True
+    always_shown = True
 
     def unread(self, plan: Plan, bound: Binding, seen: Result) -> Iterator[Finding]:
         """Report why the content is unknown. The connection check reports a silent host."""
@@ -213,11 +213,10 @@ def _of_image(etcd_yaml: Result) -> tuple[int, int] | None:
         return None
 
 
-class KnownObjects(OfContent):
+class KnownObjects(OfContent, id="KnownObjects"):
     """The snapshot contains the Secrets and roles in the plan."""
 
     advice = "Correct `spec.verify`, or use a snapshot that has the objects."
-    order = 42
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan names objects."""

@@ -12,11 +12,11 @@ from runbook.base.errors import RunbookError
 from runbook.base.shell import Script
 from runbook.base.text import size
 from runbook.base.untrusted import whole
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import script, ssh_command
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.scripts import shell
 from runbook.cluster import clients, etcd, tools
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -73,12 +73,12 @@ def status_there(n: Target) -> Command:
     return script(STATUS, path, *tools.early(n, "etcdutl"), "snapshot", "status", path, "-w", "json", timeout=60)
 
 
-class SnapshotWhole(Check):
+class SnapshotWhole(Check, id="SnapshotWhole"):
     """The snapshot is complete, undamaged, and the planned one."""
 
     advice = "Use another copy, or another snapshot."
-    at_first = True
-    order, slow, fetches, tells = 40, True, True, True
+    skip_on_catch_up = True
+    slow, fetches, always_shown = True, True, True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Checksums and status, only from the node that has the snapshot."""

@@ -13,7 +13,6 @@ from dataclasses import dataclass, field, replace
 
 from runbook.base import untrusted
 from runbook.base.text import listed
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script
 from runbook.checks.preflight.members import ADD_MEMBER, NEVER_START, members_listing, own_status, statuses, take_in
 from runbook.checks.preflight.peer_network import PATIENCE, REACH
@@ -22,6 +21,7 @@ from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
 from runbook.cluster import member_database
 from runbook.model import data_places
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import Address, host_and_port, loops_back
 from runbook.model.plan import Node, Plan
@@ -150,13 +150,11 @@ class _Stranger:
     """A planned member answers there, so this is another name of its host."""
 
 
-class Peers(Check):
+class Peers(Check, id="Peers"):
     """No member named in the hosts' files runs outside the plan."""
 
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
-    at_first = True
-    order = 32
-    returns = True
+    skip_on_catch_up = True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The manifests, the member's status and member list, and the members that its data names."""

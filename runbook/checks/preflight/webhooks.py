@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.checks.base import Answers, Check
+from runbook.model.check import Answers, Check
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Result
@@ -13,13 +13,11 @@ from runbook.model.webhook import MEANINGS, Webhook
 from runbook.planfile.webhooks import Unusable, secrets_of
 
 
-class Webhooks(Check):
+class Webhooks(Check, id="Webhooks"):
     """This machine has the URLs of the webhooks."""
 
     advice = "Set the variable, or create the file, that `spec.notify` names. The restore works without it."
     severity = Severity.WARNS
-    order = 70
-    repairs = True
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan has webhooks."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.scripts import shell
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -20,12 +20,10 @@ MAKE_PRIVATE = (
 )
 
 
-class WorkspaceOwner(Check):
+class WorkspaceOwner(Check, id="WorkspaceOwner"):
     """Only root can write to the directory for runs."""
 
     advice = "Set `spec.paths.workspace` to a directory that belongs to root."
-    order = 66
-    repairs = True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Owner and mode of the directory and all its parents."""

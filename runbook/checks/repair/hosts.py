@@ -10,7 +10,6 @@ from runbook.base.shell import Script
 from runbook.base.text import duration, listed, size
 from runbook.base.untrusted import ParseError, whole
 from runbook.checks import member_configs
-from runbook.checks.base import REPAIR, Answers, Check, heard
 from runbook.checks.commands import ask, script
 from runbook.checks.preflight.disk_space import ROOM
 from runbook.checks.preflight.members import own_status, statuses
@@ -21,6 +20,7 @@ from runbook.cluster import repair_files, tools
 from runbook.cluster.certificates import BACKDATED
 from runbook.cluster.repair_files import CERTIFICATES
 from runbook.model import repair_order
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
@@ -52,11 +52,10 @@ def _joins(plan: Plan, name: str) -> str:
     return next(filter(None, joined), "")
 
 
-class RepairFiles(Check):
+class RepairFiles(Check, id="RepairFiles"):
     """Each host under repair has its manifests, and its data or its certificates."""
 
     advice = "Put the files back, or choose the repair that the message names."
-    group, order = REPAIR, 25
 
     def asks(self, n: Target) -> Sequence[Command]:
         """What the host lacks."""
@@ -101,14 +100,13 @@ def _in_the_way(node: Node, verbs: set[Verb], lacks: dict[str, list[str]]) -> It
         yield f"a new member would fail, because these are missing or have expired: {listed(files)}", do
 
 
-class RepairSettings(Check):
+class RepairSettings(Check, id="RepairSettings"):
     """Etcd's settings match the plan, and the repair can edit them.
 
     The host edits a copy in memory, and the result is read as the kubelet and etcd would read it.
     """
 
     advice = "Correct the plan, or etcd's settings on the host."
-    group, order = REPAIR, 27
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The settings before and after the edit, the values that only the host knows, and whether etcd serves."""
@@ -172,11 +170,11 @@ def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iter
         yield saw, "write each flag on a line of its own, as kubeadm does, and not as a variable"
 
 
-class Renewal(Check):
+class Renewal(Check, id="Renewal"):
     """The hosts can sign their certificates again, and their clocks are right."""
 
     advice = "Correct the clock, or have the owner of the CA issue the certificates."
-    group, order, round = REPAIR, 40, 1
+    round = 1
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan renews certificates."""
@@ -208,11 +206,10 @@ class Renewal(Check):
                 yield self.ok(node.name, "the host has the CAs of its certificates, with their keys")
 
 
-class RepairRoom(Check):
+class RepairRoom(Check, id="RepairRoom"):
     """The disks have room for the snapshot, a defragmentation, and a newcomer's copy of the database."""
 
     advice = "Free space on the host. Delete none of etcd's files."
-    group, order = REPAIR, 45
 
     def applies(self, plan: Plan) -> bool:
         """Only if the repair talks to etcd."""

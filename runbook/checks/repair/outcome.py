@@ -7,13 +7,13 @@ from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
-from runbook.checks.base import REPAIRED, Answers, Check, heard
 from runbook.checks.commands import ask
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.preflight.node_names import kube_name
 from runbook.checks.repair.quorum import TRIAGE
 from runbook.cluster import clients, kubernetes, tools
 from runbook.model import repair_order
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import Verb
@@ -22,14 +22,13 @@ from runbook.supervisors.static_pods import crictl
 from runbook.supervisors.static_pods.pod_manifest import COMPONENTS
 
 
-class Repaired(Check):
+class Repaired(Check, id="Repaired"):
     """Etcd, the API server and the controllers work on each repaired host, and its node is Ready.
 
     If a plan only renews a host's certificates, an etcd that does not serve there has another fault, and only warns.
     """
 
     advice = "Type `runbook triage`, which names what is left."
-    group, order = REPAIRED, 10
 
     def within(self, plan: Plan) -> float:
         """After a restart, the members need a quorum before the API servers start."""

@@ -7,13 +7,13 @@ from dataclasses import dataclass, replace
 
 from runbook.base import untrusted
 from runbook.base.text import listed
-from runbook.checks.base import REPAIR, Answers, Check, heard
 from runbook.checks.commands import script
 from runbook.checks.preflight.members import all_statuses, members_listing, own_status, statuses
 from runbook.checks.repair.walk import INTERRUPTS, Walk
 from runbook.cluster import clients, etcd, membership
 from runbook.cluster.identity import KUBEADM_CONFIG
 from runbook.model import repair_order
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
@@ -50,14 +50,13 @@ class _View:
         return bool(self.own and self.own.leader and not self.own.is_learner)
 
 
-class Quorum(Check):
+class Quorum(Check, id="Quorum"):
     """No repair costs the quorum, and etcd allows each change.
 
     The repairs are applied in their order to the member list, with the members that serve now.
     """
 
     advice = "Change the plan as the message says, or type `runbook triage`."
-    group, order = REPAIR, 30
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The status of the host's own member, which needs no quorum."""
@@ -141,14 +140,13 @@ class Quorum(Check):
                     )
 
 
-class SameData(Check):
+class SameData(Check, id="SameData"):
     """The members that stay have the same data.
 
     A newcomer copies the leader's data, and a compaction would hide a difference.
     """
 
     advice = "Type `runbook triage`, which finds the member with the wrong data."
-    group, order = REPAIR, 31
 
     def applies(self, plan: Plan) -> bool:
         """Only if the repair talks to etcd, and two members stay."""

@@ -24,11 +24,10 @@ NEEDED = ("etcd-servers", "secure-port", "bind-address", "etcd-prefix", "encrypt
 ADDRESSES = shell("resolve_names", "apiservers.ADDRESSES")
 
 
-class ApiServerManifest(OnManifests):
+class ApiServerManifest(OnManifests, id="ApiServerManifest"):
     """Each API server has the planned port and its host's etcd."""
 
     advice = "Correct the node's `apiServer` in the plan, or `kube-apiserver.yaml` on the host."
-    order = 28
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Resolve the names in ``--etcd-servers``: the plan may know these members by address."""

@@ -13,11 +13,10 @@ from runbook.supervisors.static_pods import etcd_pod
 from runbook.supervisors.static_pods.manifest_files import File
 
 
-class EtcdFlags(OnManifests):
+class EtcdFlags(OnManifests, id="EtcdFlags"):
     """Etcd's settings are clear, and none endangers the data."""
 
     advice = "Correct the setting in `etcd.yaml`, or in etcd's configuration file."
-    order = 29
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Check flags, ETCD_… variables and the configuration file. A setting that cannot be read blocks."""

@@ -6,12 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.checks.base import Answers, Check, heard, places
 from runbook.checks.commands import ask, is_node, script, ssh_command
 from runbook.checks.preflight.members import is_down, nodes_listing
 from runbook.checks.preflight.peer_network import api_address
 from runbook.checks.scripts import shell
 from runbook.cluster import tools
+from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.plan import Node, Plan
@@ -19,11 +19,10 @@ from runbook.model.step import Binding, Command, Target
 from runbook.supervisors.static_pods import crictl
 
 
-class KubeletActive(Check):
+class KubeletActive(Check, id="KubeletActive"):
     """The kubelet is active on every host."""
 
     advice = "Start the kubelet."
-    order = 35
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The state of the kubelet's systemd unit."""
@@ -41,11 +40,11 @@ class KubeletActive(Check):
                 yield say(place.name, f"the kubelet is {state or result.tail() or 'not active'}", do)
 
 
-class Runtime(Check):
+class Runtime(Check, id="Runtime"):
     """The container runtime answers on every control-plane host."""
 
     advice = "Start the container runtime, or set its endpoint in `/etc/crictl.yaml`."
-    order = 36
+    after_upload = False
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The same command as in the steps."""
@@ -58,7 +57,7 @@ class Runtime(Check):
                 found = crictl.containers(result.out) if result.ok else None
             except untrusted.ParseError:
                 found = None
-            if result.code == 127 and self.group == "preflight":  # the check of all tools reports a missing crictl
+            if result.code == 127 and not self.after_upload:  # the check of all tools reports a missing crictl
                 if "crictl" in tools.uploaded(plan, bound):
                     saw = "the host has no crictl, so its runtime and its ports are checked only after the upload"
                     yield self.warns(node.name, saw, "no action needed: the run checks them before it stops anything")
@@ -73,12 +72,12 @@ class Runtime(Check):
                 yield self.ok(node.name, f"{plural(sum(c.running for c in found), 'running container')}")
 
 
-class KubeletObeys(Check):
+class KubeletObeys(Check, id="KubeletObeys"):
     """Every kubelet can reach an API server."""
 
     advice = "No action needed; do not restart a kubelet before the restore."
-    at_first = True
-    severity, order = Severity.WARNS, 37
+    skip_on_catch_up = True
+    severity = Severity.WARNS
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The commands of three other checks, which run only once."""
@@ -135,11 +134,10 @@ def _reached(plan: Plan, server: str, name: str, serving: Mapping[str, bool]) ->
 OWNER = shell("missing_owner", "kubelets.OWNER")
 
 
-class OwnerExists(Check):
+class OwnerExists(Check, id="OwnerExists"):
     """The data owner in the plan exists on every control-plane host."""
 
     advice = "Set `spec.restore.owner: keep`."
-    order = 65
 
     def applies(self, plan: Plan) -> bool:
         """Not for ``keep``, the default: the new data gets the old data's owner."""

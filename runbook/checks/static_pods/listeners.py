@@ -11,10 +11,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.text import listed, printable
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.member_configs import etcd_pods
 from runbook.checks.scripts import shell
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
@@ -111,11 +111,10 @@ def ports(node: Node) -> Mapping[int, str]:
     return {**etcd, node.api_server.secure_port: API}
 
 
-class Listeners(Check):
+class Listeners(Check, id="Listeners"):
     """Only kubeadm's containers use the ports of etcd and API server."""
 
     advice = "Stop the other process on the port."
-    order = 36
 
     def within(self, plan: Plan) -> float:
         """A container may be restarting."""

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.scripts import shell
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
@@ -15,11 +15,11 @@ from runbook.supervisors.static_pods.manifest_files import FOUR
 REPLACED = shell("replaced_links", "manifest_links.REPLACED")
 
 
-class ManifestLinks(Check):
+class ManifestLinks(Check, id="ManifestLinks"):
     """No manifest that was a link has become a plain file."""
 
     advice = "Make the target of the link equal to the manifest, then create the link again."
-    group, severity, order = "verify", Severity.WARNS, 70
+    severity = Severity.WARNS
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The links that the run has saved and not put back."""

@@ -7,8 +7,8 @@ from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, ssh_command
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.plan import Node, Plan
@@ -44,11 +44,10 @@ class OnManifests(Check):
         """Yield findings from one host's files. ``more``: the results of :meth:`follow`."""
 
 
-class Manifests(OnManifests):
+class Manifests(OnManifests, id="Manifests"):
     """The four static pod manifests exist and are readable."""
 
     advice = "Put kubeadm's manifests back, or correct `spec.paths.manifests`."
-    order = 25
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Each of the four must run its program: the steps move these files away and back."""
@@ -77,11 +76,10 @@ class Manifests(OnManifests):
                 yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
 
 
-class OtherManifests(OnManifests):
+class OtherManifests(OnManifests, id="OtherManifests"):
     """No other manifest runs etcd or an API server."""
 
     advice = "Move the other manifest out of the directory."
-    order = 26
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
@@ -112,11 +110,10 @@ class OtherManifests(OnManifests):
             yield self.ok(node.name, "no other static pod")
 
 
-class EtcdManifest(OnManifests):
+class EtcdManifest(OnManifests, id="EtcdManifest"):
     """Each etcd.yaml matches the plan."""
 
     advice = "Correct the plan, or `etcd.yaml` on the host."
-    order = 27
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import astuple
 
 from runbook.base.text import listed
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node, script
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods.manifests import OnManifests
+from runbook.model.check import Answers, Check, heard
 from runbook.model.data_places import host_path_pattern
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
@@ -22,11 +22,10 @@ CONTENT = shell("directory_content", "new_directory.CONTENT")
 USE_SWAP = "set spec.restore.strategy to swap"
 
 
-class HostPath(OnManifests):
+class HostPath(OnManifests, id="HostPath"):
     """One line of etcd.yaml sets the data directory (new-directory only)."""
 
     advice = "Use `strategy: swap`."
-    order = 61
 
     def applies(self, plan: Plan) -> bool:
         """Only if the manifest is edited."""
@@ -51,11 +50,10 @@ class HostPath(OnManifests):
             yield self.blocks(node.name, saw, USE_SWAP)
 
 
-class OldDirectory(Check):
+class OldDirectory(Check, id="OldDirectory"):
     """The whole data directory can be set aside (new-directory only)."""
 
     advice = "Move other files out of the data directory, or use `strategy: swap`."
-    order = 62
 
     def applies(self, plan: Plan) -> bool:
         """Only if the directory is renamed."""

@@ -18,11 +18,10 @@ from runbook.supervisors.static_pods.pod_manifest import StaticPod
 from runbook.supervisors.static_pods.pods import KUBE_SYSTEM
 
 
-class PodNames(OnManifests):
+class PodNames(OnManifests, id="PodNames"):
     """The static pods have kubeadm's names, namespace and labels."""
 
     advice = "Use kubeadm's names in the manifest."
-    order = 26
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Require kubeadm's names in all four manifests."""

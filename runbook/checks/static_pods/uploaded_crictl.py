@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from runbook.checks.base import Check
 from runbook.checks.static_pods.kubelets import Runtime
 from runbook.checks.static_pods.listeners import Listeners
 from runbook.cluster import tools
+from runbook.model.check import Check
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Target
 
 
-class RuntimeAfterUpload(Runtime):
+class RuntimeAfterUpload(Runtime, id="RuntimeAfterUpload"):
     """The container runtime answers the uploaded crictl."""
 
-    group = "prepared"
+    after_upload = True
 
     def applies(self, plan: Plan) -> bool:
         """Only a plan that uploads tools."""
@@ -26,10 +26,8 @@ class RuntimeAfterUpload(Runtime):
         return _again(Runtime(), n)
 
 
-class ListenersAfterUpload(Listeners):
+class ListenersAfterUpload(Listeners, id="ListenersAfterUpload"):
     """The uploaded crictl shows only kubeadm's containers on the ports."""
-
-    group = "prepared"
 
     def applies(self, plan: Plan) -> bool:
         """Only a plan that uploads tools."""

@@ -9,22 +9,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import plural
-from runbook.checks.base import Answers, heard
 from runbook.checks.commands import script, ssh_command
 from runbook.checks.verify.workloads import OnCluster
 from runbook.cluster import member_view
 from runbook.cluster.clients import HASHES, etcdctl
 from runbook.cluster.member_view import total
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
 
 
-class EtcdHealthy(OnCluster):
+class EtcdHealthy(OnCluster, id="EtcdHealthy"):
     """All members have the same data and no alarm."""
 
     advice = "Check etcd's log on the host."
-    order = 10
 
     def within(self, plan: Plan) -> float:
         """The members were healthy before the API servers started, so the time for a quorum is enough."""

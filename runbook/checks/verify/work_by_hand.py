@@ -8,12 +8,12 @@ from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import is_node
 from runbook.checks.preflight.node_names import places_of
 from runbook.checks.verify.workloads import LISTING
 from runbook.cluster import add_ons
 from runbook.cluster.clients import etcdctl, kubectl
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import host_key, url_address
 from runbook.model.plan import Plan
@@ -31,11 +31,11 @@ def list_addresses(n: Target) -> Command:
     return etcdctl(n, "get", "--prefix", "--keys-only", MASTER_LEASES)
 
 
-class WorkByHand(Check):
+class WorkByHand(Check, id="WorkByHand"):
     """It is known which add-ons need work by hand."""
 
     advice = "Read the condition of each item of the work by hand, and decide whether it applies."
-    group, severity, order, tells = "verify", Severity.WARNS, 80, True
+    severity, always_shown = Severity.WARNS, True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The DaemonSets, the Deployments of GitOps tools, and the API servers' addresses in etcd and on the host."""

@@ -10,13 +10,13 @@ from urllib.parse import quote
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.commands import ask, is_node, script, ssh_command
 from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime
 from runbook.checks.scripts import shell
 from runbook.cluster import etcd, kubernetes
 from runbook.cluster.clients import kubectl
 from runbook.cluster.tools import with_crictl
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -32,8 +32,6 @@ CHECK_API_SERVERS = "check the API servers' containers and logs on the control-p
 
 class OnCluster(Check):
     """A check of the serving cluster, asked on every control-plane host."""
-
-    group = "verify"
 
     def within(self, plan: Plan) -> float:
         """Controllers need some time with a restored cluster."""
@@ -75,7 +73,7 @@ NODES = "/api/v1/nodes"
 HEARTBEATS = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
 
-class NodesReady(OnCluster):
+class NodesReady(OnCluster, id="NodesReady"):
     """All nodes are Ready, with a heartbeat since the restore.
 
     The snapshot records a node as Ready if it was ready when the snapshot was taken. A heartbeat since the restore is a
@@ -83,7 +81,6 @@ class NodesReady(OnCluster):
     """
 
     advice = "Check the kubelet's log on the node."
-    order = 20
 
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""
@@ -159,11 +156,11 @@ def _outside(plan: Plan, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     return there - planned if planned <= there else set()
 
 
-class Pods(_FromApi):
+class Pods(_FromApi, id="Pods"):
     """The control-plane pods of every node are ready."""
 
     advice = "Check the containers on the host."
-    order, path = 30, "/api/v1/pods"
+    path = "/api/v1/pods"
 
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""
@@ -267,12 +264,10 @@ def _reason(result: Result) -> str:
     return " ".join(result.err.split())[-200:] or f"exit code {result.code}"
 
 
-class Secrets(_Objects):
+class Secrets(_Objects, id="Secrets"):
     """Every API server can read the Secrets in the plan."""
 
     advice = "Check the encryption configuration of the API server on the host."
-    order = 40
-    repairs = True
 
     def named(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``namespace/name``."""
@@ -289,12 +284,10 @@ _KINDS = {
 }
 
 
-class Rbac(_Objects):
+class Rbac(_Objects, id="Rbac"):
     """Every API server can read the roles and bindings in the plan."""
 
     advice = "Check that the snapshot contains the object."
-    order = 50
-    repairs = True
 
     def named(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``clusterrole/name`` or ``role/namespace/name``, and the same for bindings."""
@@ -311,12 +304,10 @@ def api_path(text: str) -> str:
     return f"{_RBAC}/namespaces/{namespace}/{plural}/{name}"
 
 
-class OwnChecks(OnCluster):
+class OwnChecks(OnCluster, id="OwnChecks"):
     """The plan's own checks pass."""
 
     advice = "Run the check manually; it is in `spec.verify.checks` of the plan."
-    order = 60
-    repairs = True
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan has checks."""
@@ -353,12 +344,10 @@ class OwnChecks(OnCluster):
                 yield self.blocks(host, saw, do)
 
 
-class HeldBack(OnCluster):
+class HeldBack(OnCluster, id="HeldBack"):
     """No local check is waiting for approval."""
 
     advice = "Read the check, then approve it with the command in the message."
-    order = 61
-    repairs = True
 
     def applies(self, plan: Plan) -> bool:
         """Only after an adoption that brought in local checks."""

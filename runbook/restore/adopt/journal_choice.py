@@ -366,9 +366,7 @@ def _no_journal(copies: Mapping[str, HostCopy | str], run: str, typed: AdoptRequ
 
 def _only_locked(held: HostCopy) -> bool:
     """Return True if only the lock step was started: before any other step, the host gets its copies."""
-    locks = {
-        registry.by_name(name).roles.lock for name in registry.names()
-    }  # without a journal, the procedure is not known
+    locks = {one.lock.id() for one in registry.operations()}  # without a journal, the procedure is not known
     return all(key.partition(".")[0] in locks for key in held.commands)
 
 

@@ -5,7 +5,7 @@ A notification contains only names, times and our own sentences: no text from a 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
@@ -15,7 +15,7 @@ from runbook.runs.replay import update
 from runbook.runs.run_state import Replay, at
 
 if TYPE_CHECKING:
-    from runbook.model.procedure import Roles
+    from runbook.model.step import Effect
     from runbook.runs.journal import Line
 
 FORMAT = "runbook/notification/v1"
@@ -73,10 +73,10 @@ class Notification:
 class Events:
     """Follows a run's journal. ``past`` has the lines of earlier engines, which have posted their events."""
 
-    def __init__(self, plan: str, run: str, roles: Roles, past: Iterable[Line]) -> None:
+    def __init__(self, plan: str, run: str, effects: Mapping[Effect, str], past: Iterable[Line]) -> None:
         self._plan, self._run = plan, run
         self._lines: list[Line] = []
-        self._past = Replay(roles, lines=self._lines)
+        self._past = Replay(effects, lines=self._lines)
         self._seen: set[tuple[str, int, datetime | None]] = set()
         for line in past:
             self.take(line)

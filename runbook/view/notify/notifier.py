@@ -103,7 +103,7 @@ class Notifier:
         self._mailboxes = [Mailbox(f"spec.notify[{index}]", webhook) for index, webhook in enumerate(plan.notify)]
         self._events: Events | None = None
         with contextlib.suppress(Exception):
-            self._events = Events(plan.name, run, procedure.roles, past) if self._mailboxes else None
+            self._events = Events(plan.name, run, procedure.effects, past) if self._mailboxes else None
 
     def __call__(self, line: Line) -> None:
         """Take one line of the journal, in microseconds."""

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
-from runbook.checks.registry import all_checks
+from runbook.model.check import CheckList, CheckStep
 from runbook.model.plan import Plan
-from runbook.model.step import Action, Binding, Command, Irreversible, Probe, Step, Target, Upload
+from runbook.model.step import Action, Binding, Command, Effect, Irreversible, Probe, Step, Target, Upload
 
 if TYPE_CHECKING:
-    from runbook.checks.base import Check
-    from runbook.model.procedure import Procedure, Roles
+    from runbook.model.check import Check
+    from runbook.model.procedure import Procedure
 
 
 @dataclass(frozen=True)
@@ -53,7 +53,7 @@ class RunOutline:
 
     plan: Plan
     bound: Binding
-    roles: Roles
+    effects: Mapping[Effect, str]
     steps: tuple[StepPart, ...]
     unlock: dict[str, tuple[Action, ...]]
     may_roll_back: dict[str, Probe]
@@ -78,13 +78,13 @@ def gather(plan: Plan, bound: Binding, procedure: Procedure) -> RunOutline:
     steps = []
     for step in procedure.steps:
         asked = step.hosts(nodes, workers)
-        checks = _checks(step.checks, plan, bound, asked) if step.checks else ()
+        checks = _checks(step.checks, plan, bound, asked) if isinstance(step, CheckStep) else ()
         steps.append(StepPart(step, {n.name: _part(step, n) for n in asked}, checks))
     lock = procedure.lock
     return RunOutline(
         plan,
         bound,
-        procedure.roles,
+        procedure.effects,
         tuple(steps),
         {n.name: _actions(lock.undo(n)) for n in nodes},
         {n.name: procedure.may_roll_back(n) for n in nodes},
@@ -108,9 +108,9 @@ def _actions(undo: Sequence[Action] | Irreversible) -> tuple[Action, ...]:
     return () if isinstance(undo, Irreversible) else tuple(undo)
 
 
-def _checks(group: str, plan: Plan, bound: Binding, targets: Sequence[Target]) -> tuple[CheckPart, ...]:
+def _checks(checks: CheckList, plan: Plan, bound: Binding, targets: Sequence[Target]) -> tuple[CheckPart, ...]:
     found = []
-    for check in all_checks(group):
+    for check in checks:
         if check.applies(plan):
             on_hosts = {n.name: (*check.asks(n), *check.may_follow(n)) for n in targets}
             asks = {"": tuple(check.local(plan, bound)), **on_hosts}
@@ -184,8 +184,8 @@ def _step(s: StepPart, plan: Plan) -> dict[str, Any]:
         "id": s.step.id(),
         "phase": s.step.phase,
         "on": s.step.on,
-        "consent": s.step.consent,
-        "group": s.step.checks,
+        "consent": Effect.EXPOSES_DATA in s.step.effects,
+        "group": s.step.checks.name if isinstance(s.step, CheckStep) else "",
         "checks": [
             {
                 "id": c.check.id(),

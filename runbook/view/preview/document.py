@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
-from runbook.model.step import Action, Binding, Command, Irreversible, Probe, Upload
+from runbook.model.step import Action, Binding, Command, Effect, Irreversible, Probe, Upload
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import repair
 from runbook.view.preview.follow_up import follow_up
@@ -57,7 +57,11 @@ def document(plan: Plan, bound: Binding, procedure: Procedure) -> dict[str, Any]
         "plan": _plan(whole),
         "absent": list(whole.bound.absent),
         "steps": steps,
-        "outage": {"from": whole.roles.stop_api, "to": whole.roles.start_api, "covers": covers},
+        "outage": {
+            "from": whole.effects.get(Effect.BEGINS_OUTAGE, ""),
+            "to": whole.effects.get(Effect.ENDS_OUTAGE, ""),
+            "covers": covers,
+        },
         "unlock": unlock,
         "before_rollback": rollback,
         "finish": finish,
@@ -108,8 +112,8 @@ def _step(s: StepPart, scripts: Scripts) -> dict[str, Any]:
         "title": step.title(),
         "phase": str(step.phase),
         "on": str(step.on),
-        "changes": step.effect(),
-        "consent": step.consent,
+        "changes": step.changes(),
+        "consent": Effect.EXPOSES_DATA in step.effects,
         "no_undo": step.stays,
         "checks": [
             {

@@ -12,6 +12,7 @@ from runbook.base.clock import between
 from runbook.base.errors import RunbookError
 from runbook.base.text import duration, size
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.model.step import Effect
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs, state_path
 from runbook.runs.run_state import Replay, at
@@ -67,8 +68,13 @@ def _figures(past: Replay) -> Measured | None:
     times = {(x["step"], x["to"]): at(x) for x in lines if x["event"] == "step" and "joining" not in x}
     data = (line.get("data") for line in lines if line.get("check") == SnapshotWhole.id())
     octets = next((one.get("bytes") for one in data if isinstance(one, dict)), None)
-    began, ended = times.get((past.roles.stage, "ACTING")), times.get((past.roles.restore, "DONE"))
-    down, up = past.outages[0] if past.outages and (past.roles.start_api, "DONE") in times else (None, None)
+    began, ended = (
+        times.get((past.step_that(Effect.STAGES_SNAPSHOT), "ACTING")),
+        times.get((past.step_that(Effect.RESTORES_DATA), "DONE")),
+    )
+    down, up = (
+        past.outages[0] if past.outages and (past.step_that(Effect.ENDS_OUTAGE), "DONE") in times else (None, None)
+    )
     if not (began and ended and down and up and began < ended and isinstance(octets, int) and 0 < octets < 2**63):
         return None
     return Measured(past.run, octets, between(began, ended), between(down, up))

@@ -91,7 +91,7 @@ def _hosts(whole: RunOutline) -> list[str]:
 
 def _steps(whole: RunOutline, screen: Screen) -> Iterator[str]:
     rows = [
-        (f"{number:2}", s.step.name(), _on(whole, s), s.step.effect() if s.hosts else "nothing", _undo(s))
+        (f"{number:2}", s.step.name(), _on(whole, s), s.step.changes() if s.hosts else "nothing", _undo(s))
         for number, s in enumerate(whole.steps, start=1)
     ]
     heading, *lines = screen.table([("", "step", "on", "what changes", "undo"), *rows], "  ")

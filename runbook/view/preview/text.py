@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 from runbook import __version__
 from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, plural, printable, visible
-from runbook.model.step import Action, Command, Irreversible, Phase, Probe
+from runbook.model.step import Action, Command, Effect, Irreversible, Phase, Probe
 from runbook.model.webhook import EVENTS
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
@@ -204,10 +204,10 @@ def _steps(whole: RunOutline, scripts: Scripts) -> list[str]:
             lines += ["", BARRIER]
         if phase is not before:
             lines += ["", f"── {repair.PHASES[phase] if whole.plan.repair else PHASES[phase]} ──"]
-        if s.step.id() == whole.roles.stop_api:
+        if Effect.BEGINS_OUTAGE in s.step.effects:
             lines += ["", "▼▼▼ OUTAGE BEGINS when this step removes the first manifest from a kubelet's directory"]
         lines += ["", *_step(number, s, scripts)]
-        if s.step.id() == whole.roles.start_api:
+        if Effect.ENDS_OUTAGE in s.step.effects:
             lines += ["", "▲▲▲ OUTAGE ENDS when the last API server is ready"]
         before = phase
     return lines
@@ -219,7 +219,7 @@ def _step(number: int, s: StepPart, scripts: Scripts) -> list[str]:
     if not s.hosts:
         return lines
     lines += _says("may start when", [p.ready for p in s.hosts.values()])
-    if s.step.consent:
+    if Effect.EXPOSES_DATA in s.step.effects:
         lines.append(f"{PAD}{CONSENT}")
     lines += _listed("does", {host: p.do for host, p in s.hosts.items()}, scripts)
     lines += _checks(s.checks)

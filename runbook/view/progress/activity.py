@@ -110,7 +110,7 @@ def if_interrupted(past: Replay, run: str, screen: Screen = UNLIMITED) -> list[s
     if past.state in UNDER_WAY:  # as the command itself would journal it
         now = {"seq": 0, "epoch": 0, "at": past.known_until.isoformat()}
         halted = {**now, "event": "state", "from": past.state, "to": "halted", "why": "interrupted"}
-        past = replay_by(past.roles, [*past.lines, halted])
+        past = replay_by(past.effects, [*past.lines, halted])
     effect = ["Ctrl-C stops this command now; commands already started on the hosts keep running"]
     said = [line for text in (*effect, *explanation.statements(past)) for line in screen.wrapped(text, rest="  ")]
     return [*said, *screen.commands(run_commands.advice(past, run)[:2])]

@@ -9,7 +9,8 @@ from runbook.base.clock import between
 from runbook.base.text import duration
 from runbook.base.waits import WAITS
 from runbook.guidance.findings import grouped, well
-from runbook.model.step import Phase
+from runbook.model.check import CheckStep
+from runbook.model.step import Effect, Phase
 from runbook.runs.run_state import ADOPTED
 from runbook.view.progress.rows import Row, objections
 
@@ -72,7 +73,7 @@ def of_step(row: Row, line: Line, label: str, title: str, *, with_absent: bool) 
         "STUCK": f"{label} could not be undone: {title}",
     }
     sentence = sentences.get(row.state, f"{label} {row.state}: {title}")
-    return [*([sentence] if sentence else []), *([] if row.step.checks else objections(row, saw))]
+    return [*([sentence] if sentence else []), *([] if isinstance(row.step, CheckStep) else objections(row, saw))]
 
 
 def of_findings(found: Sequence[Finding], *, brief: bool) -> list[str]:
@@ -93,7 +94,7 @@ def of_outage(past: Replay, outages: int, *, down: bool) -> list[str]:
     if not (down and past.outage_from and past.outage_to):
         return []
     took = duration(between(past.outage_from, past.outage_to))
-    if past.back.number and past.begun(past.roles.start_api):
+    if past.back.number and past.began(Effect.EXPOSES_DATA):
         return [f"▲▲▲ OUTAGE ENDS after {took}: every API server is ready, with the {past.back.data[0]} data"]
     if past.state != "outage":  # an API server that was not ready before the run is not waited for
         return [f"▲▲▲ THIS RUN'S OUTAGE ENDS after {took}: the old API servers were started again, as before the run"]

@@ -11,13 +11,14 @@ from runbook.base.text import clipped, duration, listed, printable
 from runbook.checks.runner import awaited
 from runbook.guidance import explanation
 from runbook.guidance.host_facts import together
+from runbook.model.check import CheckStep
 from runbook.model.finding import Finding, Severity
 from runbook.model.generation import FORWARD, Generation
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.reason import PREPARING_FAILED
 from runbook.model.states import FINISHED, UNDER_WAY, Verdict, judge
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Binding, Command, Effect, Result, Target
 from runbook.model.webhook import MEANINGS
 from runbook.runs.replay import update
 from runbook.runs.run_state import Replay, at
@@ -72,7 +73,7 @@ class Tracker:
         """The command that works on the run, such as ``resume``."""
         self.found: list[Finding] = []
         """Findings to be reported with the next line, so that equal ones are merged."""
-        self.past = Replay(procedure.roles, lines=self.lines)
+        self.past = Replay(procedure.effects, lines=self.lines)
         for line in past:
             self.take(line)
 
@@ -121,7 +122,7 @@ class Tracker:
         if self.past.state not in UNDER_WAY[1:]:
             return None
         row = next((row for row in self.rows.values() if row.state not in FINISHED), None)
-        return row if row and row.state == "PENDING" and not row.step.checks else None
+        return row if row and row.state == "PENDING" and not isinstance(row.step, CheckStep) else None
 
     def answered(self, host: str, command: Command, result: Result) -> None:
         """Record a host's answer. If it is not yes, it is the reason why the current step waits."""
@@ -145,7 +146,7 @@ class Tracker:
         row = self.current()
         if row and self.open:
             return _first({host: f": {waits(row, begin) or row.work}" for host, begin in self.open.items()})
-        if row and row.step.checks:
+        if row and isinstance(row.step, CheckStep):
             return clipped(coming() or awaited() or "the results of the checks", PHRASE)
         if self.lacking:
             return _first(
@@ -212,7 +213,7 @@ class Tracker:
             return [f"── the rollback was cancelled; the run is {line['to']}, as before ──"]
         if self.past.refused:
             return [] if self.brief else ["── refused: nothing was changed ──"]
-        if line.get("reason") == PREPARING_FAILED and not self.past.begun(self.past.roles.lock) and self.brief:
+        if line.get("reason") == PREPARING_FAILED and not self.past.began(Effect.LOCKS) and self.brief:
             return []  # only checks ran, so there is nothing to undo
         why = str(line.get("why", ""))
         if line.get("reason"):  # a step's own message was printed before
@@ -292,7 +293,7 @@ class Tracker:
         return of_findings(found, brief=self.brief)
 
     def _finishing(self, _: Line) -> list[str]:
-        return ["removing this run's files from the hosts"] if self.past.begun(self.past.roles.lock) else []
+        return ["removing this run's files from the hosts"] if self.past.began(Effect.LOCKS) else []
 
     def _manifest(self, line: Line) -> list[str]:
         return [f"{line['host']}: the changed {line['file']} is accepted (sha256 {line['is']}, was {line['was']})"]

@@ -17,7 +17,7 @@ from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.cluster import tools
 from runbook.model.finding import LATER, reference
 from runbook.model.generation import tag
-from runbook.model.step import Binding
+from runbook.model.step import Binding, Effect
 from runbook.snapshots.changes import some
 from runbook.view.preview.follow_up import Found, follow_up, sentence
 from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, lost
@@ -95,7 +95,7 @@ def warnings(past: Replay) -> list[dict[str, str]]:
     for line in newest(past.lines) if restored(past) else ():
         check = str(line.get("check", ""))
         if line.get("severity") == "warns" and not _later(line) and check not in (WhatIsLost.id(), RestoreNeeded.id()):
-            seen = "after" if line.get("step") == past.roles.verify else "before"
+            seen = "after" if line.get("step") == past.step_that(Effect.VERIFIES) else "before"
             hosts.setdefault((check, str(line.get("saw", "")), seen), []).append(line)
     return [
         {

@@ -9,6 +9,7 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.model.generation import OLD
 from runbook.model.repair import JOINING, LEAVING
 from runbook.model.states import FINISHED
+from runbook.model.step import Effect
 from runbook.runs.run_state import RECOVERED
 from runbook.snapshots.changes import VERBS
 from runbook.view.report import newest_findings
@@ -103,7 +104,7 @@ def _what(past: Replay) -> str:
         return REPAIR
     if past.state == "rolled-back" and not past.back.number:
         return SINCE_RESTORE if past.discarded_on else NOTHING
-    swapped = past.steps.get(past.roles.swap) in FINISHED
+    swapped = past.steps.get(past.step_that(Effect.REPLACES_DATA)) in FINISHED
     if past.outdated or not (swapped and past.served):
         return OPEN
     return SINCE_RESTORE if past.back.to == OLD else SINCE_SNAPSHOT

@@ -10,7 +10,7 @@ from runbook.guidance import explanation, host_facts, run_commands
 from runbook.model import data_places
 from runbook.model.generation import tag
 from runbook.model.states import FINISHED
-from runbook.model.step import Binding, Target
+from runbook.model.step import Binding, Effect, Target
 from runbook.procedures.registry import of_run
 from runbook.runs import program_source
 from runbook.runs.journal import head
@@ -122,7 +122,7 @@ def proof(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> dict
 
     A host that caught up later is included: it saw the same results then, together with the others.
     """
-    steps = [line for line in _all(lines, "step") if line["step"] == past.roles.start_etcd]
+    steps = [line for line in _all(lines, "step") if line["step"] == past.step_that(Effect.STARTS_ETCD)]
     seen = [line for line in steps if line["to"] in FINISHED]
     whole = [line for line in seen if "joining" not in line][-1:]
     if not whole:
@@ -137,7 +137,7 @@ def remains(past: Replay, plan: Plan | None) -> list[str]:
     """Return the files that the run left on the hosts, until ``finish``."""
     if past.closed:
         return [f"on {host}: all files of this run, because the run was closed without this host" for host in past.left]
-    if not past.begun(past.roles.lock):
+    if not past.began(Effect.LOCKS):
         return []
     run = past.run
     nodes = [Target(plan, Binding(run), node) for node in plan.nodes] if plan else []
@@ -148,26 +148,30 @@ def remains(past: Replay, plan: Plan | None) -> list[str]:
     of_run = f"{' and '.join(spaces) or '<workspace>'}/{run}"
     copies = (
         "the plan and the journal"
-        if past.steps.get(past.roles.save) == "UNDONE"
+        if past.steps.get(past.step_that(Effect.SAVES_CONFIG)) == "UNDONE"
         else "the plan, the journal and the manifests"
     )
-    staged = ", the snapshot" if past.steps.get(past.roles.stage, "PENDING") not in ("PENDING", "UNDONE") else ""
+    staged = (
+        ", the snapshot"
+        if past.steps.get(past.step_that(Effect.STAGES_SNAPSHOT), "PENDING") not in ("PENDING", "UNDONE")
+        else ""
+    )
     left = [f"{of_run}: copies of {copies}{staged}, and the results of commands"]
     if past.repairs:
         old = f".{run}.NUMBER.old in {data_dirs}: the data that a repair has set aside, if any"
         return [f"{of_run}: the plan, the journal, the results of commands, and any snapshot and old files", old]
     if past.back.number:
         return [*left, *_of_generations(past, data_dirs, of_run), *_absent(past)]
-    swapped = past.steps.get(past.roles.swap, "PENDING")
+    swapped = past.steps.get(past.step_that(Effect.REPLACES_DATA), "PENDING")
     if swapped == "UNDONE":
         left.append(f".{run}.{discarded} in {data_dirs}: the restored data, with all later writes")
         if past.discarded_on:
             left.append(
                 f"{of_run}/discarded.db on {past.discarded_on}: a snapshot of the restored data, if etcd still answered"
             )
-    elif past.begun(past.roles.swap):
+    elif past.began(Effect.REPLACES_DATA):
         left.append(f".{run}.old in {data_dirs}: the old data, complete")
-    elif past.begun(past.roles.restore) and past.steps[past.roles.restore] != "UNDONE":
+    elif past.began(Effect.RESTORES_DATA) and past.steps[past.step_that(Effect.RESTORES_DATA)] != "UNDONE":
         left.append(f".{run}.{restored} in {data_dirs}: the restored data, not used by etcd yet")
     return [*left, *_absent(past)]
 
@@ -182,7 +186,7 @@ def _of_generations(past: Replay, data_dirs: str, of_run: str) -> list[str]:
     """Return the data that was set aside by a run with a rollback that restores, oldest first."""
     left = [f".{past.run}.old in {data_dirs}: the old data, complete, from before the run"]
     for back in [earlier.back for earlier in past.earlier[1:]] + [past.back]:
-        if back is not past.back or past.begun(past.roles.swap):
+        if back is not past.back or past.began(Effect.REPLACES_DATA):
             name = f".{tag(past.run, back.number)}.old"
             left.append(f"{name} in {data_dirs}: the {back.data[1]} data, moved aside by the rollback")
     if past.discarded_on:

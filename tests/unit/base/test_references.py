@@ -6,11 +6,11 @@ import re
 from pathlib import Path
 
 from runbook.base.references import ERRORS
-from runbook.checks.base import Check
-from runbook.checks.registry import all_checks
 from runbook.guidance import findings
+from runbook.model.check import Check
 from runbook.model.finding import Finding, Severity
 from tests import docs
+from tests.support.check_lists import all_checks
 
 
 def test_the_table_has_what_the_program_raises_and_nothing_else() -> None:

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from runbook.base.shell import Script
-from runbook.checks.registry import all_checks
 from runbook.model.finding import Finding, Severity
 from runbook.model.finding import reference as of_check
 from runbook.model.step import Command, Target
 from tests.support.check_cases import hosts_of, read, timeless
+from tests.support.check_lists import all_checks
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, bad, findings, healthy
 

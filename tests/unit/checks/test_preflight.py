@@ -14,7 +14,6 @@ from runbook.checks.preflight import (
     distribution,
     peer_network,
 )
-from runbook.checks.registry import all_checks
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Paths, Plan
 from runbook.model.step import Result, Target
@@ -26,6 +25,7 @@ from tests.support.broken_clusters import (
     no_etcd,
     tail,
 )
+from tests.support.check_lists import all_checks
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     NODES,

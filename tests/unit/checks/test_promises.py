@@ -10,10 +10,9 @@ from typing import Any
 
 import pytest
 
-from runbook.checks.base import RETURN, Check
 from runbook.checks.preflight import disk_space, members
 from runbook.checks.preflight.revision_bump import enough
-from runbook.checks.registry import all_checks
+from runbook.model.check import Check
 from runbook.model.finding import Severity
 from runbook.model.generation import OLD, Generation
 from runbook.model.plan import Plan, Snapshot, Tools
@@ -21,6 +20,7 @@ from runbook.model.step import Result, Target
 from runbook.model.trouble import Cause, Trouble
 from runbook.supervisors.static_pods import manifest_files
 from tests.support.broken_clusters import files, lock, look, no_etcd, room
+from tests.support.check_lists import all_checks
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     BOUND,
@@ -156,7 +156,7 @@ def test_a_rollback_needs_room_for_what_it_discards() -> None:
     def short(blocks: int, discarded: int) -> set[str]:
         free = where(disk_space.ROOM, says(f"1 4096 2621440 {blocks} 9 9999\n" * 2), on="")
         answers = (free, staged, where(disk_space.DISCARDED, says(f"{discarded}\n"), on="m1"))
-        found = findings(*answers, group=RETURN, plan=plan, bound=bound)
+        found = findings(*answers, group="return", plan=plan, bound=bound)
         return {f.host for f in found if f.check == "DiskSpace" and f.severity is BLOCKS}
 
     for host, need in wanted.items():

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.base import Answers, Check, heard
 from runbook.checks.runner import inspect, run_here
+from runbook.model.check import Answers, Check, CheckList, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
@@ -21,7 +21,7 @@ from tests.support.healthy_cluster import BOUND, PLAN, Change, FakeClock, FakeHo
 READ = Command(("id", "-u"), 5, changes=False)
 
 
-class Quiet(Check):
+class Quiet(Check, id="Quiet"):
     """Says ok for whoever answered."""
 
     def asks(self, n: Target) -> Sequence[Command]:
@@ -32,11 +32,11 @@ class Quiet(Check):
             yield self.ok(node.name, "well")
 
 
-class Second(Quiet):
+class Second(Quiet, id="Second"):
     """Asks the same."""
 
 
-class Broken(Quiet):
+class Broken(Quiet, id="Broken"):
     """Fails after its first finding."""
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
@@ -44,7 +44,7 @@ class Broken(Quiet):
         raise KeyError("x")
 
 
-class Blind(Quiet):
+class Blind(Quiet, id="Blind"):
     """Cannot look at its own machine."""
 
     def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
@@ -53,7 +53,7 @@ class Blind(Quiet):
 
 def survey(*checks: Check, hosts: FakeHosts | None = None) -> list[Finding]:
     targets = [Target(PLAN, BOUND, p) for p in PLAN.nodes]
-    return inspect("preflight", PLAN, BOUND, hosts or FakeHosts(PLAN), targets, FakeClock(), checks)
+    return inspect(CheckList("toys", checks), PLAN, BOUND, hosts or FakeHosts(PLAN), targets, FakeClock())
 
 
 def test_an_answer_that_got_lost_blocks_once_for_its_host() -> None:
@@ -79,7 +79,7 @@ def test_what_two_checks_ask_is_asked_once() -> None:
     assert [list(asks.values()) for asks in hosts.asked] == [[[READ], [READ], [READ]]]
 
 
-class Strict(Quiet):
+class Strict(Quiet, id="Strict"):
     """Blocks where the answer is not what it should be."""
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
@@ -87,7 +87,7 @@ class Strict(Quiet):
             yield self.ok(node.name, "well") if result.ok else self.blocks(node.name, result.tail(), "do something")
 
 
-class Lenient(Strict):
+class Lenient(Strict, id="Lenient"):
     """Only warns."""
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
@@ -95,7 +95,7 @@ class Lenient(Strict):
             yield self.warns(node.name, "hm", "nothing")
 
 
-class Waiting(Strict):
+class Waiting(Strict, id="Waiting"):
     """Is asked again anyway."""
 
     def within(self, plan: Plan) -> float:
@@ -147,7 +147,7 @@ def test_a_slow_command_of_this_machine_is_run_again(tmp_path: Path) -> None:
     mark = tmp_path / "mark"
     text = 'test -e "$1" || { touch "$1"; sleep 9; }'
 
-    class Local(Quiet):
+    class Local(Quiet, id="Local"):
         def local(self, plan: Plan, bound: Binding) -> Sequence[Command]:
             return [Command(("sh", "-c", text, "sh", str(mark)), 1, changes=False)]
 
@@ -164,7 +164,7 @@ def test_commands_of_this_machine() -> None:
     assert run_here(Command(("/etc/passwd",), 1)).code == 126
 
 
-class Slow(Quiet):
+class Slow(Quiet, id="Slow"):
     """Looks for as long as the hosts take."""
 
     slow = True
@@ -180,7 +180,7 @@ class Slow(Quiet):
         yield self.ok("", answers[""][0].out)
 
 
-class SlowAndBlind(Blind):
+class SlowAndBlind(Blind, id="SlowAndBlind"):
     """The same, and cannot."""
 
     slow = True
@@ -210,7 +210,7 @@ def test_where_another_run_holds_a_host_nothing_else_is_asked() -> None:
     assert not [word for word in words if word in ("etcdctl", "kubectl", "crictl")]
 
 
-class Opening(Quiet):
+class Opening(Quiet, id="Opening"):
     """Opens the connections."""
 
     round = 0
@@ -221,6 +221,6 @@ def test_who_waits_is_told_each_stage_before_it_is_asked() -> None:
     told: list[str] = []
     hosts = FakeHosts(PLAN, [where("id", lambda _n, _r: Result(None, err="no route"))])
     targets = [Target(PLAN, BOUND, p) for p in PLAN.nodes]
-    inspect("preflight", PLAN, BOUND, hosts, targets, FakeClock(), [Opening(), Quiet(), Second()], told.append)
+    inspect(CheckList("toys", (Opening(), Quiet(), Second())), PLAN, BOUND, hosts, targets, FakeClock(), told.append)
     assert ["m1, m2, m3" in line for line in told] == [True, False]
     golden(*told)

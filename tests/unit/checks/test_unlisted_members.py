@@ -9,7 +9,6 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from runbook.checks.base import RETURN
 from runbook.checks.preflight import peer_network, unlisted_members
 from runbook.checks.preflight.members import ADD_MEMBER, NEVER_START
 from runbook.checks.static_pods import api_servers, listeners
@@ -348,7 +347,7 @@ BACK = replace(BOUND, back=Generation(1, OLD, was="complete", token="t", source=
 def test_a_member_that_joined_since_the_restore_blocks_a_rollback(source: str) -> None:
     """The restored cluster would live on in it, beside the old data: two clusters that both take writes."""
     change, url = SOURCES[source]
-    found = findings(change, answers_at(url), group=RETURN, bound=BACK)
+    found = findings(change, answers_at(url), group="return", bound=BACK)
     blocked = [f for f in found if f.check == "Peers" and f.severity is BLOCKS]
     assert blocked
     assert not any("spec.nodes" in f.do for f in blocked)
@@ -359,18 +358,18 @@ def test_a_rollback_of_one_node_knows_the_members_that_joined_it() -> None:
     alone = replace(PLAN, nodes=NODES[:1])
     status = where(lambda w: "--cluster" in w, says(status_json(PLAN)), on="")
     listed = where(lambda w: "member" in w, says(member_json(PLAN)), on="")
-    found = findings(status, listed, group=RETURN, plan=alone, bound=BACK)
+    found = findings(status, listed, group="return", plan=alone, bound=BACK)
     assert {f.check for f in found if f.severity is BLOCKS} >= {"Members"}
     assert not any("spec.nodes" in f.do for f in found)
 
 
 def test_a_rollback_goes_on_beside_members_that_are_gone() -> None:
     """Their etcd does not answer, and nothing listens: they cannot become a cluster of their own."""
-    found = findings(SOURCES["data"][0], knocks(REFUSED), group=RETURN, bound=BACK)
+    found = findings(SOURCES["data"][0], knocks(REFUSED), group="return", bound=BACK)
     assert not [f for f in found if f.check in ("Peers", "Members") and f.severity is BLOCKS]
 
 
 def test_a_port_that_only_listens_does_not_bar_the_way_back() -> None:
     """A snapshot of another cluster names that cluster's members, and they live: it is no reason to stay."""
-    found = findings(SOURCES["data"][0], knocks(LISTENS), group=RETURN, bound=BACK)
+    found = findings(SOURCES["data"][0], knocks(LISTENS), group="return", bound=BACK)
     assert [f.severity for f in found if f.check == "Peers"] == [WARNS]

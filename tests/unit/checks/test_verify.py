@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
-from runbook.checks.registry import all_checks
 from runbook.checks.verify import etcd, workloads
 from runbook.checks.verify.workloads import api_path
 from runbook.model.finding import Severity
 from runbook.model.plan import OwnCheck, Plan, Verify
 from runbook.model.step import Command, Result, Target
+from tests.support.check_lists import all_checks
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     BOUND,

@@ -7,14 +7,15 @@ from dataclasses import replace
 import pytest
 
 from runbook.base.errors import Halted, UsageError
-from runbook.checks.registry import all_checks
 from runbook.guidance import explanation, host_facts
+from runbook.model.check import CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.transport import LOCK
 from runbook.procedures.replay import replay
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, plan
 from tests.fake.sweep import moments
+from tests.support.check_lists import all_checks
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
 from tests.support.patching import everywhere
@@ -188,7 +189,7 @@ Found = dict[str, list[Finding]]
 def found(monkeypatch: pytest.MonkeyPatch) -> Found:
     """What the checks find, by their group."""
     findings: Found = {"preflight": [], "verify": []}
-    everywhere(monkeypatch, "runbook.engine.executor.inspect", lambda group, *_: findings.get(group, []))
+    everywhere(monkeypatch, "runbook.engine.executor.inspect", lambda group, *_: findings.get(group.name, []))
     return findings
 
 
@@ -256,9 +257,9 @@ def test_a_node_that_was_asked_when_the_run_began_is_not_asked_again_half_way(
     life.session("forward", silent=GONE, without=GONE)
     asked: list[str] = []
 
-    def inspect(group: str, *_: object) -> list[Finding]:
-        asked.append(group)
-        return found.get(group, [])
+    def inspect(group: CheckList, *_: object) -> list[Finding]:
+        asked.append(group.name)
+        return found.get(group.name, [])
 
     everywhere(monkeypatch, "runbook.engine.executor.inspect", inspect)
     assert life.session("forward") == "complete"
@@ -282,13 +283,13 @@ def test_a_host_that_falls_silent_at_the_last_check_before_the_outage_takes_noth
 
 
 def test_only_what_is_about_a_host_is_asked_of_a_node_that_is_back() -> None:
-    left_out = {check.id() for check in all_checks("preflight") if check.at_first}
+    left_out = {check.id() for check in all_checks("preflight") if check.skip_on_catch_up}
     assert left_out == {
         "ApiAddress", "Bump", "ControlPlaneNodes", "Encryption", "KnownObjects", "KubeletObeys", "Members", "Peers",
         "RestoreNeeded", "SnapshotContent", "SnapshotWhole", "SnapshotsCluster", "Token", "WhatIsLost",
         "FollowedLogEnd", "SnapshotChoice",
     }  # fmt: skip
-    assert not any(check.at_first for check in all_checks("verify"))
+    assert not any(check.skip_on_catch_up for check in all_checks("verify"))
 
 
 def test_a_node_that_is_back_does_not_leave_a_later_runs_cluster() -> None:

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 from runbook.checks.preflight.host_locks import Locks
 from runbook.checks.preflight.revision_bump import Bump
-from runbook.checks.registry import all_checks
 from runbook.guidance import findings
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import Binding, Result, Target
 from tests.fake.sessions import BOUND, plan
+from tests.support.check_lists import all_checks
 from tests.support.golden import golden
 
 HOSTILE = "\x1b[2J\x1b]0;owned\x07 [red]x[/red]\r\n| `rm` | \u202etxt"

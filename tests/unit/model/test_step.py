@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 import pytest
 
 from runbook.model.step import Action, Irreversible, Phase, Result, Step, Target
+from runbook.procedures.etcd.steps.prepare import LockHosts
 from tests.support.golden import golden
 
 
@@ -19,7 +20,7 @@ def never(self: Step, n: Target) -> Irreversible:
 
 
 def define(**attributes: object) -> type[Step]:
-    return type("Toy", (Step,), {"phase": Phase.PREPARE, "after": "it was done", **attributes})
+    return type("Toy", (Step,), {"phase": Phase.PREPARE, "after": "it was done", **attributes}, id="Toy")
 
 
 @pytest.mark.parametrize("way", [undo, never])
@@ -38,7 +39,13 @@ def test_a_text_without_an_undo_is_a_promise_that_nobody_keeps() -> None:
 @pytest.mark.parametrize("name", ["phase", "after"])
 def test_what_every_step_must_say(name: str) -> None:
     with pytest.raises(TypeError, match=f"Toy .*{name}"):
-        type("Toy", (Step,), {key: "said" for key in ("phase", "after") if key != name})
+        type("Toy", (Step,), {key: "said" for key in ("phase", "after") if key != name}, id="Toy")
+
+
+def test_the_id_is_stated_and_survives_a_new_name_of_the_class() -> None:
+    with pytest.raises(TypeError, match="Renamed has no ID"):
+        type("Renamed", (LockHosts,), {})
+    assert type("Renamed", (LockHosts,), {}, id="LockHosts")().id() == "LockHosts"
 
 
 def test_the_end_of_a_huge_line_is_shown_although_a_note_follows() -> None:

@@ -18,7 +18,7 @@ from hypothesis import strategies as st
 from runbook.cluster import clients, tools
 from runbook.cluster.commands import COMPONENTS
 from runbook.model.plan import Cluster, Node, Paths, Plan, Snapshot, Tools, Verify, Worker
-from runbook.model.step import Action, Binding, Command, Irreversible, Phase, Probe, Scope, Step, Target, Upload
+from runbook.model.step import Action, Binding, Command, Effect, Irreversible, Phase, Probe, Scope, Step, Target, Upload
 from runbook.model.transport import LOCK
 from runbook.procedures.etcd import data, scripts
 from runbook.procedures.etcd import steps as kubeadm
@@ -104,7 +104,7 @@ def test_the_procedure_is_stop_all_swap_all_start_all() -> None:
     wanted = ["StopApiServers", "StopEtcd", "SwapData"]
     wanted += ["StartEtcd", "StartApiServers", "StartControllers"]
     assert [s.id() for s in STEPS if s.phase is Phase.OUTAGE] == wanted
-    assert [s.id() for s in STEPS if s.consent] == ["StartApiServers"]
+    assert [s.id() for s in STEPS if Effect.EXPOSES_DATA in s.effects] == ["StartApiServers"]
 
 
 def test_the_lock_comes_before_anything_is_changed() -> None:

@@ -6,13 +6,14 @@ import re
 from pathlib import Path
 
 import runbook
-from runbook.procedures.registry import by_name, names
+from runbook.model.step import Effect
+from runbook.procedures.registry import operations
 
 ROOT = Path(runbook.__file__).parent
 
 
 def test_no_step_is_named_outside_the_procedures() -> None:
-    ids = {step.id() for name in names() for step in (*by_name(name).steps, *by_name(name).back)}
+    ids = {step.id() for one in operations() for step in (*one.steps, *one.rollback_steps)}
     named = re.compile(rf"\b({'|'.join(ids)})\b")
     elsewhere = [path for path in ROOT.rglob("*.py") if "procedures" not in path.relative_to(ROOT).parts]
     assert len(elsewhere) > 200
@@ -21,8 +22,7 @@ def test_no_step_is_named_outside_the_procedures() -> None:
     ]
 
 
-def test_every_role_is_a_step_of_the_procedure() -> None:
-    for name in names():
-        procedure = by_name(name)
-        assert procedure.name == name
-        assert all(procedure.find(step) for step in vars(procedure.roles).values())
+def test_a_restore_has_a_step_for_every_effect_and_a_repair_begins_no_outage() -> None:
+    restore, repair = operations()
+    assert set(restore.effects) == set(Effect)
+    assert set(repair.effects) == {Effect.LOCKS, Effect.SAVES_CONFIG, Effect.VERIFIES}

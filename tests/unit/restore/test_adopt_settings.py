@@ -15,10 +15,10 @@ import yaml
 from click.testing import CliRunner
 
 from runbook.base.errors import UsageError
-from runbook.checks.base import places
 from runbook.checks.verify.workloads import HeldBack, OwnChecks
 from runbook.cli.main import cli
 from runbook.guidance.approved_plan import bound_plan
+from runbook.model.check import places
 from runbook.model.plan import Plan, Ssh
 from runbook.planfile import load as planfile
 from runbook.procedures.replay import replay_run

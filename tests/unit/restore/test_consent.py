@@ -11,6 +11,7 @@ import pytest
 
 from runbook.base.errors import UsageError
 from runbook.base.text import size
+from runbook.model.check import CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.trouble import Cause
 from runbook.procedures.replay import replay_run
@@ -67,10 +68,10 @@ def under_the_lock(desk: Desk, first: Finding, *later: Finding, yes: int = 9) ->
     def locked() -> bool:
         return any(replay_run(run).steps.get("LockHosts") == "DONE" for run in all_runs())
 
-    def inspect(group: str, *_: Any, **__: Any) -> list[Finding]:
-        if group == "preflight" and locked() and len(found) > 1:
+    def inspect(group: CheckList, *_: Any, **__: Any) -> list[Finding]:
+        if group.name == "preflight" and locked() and len(found) > 1:
             del found[0]
-        return found[:1] if group == "preflight" else []
+        return found[:1] if group.name == "preflight" else []
 
     def answer(question: str) -> None:
         assert not locked()
@@ -175,8 +176,8 @@ def test_without_a_question_nothing_is_checked_twice(desk: Desk, questions: list
 def test_even_slow_checks_run_again_under_the_lock(desk: Desk, seconds: int) -> None:
     groups: list[str] = []
 
-    def inspect(group: str, *_: Any, **__: Any) -> list[Finding]:
-        groups.append(group)
+    def inspect(group: CheckList, *_: Any, **__: Any) -> list[Finding]:
+        groups.append(group.name)
         desk.world.now += seconds
         return []
 

@@ -42,7 +42,7 @@ def test_the_writes(
         return SimpleNamespace(ask=ask, close=lambda: None)
 
     monkeypatch.setattr(discarded_writes, "hosts_of", lambda *_: connect)
-    assert discarded_writes.counted(plan(), BOUND, Replay(PROCEDURE.roles, back=back)) == CASES[listing]
+    assert discarded_writes.counted(plan(), BOUND, Replay(PROCEDURE.effects, back=back)) == CASES[listing]
 
 
 def test_each_case_has_its_own_words() -> None:

@@ -18,13 +18,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, from_yaml, load, number, shown, whole
-from runbook.checks.base import Check
 from runbook.checks.preflight import data_loss
-from runbook.checks.registry import all_checks
 from runbook.cluster import etcd, key_listing, kubernetes
 from runbook.discovery import questions
 from runbook.hosts import remote_command
 from runbook.hosts.session import Frame
+from runbook.model.check import Check
 from runbook.model.finding import Finding, Severity
 from runbook.model.states import Verdict, judge
 from runbook.model.step import Binding, Command, Question, Result, Target
@@ -34,6 +33,7 @@ from runbook.snapshots.sidecar import NoSidecar, Sidecar
 from runbook.supervisors.static_pods import container_logs, crictl, manifest_files, pod_manifest
 from tests.examples import examples
 from tests.fake.sessions import plan
+from tests.support.check_lists import all_checks
 from tests.support.golden_errors import raises_golden
 from tests.support.healthy_cluster import framed, sample
 

@@ -18,6 +18,7 @@ from hypothesis import strategies as st
 from runbook.base.redaction.secret import Secret
 from runbook.base.shell import Script
 from runbook.cluster.commands import script
+from runbook.model.check import CheckStep
 from runbook.model.plan import Node, OwnCheck, Paths, Plan, Tools, Verify, Worker
 from runbook.model.procedure import Procedure
 from runbook.model.step import (
@@ -72,9 +73,9 @@ def targets(plan: Plan, step: Step) -> list[Target]:
     bound = outlook.placeholders(plan, BOUND)
     nodes: list[Target] = [Target(plan, bound, n) for n in plan.nodes]
     workers = [Target(plan, bound, w) for w in plan.workers]
-    if step.checks:
+    if isinstance(step, CheckStep):
         return nodes + workers
-    return {Scope.ALL: nodes, Scope.FIRST: nodes[:1], Scope.WORKERS: workers}[step.on]
+    return {Scope.ALL: nodes, Scope.WORKERS: workers}[step.on]
 
 
 def scripts_of(text: str) -> dict[str, str]:
@@ -139,7 +140,7 @@ def test_every_command_of_every_step_is_shown_exactly(plan: Plan) -> None:
     assert count > 30 * len(plan.nodes)
 
 
-class Small(Step):
+class Small(Step, id="Small"):
     """Do a small thing, on every host."""
 
     undo_short = "remove it"
@@ -334,7 +335,7 @@ def test_nothing_but_placeholders_stands_unquoted_before_a_shell(word: str) -> N
     assert re.fullmatch(r"[\w@%+=:,./-]*|'.*", bare, re.S | re.A)
 
 
-class Odd(Step):
+class Odd(Step, id="Odd"):
     """A step with a secret, an undo that cannot be, and a host that differs."""
 
     undo_short = "impossible"

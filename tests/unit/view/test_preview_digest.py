@@ -12,8 +12,9 @@ import pytest
 from runbook.base.shell import Script
 from runbook.model.plan import OwnCheck, Plan, Recovery, Snapshot, Ssh, Tools, Verify, Worker
 from runbook.model.procedure import Procedure
-from runbook.model.step import Binding, Command, Step
+from runbook.model.step import Binding, Command, Step, Target
 from runbook.procedures.etcd import steps as kubeadm
+from runbook.procedures.etcd.steps.prepare import LockHosts
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
 from tests.fake.sessions import PROCEDURE, plan
@@ -125,6 +126,13 @@ def test_every_constant_script_is_named_by_its_constant() -> None:
     assert {"SWAP", "SWAP_BACK", "STOP", "START", "RESTORE", "LOCK", "SWEEP", "LATER"} <= set(USED)
 
 
+class LockedOtherwise(LockHosts, id="LockHosts"):
+    """Releases no lock."""
+
+    def undo(self, n: Target) -> list[Command]:
+        return []
+
+
 def _with(change: Step | None, at: int) -> Procedure:
     steps = [s for i, s in enumerate(kubeadm.STEPS) if change is not None or i != at]
     if change is not None:
@@ -139,11 +147,11 @@ def test_the_digest_changes_with_the_procedure(monkeypatch: pytest.MonkeyPatch) 
     for at in range(len(kubeadm.STEPS)):
         digests.add(preview.digest(full_plan(), BOUND, _with(None, at)))
     swapped = list(kubeadm.STEPS)
-    other = replace(PROCEDURE.roles, lock="SaveManifests")
+    other = tuple(LockedOtherwise() if step is PROCEDURE.lock else step for step in kubeadm.STEPS)
     swapped[8], swapped[9] = swapped[9], swapped[8]
     digests.add(preview.digest(full_plan(), BOUND, replace(PROCEDURE, steps=tuple(swapped))))
     digests.add(preview.digest(full_plan(), BOUND, replace(PROCEDURE, sweep=lambda n: [Command(("true",))])))
-    digests.add(preview.digest(full_plan(), BOUND, replace(PROCEDURE, roles=other)))
+    digests.add(preview.digest(full_plan(), BOUND, replace(PROCEDURE, steps=other)))
     later = replace(PROCEDURE, may_roll_back=lambda n: PROCEDURE.may_roll_back(n).within(1))
     digests.add(preview.digest(full_plan(), BOUND, later))
     assert len(digests) == len(kubeadm.STEPS) + 5

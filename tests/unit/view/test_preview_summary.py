@@ -6,8 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.model.check import CheckStep
 from runbook.model.plan import Worker
-from runbook.procedures.kubeadm.procedure import PROCEDURE
+from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.view.preview import summary, text
 from tests.fake.sessions import BOUND, plan
 from tests.support.golden import golden
@@ -60,4 +61,6 @@ def test_workers_and_absent_nodes_are_named() -> None:
 
 def test_every_step_says_what_it_changes() -> None:
     told = summary.render(replace(plan(3), workers=(Worker("w1"),)), BOUND, PROCEDURE)
-    assert all(step.checks or (step.changes_short and step.changes_short in told) for step in PROCEDURE.steps)
+    assert all(
+        isinstance(step, CheckStep) or (step.changes_short and step.changes_short in told) for step in PROCEDURE.steps
+    )

@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 
 from runbook.base.errors import Halted
 from runbook.guidance import explanation
+from runbook.model.check import CheckStep
 from runbook.model.plan import Verify, Worker
 from runbook.model.reason import PREPARING_FAILED
 from runbook.model.recorded_words import words
@@ -614,5 +615,5 @@ def test_in_a_pipe_every_wait_is_one_short_line_that_names_its_reason(one: Any) 
     view.stop(None, replay([]))
     for text in said:
         assert (text.count("\n"), len(text) <= 120, "\x1b" in text, "sh -c" in text) == (1, True, False, False), text
-        assert row.step.checks or re.search(r"(ip-10-0-1-0|w1)\b.*: \S+", text)
+        assert isinstance(row.step, CheckStep) or re.search(r"(ip-10-0-1-0|w1)\b.*: \S+", text)
     golden(*dict.fromkeys(unclocked(text).strip() for text in said))

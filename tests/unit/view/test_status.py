@@ -13,7 +13,7 @@ from runbook.model.host_lock import foreign
 from runbook.model.states import Verdict, View
 from runbook.model.step import Scope
 from runbook.procedures.etcd import steps as kubeadm
-from runbook.procedures.kubeadm.procedure import PROCEDURE
+from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.procedures.replay import replay
 from runbook.runs.directory import AtWork
 from runbook.runs.journal import Line

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 import pytest
 
+from runbook.model.step import Effect
 from runbook.runs.journal import Line
 from runbook.view.notify.events import FORMAT, Events, Notification
 from tests.fake.sessions import PROCEDURE, Life, plan
@@ -17,7 +18,7 @@ AT = "2026-04-09T14:00:{:02}.000000Z"
 
 
 def notifications(lines: Sequence[Line], past: Sequence[Line] = ()) -> list[Notification]:
-    events = Events("prod", "prod-1", PROCEDURE.roles, past)
+    events = Events("prod", "prod-1", PROCEDURE.effects, past)
     return [found for line in lines if (found := events.take(line))]
 
 
@@ -65,7 +66,13 @@ def state(source: str, to: str, second: int = 0, **more: str) -> Line:
 
 def begin(second: int) -> Line:
     key = "1.do.0"
-    return {"at": AT.format(second), "epoch": 1, "event": "begin", "step": PROCEDURE.roles.stop_api, "key": key}
+    return {
+        "at": AT.format(second),
+        "epoch": 1,
+        "event": "begin",
+        "step": PROCEDURE.effects[Effect.BEGINS_OUTAGE],
+        "key": key,
+    }
 
 
 DOWN = [state("planned", "preparing"), state("preparing", "outage"), begin(1)]

@@ -13,7 +13,7 @@ from runbook.procedures.etcd.repair import etcd, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
 
 
-class Compact(RepairStep):
+class Compact(RepairStep, id="Compact"):
     """Drop the old revisions. No current object changes, and the snapshot still has them."""
 
     label, changes_short, on = "Compact the history", "old revisions are dropped", Scope.WITNESS
@@ -29,7 +29,7 @@ class Compact(RepairStep):
         return self.marked(n)
 
 
-class Defragment(RepairStep):
+class Defragment(RepairStep, id="Defragment"):
     """Defragment one member at a time, the leader last. The free space of a host outside the run is not known."""
 
     label, changes_short, on = "Defragment the members in turn", "etcd's database files", Scope.WITNESS
@@ -45,7 +45,7 @@ class Defragment(RepairStep):
         return self.marked(n)
 
 
-class DisarmNoSpace(RepairStep):
+class DisarmNoSpace(RepairStep, id="DisarmNoSpace"):
     """Disarm the alarm, and prove that etcd takes a write."""
 
     label, changes_short, on = "Disarm NOSPACE", "etcd takes writes again", Scope.WITNESS
@@ -62,7 +62,7 @@ class DisarmNoSpace(RepairStep):
         return self.marked(n) & etcd.no_alarm(n, NOSPACE)
 
 
-class DisarmCorrupt(RepairStep):
+class DisarmCorrupt(RepairStep, id="DisarmCorrupt"):
     """Disarm a CORRUPT alarm, which outlasts the member that it blames, once all members have the same hash."""
 
     label, changes_short, on = "Disarm CORRUPT, if it is on", "etcd serves again", Scope.WITNESS

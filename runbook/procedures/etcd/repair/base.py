@@ -12,7 +12,7 @@ from runbook.model.step import Command, Phase, Probe, Scope, Step, Target, probe
 from runbook.procedures.etcd.repair import scripts
 
 
-class RepairStep(Step):
+class RepairStep(Step, base=True):
     """One step of the repair with the index ``at``. In the texts of a subclass, ``{it}`` is what the step concerns."""
 
     phase, on = Phase.REPAIR, Scope.NAMED
@@ -26,8 +26,8 @@ class RepairStep(Step):
         self.short, self.after, self.stays = (text.format(it=it) for text in (self.label, self.after, self.stays))
 
     def id(self) -> str:
-        """Return the class's name with the entry's number, because a plan may have the same repair several times."""
-        return f"{type(self).__name__}-{self.at + 1}"
+        """Return the class's ID with the entry's number, because a plan may have the same repair several times."""
+        return f"{super().id()}-{self.at + 1}"
 
     def title(self) -> str:
         """Return the title, with the nodes."""

@@ -35,7 +35,7 @@ def _is_no_member(step: RepairStep, n: Target) -> Command:
     return replace(ask, argv=("sh", "-c", scripts.IF_RUNNING, "runbook", str(pods.client_port(n)), *ask.argv))
 
 
-class TakeSnapshot(RepairStep):
+class TakeSnapshot(RepairStep, id="TakeSnapshot"):
     """Save a snapshot in the run's directory on a serving member's host, and verify it."""
 
     label, changes_short, on = "Take a verified snapshot", "a file in run's directory", Scope.WITNESS
@@ -53,7 +53,7 @@ class TakeSnapshot(RepairStep):
         return probe("a verified snapshot exists", ask, lambda r: "" if r.ok else "there is no verified snapshot")
 
 
-class StopClients(RepairStep):
+class StopClients(RepairStep, id="StopClients"):
     """Stop the node's API server and controllers, so that the load balancer sends their clients elsewhere."""
 
     label, changes_short, undo_short = "Stop the API server on {it}", "3 manifests are removed", "start it again"
@@ -74,7 +74,7 @@ class StopClients(RepairStep):
         return host.are_back(n, *CLIENTS)
 
 
-class RemoveMember(RepairStep):
+class RemoveMember(RepairStep, id="RemoveMember"):
     """Remove the member from etcd's list. Its data can never join the cluster again."""
 
     label, changes_short, on = "Remove the member {it}", "etcd's member list", Scope.WITNESS
@@ -90,7 +90,7 @@ class RemoveMember(RepairStep):
         return etcd.listed_as(n, self.repair, "is no member", "no member").within(etcd.ANSWER)
 
 
-class StopMember(RepairStep):
+class StopMember(RepairStep, id="StopMember"):
     """Stop the node's etcd, until its container is gone and its ports are closed."""
 
     label, changes_short, undo_short = "Stop etcd on {it}", "etcd.yaml is removed", "start it again"
@@ -111,7 +111,7 @@ class StopMember(RepairStep):
         return host.are_back(n, "etcd")
 
 
-class Retire(RepairStep):
+class Retire(RepairStep, id="Retire"):
     """Set the removed member's data aside, and leave its manifests where a later ``add`` finds them."""
 
     label, changes_short = "Set the data of {it} aside", "etcd's data directory"
@@ -128,7 +128,7 @@ class Retire(RepairStep):
         return self.marked(n)
 
 
-class SetDataAside(RepairStep):
+class SetDataAside(RepairStep, id="SetDataAside"):
     """Make the node's etcd join the members at its next start, and then set its data aside.
 
     In this order, no state in between starts an empty cluster. So the undo leaves the new settings, which an etcd with
@@ -159,7 +159,7 @@ class SetDataAside(RepairStep):
         return probe("the old data is back", ask, lambda r: "" if r.ok else "the old data is still set aside")
 
 
-class AddLearner(RepairStep):
+class AddLearner(RepairStep, id="AddLearner"):
     """Add the node to etcd's list as a learner."""
 
     label, changes_short, on = "Add {it} as a learner", "etcd's member list", Scope.WITNESS
@@ -185,7 +185,7 @@ class AddLearner(RepairStep):
         return etcd.listed_as(n, self.repair, "is no member", "no member").within(etcd.ANSWER)
 
 
-class StartLearner(RepairStep):
+class StartLearner(RepairStep, id="StartLearner"):
     """Start the node's etcd, which gets its data from the leader."""
 
     label, changes_short, undo_short = "Start etcd on {it}", "etcd.yaml is back", "stop a kubelet that it started"
@@ -207,7 +207,7 @@ class StartLearner(RepairStep):
         return [host.stop_kubelet(n)]
 
 
-class Promote(RepairStep):
+class Promote(RepairStep, id="Promote"):
     """Promote the learner once it has caught up, and compare the hashes of all members."""
 
     label, changes_short, on = "Promote {it}, and compare all hashes", "etcd's member list", Scope.WITNESS
@@ -223,7 +223,7 @@ class Promote(RepairStep):
         return (voter & etcd.same_hashes(n)).within(n.plan.timeouts.quorum)
 
 
-class StartClients(RepairStep):
+class StartClients(RepairStep, id="StartClients"):
     """Start the node's API server and controllers, and wait until the API server is ready."""
 
     label, changes_short = "Start the API server on {it}", "3 manifests are back"

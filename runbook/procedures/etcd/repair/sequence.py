@@ -8,30 +8,33 @@ from itertools import groupby
 
 from runbook.cluster.commands import in_run
 from runbook.model import repair_order
-from runbook.model.procedure import Procedure, Roles
+from runbook.model.procedure import Procedure
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Repair, Verb
-from runbook.model.step import NOTHING, Action, Phase, Probe, Step, Target, Upload
+from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Target, Upload
 from runbook.procedures.etcd import data, host
-from runbook.procedures.etcd.repair import alarms, etcd, members, services
+from runbook.procedures.etcd.repair import alarms, check_lists, etcd, members, services
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.repair.host import retire
 from runbook.procedures.etcd.steps.prepare import CheckEverything, LockHosts
 from runbook.procedures.etcd.steps.verify import VerifyCluster
 
+NAME = "kubeadm-repair"
+"""The name in the journal. A release without repairs does not know it, and so refuses to continue the run."""
 Entries = Sequence[tuple[int, Repair]]
 
 
-class CheckRepair(CheckEverything):
+class CheckRepair(CheckEverything, id="CheckRepair"):
     """Check that the repair is safe, before anything is changed."""
 
-    checks = "repair"
+    checks = check_lists.REPAIR
 
 
-class StagePlan(Step):
+class StagePlan(Step, id="StagePlan"):
     """Copy the plan to every host, with the tools in `tools.upload`. Another machine needs it to take the run over."""
 
     short, changes_short = "Copy the plan to the hosts", "files in run's directory"
     phase = Phase.PREPARE
+    effects = (Effect.SAVES_CONFIG,)
     after = "locked for this run; the repair has changed nothing here"
 
     def title(self) -> str:
@@ -44,10 +47,10 @@ class StagePlan(Step):
         return host.same_file(n, "plan.yaml", n.plan.text_sha256)
 
 
-class VerifyRepair(VerifyCluster):
+class VerifyRepair(VerifyCluster, id="VerifyRepair"):
     """Check the repaired hosts, and run the plan's own checks."""
 
-    checks, after, keeps = "repaired", "the repair was verified", ""
+    checks, after, keeps = check_lists.REPAIRED, "the repair was verified", ""
 
     def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
         return tuple(n for n in nodes if _is_member(n))
@@ -56,10 +59,8 @@ class VerifyRepair(VerifyCluster):
 def procedure(repairs: Sequence[Repair], nodes: Sequence[str]) -> Procedure:
     """Return the procedure of these repairs. ``nodes`` are those that take part."""
     return Procedure(
-        name="",
-        roles=Roles(lock="LockHosts", save="StagePlan", verify="VerifyRepair"),
+        name=NAME,
         steps=(CheckRepair(), LockHosts(), StagePlan(), *_steps(repairs, nodes), VerifyRepair()),
-        back=(),
         may_roll_back=lambda _: NOTHING,
         may_return=lambda _: NOTHING,
         sweep=lambda n: [replace(retire(n), bare=True), *data.sweep(n)],

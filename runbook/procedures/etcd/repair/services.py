@@ -17,7 +17,7 @@ RECONNECTS = 30
 """Seconds in which a member with new certificates finds its peers, if they are there."""
 
 
-class MendManifest(RepairStep):
+class MendManifest(RepairStep, id="MendManifest"):
     """Put a moved etcd.yaml back, and remove force-new-cluster. The old file stays in the run's directory."""
 
     label, changes_short = "Mend etcd.yaml on {it}, if needed", "--force-new-cluster goes"
@@ -39,7 +39,7 @@ class MendManifest(RepairStep):
         return host.are_back(n, "etcd")
 
 
-class StartServices(RepairStep):
+class StartServices(RepairStep, id="StartServices"):
     """Start the container runtime and the kubelet, on all these hosts at once: alone, a member may have no quorum."""
 
     label, changes_short = "Start what is stopped on {it}", "runtime and kubelet run"
@@ -54,7 +54,7 @@ class StartServices(RepairStep):
         return self.marked(n)
 
 
-class RenewCertificates(RepairStep):
+class RenewCertificates(RepairStep, id="RenewCertificates"):
     """Sign the certificates of kubeadm again, and the kubelet's if it is due. The old files stay until `finish`."""
 
     label, changes_short = "Renew the certificates on {it}", "certificates, kubeconfigs"
@@ -78,7 +78,7 @@ class RenewCertificates(RepairStep):
         return self.marked(n, there=False)
 
 
-class RestartClients(RepairStep):
+class RestartClients(RepairStep, id="RestartClients"):
     """Restart the API server and the controllers, and the kubelet if its certificate is new.
 
     etcd keeps running: it reads its certificates for each new connection (``transport.TLSInfo``). A host without a

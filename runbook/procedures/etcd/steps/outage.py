@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.cluster.commands import COMPONENTS
-from runbook.model.step import Action, Phase, Probe, Step, Target
+from runbook.model.step import Action, Effect, Phase, Probe, Step, Target
 from runbook.procedures.etcd import cluster, data, host, new_directory
 from runbook.procedures.etcd.proof import bump_enough, same_data_everywhere
 from runbook.supervisors.static_pods import pods
@@ -13,7 +13,7 @@ from runbook.supervisors.static_pods import pods
 CONTROLLERS = ("kube-controller-manager", "kube-scheduler")
 
 
-class StopApiServers(Step):
+class StopApiServers(Step, id="StopApiServers"):
     """Stop API servers, schedulers and controller-managers on every host.
 
     Each container must be gone and the API server's port closed, so that nothing writes to etcd any more. Undo: start
@@ -26,6 +26,7 @@ class StopApiServers(Step):
     changes_short = "3 manifests are removed"
     undo_short = "start them again"
     phase = Phase.OUTAGE
+    effects = (Effect.BEGINS_OUTAGE,)
     after = "the controllers and the API server were stopped; etcd is unchanged and has the {kept} data"
     doing = "runbook was stopping the API server and the controllers"
     undoing = "runbook was starting the API server and the controllers with the {kept} data"
@@ -52,7 +53,7 @@ class StopApiServers(Step):
         return pods.in_place(n, "kube-apiserver", *CONTROLLERS)
 
 
-class StopEtcd(Step):
+class StopEtcd(Step, id="StopEtcd"):
     """Stop etcd on every host.
 
     First, with every API server down, the last revision is read: the restored one must be above it. Then each etcd
@@ -65,6 +66,7 @@ class StopEtcd(Step):
     changes_short = "etcd.yaml is removed"
     undo_short = "start etcd again"
     phase = Phase.OUTAGE
+    effects = (Effect.STOPS_ETCD,)
     after = "the control plane was stopped; etcd's data directory has the {kept} data"
     doing = "runbook was stopping etcd"
     undoing = "runbook was starting etcd with the {kept} data"
@@ -88,7 +90,7 @@ class StopEtcd(Step):
         return pods.in_place(n, "etcd")
 
 
-class SwapData(Step):
+class SwapData(Step, id="SwapData"):
     """Swap the data on every host by renaming directories.
 
     The old data is set aside, the restored data takes its place, and a sync follows. The script recognises three
@@ -104,6 +106,7 @@ class SwapData(Step):
     changes_short = "etcd's data directory"
     undo_short = "swap the data back"
     phase = Phase.OUTAGE
+    effects = (Effect.REPLACES_DATA,)
     lasts = ("done",)
     after = (
         "the control plane was stopped; etcd's data directory has the {new} data; the {kept} data is kept next to it"
@@ -128,7 +131,7 @@ class SwapData(Step):
         return data.unswapped(n) & new_directory.moved_back(n)
 
 
-class StartEtcd(Step):
+class StartEtcd(Step, id="StartEtcd"):
     """Start etcd on every host and verify that all members have the restored data.
 
     The members start one shortly after the other. kubeadm's etcd compares its data with its peers' before it serves,
@@ -140,6 +143,7 @@ class StartEtcd(Step):
     changes_short = "etcd.yaml is back"
     undo_short = "stop etcd"
     phase = Phase.OUTAGE
+    effects = (Effect.STARTS_ETCD,)
     lasts = ("done",)
     after = "etcd was started with the {new} data and verified on all members; the API server is stopped"
     doing = "runbook was starting etcd with the {new} data"
@@ -168,7 +172,7 @@ class StartEtcd(Step):
         return (pods.stopped(n, "etcd") & pods.closed(n, *pods.etcd_ports(n))).within(10)
 
 
-class StartApiServers(Step):
+class StartApiServers(Step, id="StartApiServers"):
     """Start the API server on every host and wait until all are ready.
 
     From the first one on, clients see the restored revisions, and the cluster takes writes. This cannot be undone: a
@@ -179,7 +183,8 @@ class StartApiServers(Step):
     short = "Start the API servers"
     changes_short = "1 manifest is back"
     undo_short = "restore the old data (discards new writes)"
-    phase, consent = Phase.OUTAGE, True
+    phase = Phase.OUTAGE
+    effects = (Effect.EXPOSES_DATA, Effect.ENDS_OUTAGE)
     lasts = ("done",)
     after = "etcd and the API server were started with the {new} data; the controllers are stopped"
     doing = "runbook was starting the API server"
@@ -210,13 +215,14 @@ class StartApiServers(Step):
         return (pods.stopped(n, "kube-apiserver") & pods.api_closed(n)).within(10)
 
 
-class StartControllers(Step):
+class StartControllers(Step, id="StartControllers"):
     """Start schedulers and controller-managers once the plan's Secrets can be read."""
 
     short = "Start the controllers"
     changes_short = "2 manifests are back"
     undo_short = "stop them"
     phase = Phase.OUTAGE
+    effects = (Effect.STARTS_CONTROLLERS,)
     lasts = ("done",)
     after = "the control plane was started with the {new} data"
     keeps = "the {kept} data is kept next to it"

@@ -6,15 +6,16 @@ from collections.abc import Sequence
 
 from runbook.cluster import kept_server
 from runbook.cluster.commands import COMPONENTS, STATIC_PODS, in_run
-from runbook.model.step import NOTHING, Action, Phase, Probe, Step, Target, Upload
-from runbook.procedures.etcd import data, host, new_directory, old_data, source
+from runbook.model.check import CheckStep
+from runbook.model.step import Action, Effect, Phase, Probe, Step, Target, Upload
+from runbook.procedures.etcd import check_lists, data, host, new_directory, old_data, source
 from runbook.supervisors.static_pods import pods
 
 STAGED = ("snapshot.db", "snapshot.db.proven", "snapshot.json", "living.json", "tools", *kept_server.KEPT)
 """The files that `StageSnapshot` leaves on a host."""
 
 
-class CheckEverything(Step):
+class CheckEverything(CheckStep, id="CheckEverything"):
     """Check all hosts before anything is changed.
 
     Read-only. All hosts are asked at once, and all findings are reported together. A finding that blocks ends the run
@@ -22,18 +23,12 @@ class CheckEverything(Step):
     """
 
     short = "Check all hosts"
-    phase, checks = Phase.PREPARE, "preflight"
+    phase, checks = Phase.PREPARE, check_lists.PREFLIGHT
     in_rollback = False
     after = "checked, but not changed"
 
-    def do(self, n: Target) -> Sequence[Action]:
-        return []
 
-    def done(self, n: Target) -> Probe:
-        return NOTHING
-
-
-class LockHosts(Step):
+class LockHosts(Step, id="LockHosts"):
     """Lock all hosts against other runs, and create the run's directory.
 
     Each host has one lock, at a fixed path, which names the run and its holder. Either all hosts are locked or none.
@@ -43,6 +38,7 @@ class LockHosts(Step):
     changes_short = "lock, run's directory"
     undo_short = "release the locks"
     phase = Phase.PREPARE
+    effects = (Effect.LOCKS,)
     lasts = ("undone",)
     after = "locked for this run; the old cluster is unchanged"
 
@@ -59,7 +55,7 @@ class LockHosts(Step):
         return host.unlocked(n)
 
 
-class SaveManifests(Step):
+class SaveManifests(Step, id="SaveManifests"):
     """Save the four static pod manifests and the plan on every host.
 
     The copies are durable before anything is stopped, and survive a reboot. Later, a manifest leaves the kubelet's
@@ -71,6 +67,7 @@ class SaveManifests(Step):
     changes_short = "files in run's directory"
     undo_short = "remove the copies"
     phase = Phase.PREPARE
+    effects = (Effect.SAVES_CONFIG,)
     lasts = ("undone",)
     after = "the manifests were saved; the old cluster is unchanged"
 
@@ -87,7 +84,7 @@ class SaveManifests(Step):
         return host.absent(n, *(f"manifests/{name}" for name in STATIC_PODS))
 
 
-class SnapshotKeptData(Step):
+class SnapshotKeptData(Step, id="SnapshotKeptData"):
     """Make a snapshot of the data to restore, on the host with the newest WAL.
 
     Only for a rollback after restored API servers were started. The set-aside data is copied with its WAL. A temporary
@@ -97,7 +94,8 @@ class SnapshotKeptData(Step):
 
     short = "Make a snapshot of the data to restore"
     undo_short = "remove the snapshot"
-    phase, sources = Phase.PREPARE, True
+    phase = Phase.PREPARE
+    effects = (Effect.MAKES_SNAPSHOT,)
     in_restore = False
     after = "the {kept} cluster is unchanged; one host has a snapshot of the {new} data"
     doing = "runbook was making a snapshot of the {new} data"
@@ -119,7 +117,7 @@ class SnapshotKeptData(Step):
         return old_data.nothing_left(n)
 
 
-class CheckWayBack(Step):
+class CheckWayBack(CheckStep, id="CheckWayBack"):
     """Check disk space and encryption keys for the data to restore.
 
     Only for a rollback. Read-only. A finding that blocks ends the rollback and leaves the run unchanged. So does a
@@ -128,18 +126,12 @@ class CheckWayBack(Step):
     """
 
     short = "Check disk space and keys"
-    phase, checks = Phase.PREPARE, "return"
+    phase, checks = Phase.PREPARE, check_lists.RETURN
     in_restore = False
     after = "the {kept} cluster is unchanged; disk space and keys for the {new} data are checked"
 
-    def do(self, n: Target) -> Sequence[Action]:
-        return []
 
-    def done(self, n: Target) -> Probe:
-        return NOTHING
-
-
-class StageSnapshot(Step):
+class StageSnapshot(Step, id="StageSnapshot"):
     """Copy the snapshot to every host and verify its SHA-256.
 
     The tools are put next to it: those in `tools.upload`, else the host's own etcdctl and etcdutl if they fit its etcd,
@@ -149,7 +141,8 @@ class StageSnapshot(Step):
     short = "Copy the snapshot to the hosts"
     changes_short = "files in run's directory"
     undo_short = "remove the snapshot"
-    phase, supplied = Phase.PREPARE, True
+    phase = Phase.PREPARE
+    effects = (Effect.STAGES_SNAPSHOT,)
     lasts = ("undone",)
     after = "the snapshot was copied; the {kept} cluster is unchanged"
 
@@ -168,7 +161,7 @@ class StageSnapshot(Step):
         return host.absent(n, *STAGED)
 
 
-class RestoreAside(Step):
+class RestoreAside(Step, id="RestoreAside"):
     """Restore the snapshot into a hidden directory next to the current data.
 
     It is a child of the data directory, with the owner, mode and SELinux label of the old data. The restore runs with
@@ -180,6 +173,7 @@ class RestoreAside(Step):
     changes_short = "a new hidden directory"
     undo_short = "remove the restored data"
     phase = Phase.PREPARE
+    effects = (Effect.RESTORES_DATA,)
     lasts = ("undone",)
     after = "the snapshot was restored next to the current data; the {kept} cluster is unchanged"
     doing = "runbook was restoring the snapshot"
@@ -200,22 +194,16 @@ class RestoreAside(Step):
         return data.unrestored(n) & new_directory.unstaged(n)
 
 
-class CheckPrepared(Step):
+class CheckPrepared(CheckStep, id="CheckPrepared"):
     """Check that each host keeps an etcd server for a rollback.
 
     Read-only. It only warns: without this server, a rollback is impossible once API servers were started.
     """
 
     short = "Check that all hosts are prepared"
-    phase, checks = Phase.PREPARE, "prepared"
+    phase, checks = Phase.PREPARE, check_lists.PREPARED
     in_rollback = False
     after = "the snapshot was restored next to the current data; the {kept} cluster is unchanged"
-
-    def do(self, n: Target) -> Sequence[Action]:
-        return []
-
-    def done(self, n: Target) -> Probe:
-        return NOTHING
 
 
 PREPARE: tuple[Step, ...] = (

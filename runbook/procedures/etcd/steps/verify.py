@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from runbook.model.step import NOTHING, Action, Phase, Probe, Scope, Step, Target
-from runbook.procedures.etcd import cluster, host
+from runbook.model.check import CheckStep
+from runbook.model.step import Action, Effect, Phase, Probe, Scope, Step, Target
+from runbook.procedures.etcd import check_lists, cluster, host
 
 
-class RestartKubelets(Step):
+class RestartKubelets(Step, id="RestartKubelets"):
     """Restart the kubelets of the control plane.
 
     Their view of the pods is from before the restore.
@@ -16,7 +17,8 @@ class RestartKubelets(Step):
 
     short = "Restart the kubelets"
     changes_short = "the kubelet's process"
-    phase, again = Phase.VERIFY, True
+    phase = Phase.VERIFY
+    effects = (Effect.REFRESHES,)
     after = "the control plane was started with the {new} data, and the kubelet was restarted"
     keeps = "the {kept} data is kept next to it"
     doing = "runbook was restarting the kubelet"
@@ -28,7 +30,7 @@ class RestartKubelets(Step):
         return cluster.kubelet_restarted(n).within(n.plan.timeouts.command)
 
 
-class RestartWorkerKubelets(Step):
+class RestartWorkerKubelets(Step, id="RestartWorkerKubelets"):
     """Restart the kubelets of the workers.
 
     They may run pods that the restored cluster does not know.
@@ -36,7 +38,8 @@ class RestartWorkerKubelets(Step):
 
     short = "Restart the workers' kubelets"
     changes_short = "the kubelet's process"
-    phase, on, again = Phase.VERIFY, Scope.WORKERS, True
+    phase, on = Phase.VERIFY, Scope.WORKERS
+    effects = (Effect.REFRESHES,)
     after = "the kubelet was restarted"
     doing = "runbook was restarting the kubelet"
 
@@ -47,19 +50,14 @@ class RestartWorkerKubelets(Step):
         return cluster.kubelet_restarted(n).within(n.plan.timeouts.command)
 
 
-class VerifyCluster(Step):
+class VerifyCluster(CheckStep, id="VerifyCluster"):
     """Check nodes, pods, Secrets and RBAC, and run the plan's own checks."""
 
     short = "Verify the cluster"
-    phase, checks = Phase.VERIFY, "verify"
+    phase, checks = Phase.VERIFY, check_lists.VERIFY
+    effects = (Effect.VERIFIES,)
     after = "the {new} cluster was verified"
     keeps = "the {kept} data is kept next to it"
-
-    def do(self, n: Target) -> Sequence[Action]:
-        return []
-
-    def done(self, n: Target) -> Probe:
-        return NOTHING
 
 
 VERIFY: tuple[Step, ...] = (

@@ -1,23 +1,20 @@
-"""The base class of read-only checks; all classes in ``preflight``, ``verify`` and ``repair`` are found automatically.
+"""The base class of read-only checks, the lists in which operations name them, and the step that runs such a list.
 
 A check returns read-only commands for each host, and judges the answers of all hosts together, without I/O.
-``runbook.checks.runner`` runs the commands of all checks on all hosts at once. To add a check, add a class.
+``runbook.checks.runner`` runs the commands of all checks on all hosts at once.
 """
 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any, ClassVar, TypeVar
 
 from runbook.model.finding import Finding, Severity, reference
 from runbook.model.plan import Node, Plan, Worker
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import NOTHING, Action, Binding, Command, Probe, Result, Step, Target
 
-RETURN = "return"
-"""The group of checks that run before a rollback that restores."""
-REPAIR, REPAIRED = "repair", "repaired"
-"""The groups of checks that run before and after a repair."""
 Place = TypeVar("Place", Node, Worker, Node | Worker)
 """A node or a worker of the plan."""
 
@@ -31,34 +28,35 @@ class Check(ABC):
 
     advice: ClassVar[str] = "Follow the advice in the message."
     """What to do in general if the check does not pass, for the list of references. Findings have the exact advice."""
-    group: ClassVar[str] = "preflight"
     severity: ClassVar[Severity] = Severity.BLOCKS
     """The worst severity that the check reports for a host; every check may also warn."""
-    order: ClassVar[int] = 50
-    """Position in the table; connection and tools come first."""
     round: ClassVar[int] = 2
     """When the check runs. 0: opens the connections; hosts that do not answer are skipped from then on. 1: needs open
     connections because it measures time, or ends the other checks because a host is locked. 2: everything else."""
     slow: ClassVar[bool] = False
     """``look`` takes seconds, so it runs in a thread while the hosts are queried."""
-    returns: ClassVar[bool] = False
-    """Also runs before a rollback that restores (group ``return``): disk space, keys, connections, running members."""
-    repairs: ClassVar[bool] = False
-    """Also runs for a repair: a check of the group ``preflight`` before it, one of ``verify`` after it."""
-    tells: ClassVar[bool] = False
+    always_shown: ClassVar[bool] = False
     """Its result is shown even if all is well, such as the restored snapshot and its age."""
     fetches: ClassVar[bool] = False
     """The slow ``look`` downloads a snapshot from a node over a separate connection. If that node is silent or left
     out, ``look`` is skipped, and its result is unknown."""
-
-    at_first: ClassVar[bool] = False
+    skip_on_catch_up: ClassVar[bool] = False
     """Concerns the snapshot, or the cluster before the restore. Skipped for an absent node that comes back after the
     others were restored."""
 
+    _id: ClassVar[str]
+
+    def __init_subclass__(cls, id: str = "") -> None:
+        """``id`` is released: it stays when the class is renamed. Only a base class of other checks has none."""
+        super().__init_subclass__()
+        cls._id = id
+
     @classmethod
     def id(cls) -> str:
-        """Return the check's name in the journal and in JSON."""
-        return cls.__name__
+        """Return the check's name in the journal and in JSON. Raises TypeError if it has none."""
+        if not cls._id:
+            raise TypeError(f'check {cls.__name__} has no ID; write class {cls.__name__}(Check, id="{cls.__name__}")')
+        return cls._id
 
     @classmethod
     def reference(cls) -> str:
@@ -131,9 +129,41 @@ class Check(ABC):
         return Finding(self.id(), host, Severity.HELD, saw, do)
 
 
-def first_group(plan: Plan) -> str:
-    """Return the group of checks that runs before anything is changed."""
-    return REPAIR if plan.repair else "preflight"
+@dataclass(frozen=True)
+class CheckList:
+    """Checks that run together, in the order of their table."""
+
+    name: str
+    checks: tuple[Check, ...]
+
+    def __iter__(self) -> Iterator[Check]:
+        return iter(self.checks)
+
+    def only(self, wanted: Callable[[Check], bool]) -> CheckList:
+        """Return the list with some of its checks."""
+        return replace(self, checks=tuple(filter(wanted, self.checks)))
+
+
+class CheckStep(Step, base=True):
+    """A step that changes nothing, and is done when none of its checks blocks."""
+
+    checks: ClassVar[CheckList]
+
+    def changes(self) -> str:
+        """Return that the step changes nothing."""
+        return "nothing"
+
+    def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
+        """Return all hosts: each check decides what it asks which of them."""
+        return (*nodes, *workers)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        """Return no action."""
+        return []
+
+    def done(self, n: Target) -> Probe:
+        """Return no question: the checks decide."""
+        return NOTHING
 
 
 def places(plan: Plan) -> tuple[Node | Worker, ...]:

@@ -1,11 +1,10 @@
-"""The kubeadm procedure: its steps, and the commands and probes around them."""
+"""The procedure of a restore: its steps, and the commands and probes around them."""
 
 from __future__ import annotations
 
-from runbook.model.procedure import Procedure, Roles
+from runbook.model.procedure import Procedure
 from runbook.model.step import Probe, Target
 from runbook.procedures.etcd import data, manual, old_data, serving
-from runbook.procedures.etcd.repair import sequence
 from runbook.procedures.etcd.steps import BACK_STEPS, STEPS
 from runbook.supervisors.static_pods import pods
 
@@ -24,41 +23,24 @@ def may_return(n: Target) -> Probe:
     return data.mine(n) & pods.unchanged(n)
 
 
-ROLES = Roles(
-    lock="LockHosts",
-    save="SaveManifests",
-    stage="StageSnapshot",
-    restore="RestoreAside",
-    stop_api="StopApiServers",
-    stop_etcd="StopEtcd",
-    swap="SwapData",
-    start_etcd="StartEtcd",
-    start_api="StartApiServers",
-    start_controllers="StartControllers",
-    last_change="RestartKubelets",
-    verify="VerifyCluster",
-)
-
 PROCEDURE = Procedure(
     name="kubeadm",
-    roles=ROLES,
     steps=STEPS,
-    back=BACK_STEPS,
+    rollback_steps=BACK_STEPS,
     may_roll_back=may_roll_back,
     may_return=may_return,
     sweep=data.sweep,
     by_hand=manual.by_hand,
-    kept=data.kept,
-    put_back=manual.put_back,
+    old_data_present=data.kept,
+    data_repair_commands=manual.put_back,
     swept=data.swept,
     emptied=data.emptied,
     serves=serving.serves,
     serves_old=serving.serves_old,
     manifests=pods.both,
     accept=pods.accept,
-    give_back=manual.give_back,
+    manifest_repair_commands=manual.give_back,
     etcd_status=old_data.status,
-    figures=old_data.ask_figures,
-    mine=data.mine,
-    repairing=sequence.procedure,
+    snapshot_stats=old_data.ask_figures,
+    data_is_from_this_run=data.mine,
 )

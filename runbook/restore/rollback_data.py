@@ -1,153 +1,34 @@
-"""A rollback by restore: begin a generation, determine its snapshot and figures, and undo it.
-
-Once a restored API server was started, clients have seen its revisions, and the cluster must never go below them: a
-watch from a future revision stays silent. So the data that was set aside is restored by the same steps as any snapshot,
-above every revision that clients have seen (``runbook.model.generation``). Everything is prepared while the cluster
-still serves. If preparing fails, the run is unchanged.
-"""
+"""The data that a rollback restores: choose its host and the end of its log, and determine the revision above all."""
 
 from __future__ import annotations
 
-import itertools
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import NoReturn
 
-from runbook.base.errors import Halted, HostLocked, NextStep, Refused
+from runbook.base.errors import Halted, NextStep, Refused
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd
-from runbook.engine import changed_manifests, rollback_source
+from runbook.engine.generations import Generations
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
-from runbook.engine.probing import ask_once
-from runbook.engine.undoing import undo
-from runbook.guidance import next_steps, run_commands
 from runbook.model.generation import HIGHEST, MARGIN, OLD
-from runbook.model.states import FINISHED, Verdict
-from runbook.model.step import Step, Target
+from runbook.model.states import FINISHED
+from runbook.model.step import Effect, Target
 from runbook.procedures import kept_data
+from runbook.restore import rollback_source
 from runbook.snapshots.recovery.election import Election
 from runbook.snapshots.wal import summary as wal
 from runbook.snapshots.wal.remote_reader import Silent, read_logs
 
-NOT_BEGUN = ("PENDING", "BLOCKED")
-LEFT_ALONE = "the run is in the same state as before the rollback; the rollback's preparation was undone"
 
-
-class RollbackRestore:
-    """One generation of one run."""
-
-    def __init__(self, live: LiveRun) -> None:
-        self.live = live
-
-    # Begin and end.
-
-    def begin(self, to: str, why: str, carry_on: Callable[[], None]) -> None:
-        """Begin a generation that restores the data ``to`` (old or restored); ``carry_on`` then runs its steps.
-
-        Raises HostLocked, Halted, Refused (the run is unchanged), Unverified.
-        """
-        live = self.live
-        live.lock.not_anothers()
-        changed_manifests.settle(live, live.executor, back=True)
-        self._may_begin()
-        live.not_over(live.lock.claim())
-        past = live.past
-        number = past.generations + 1
-        live.beside = {
-            "generation": number,
-            "back_to": to,
-            "base": past.back.number,
-            "shared": [step.id() for step in self._shared()],
-            # The run ID keeps the token unique among runs of the same plan: equal tokens would give equal cluster IDs.
-            "token": f"{live.bound.run}-back-{number}",
-        } | ({"named": live.options.source} if live.options.source else {})
-        live.run.go("return", why)
-        live.take_up()
-        try:
-            live.lock.hold()  # after journalling: these locks then always belong to a journalled rollback
-        except HostLocked:
-            self._leave("another run has locked a host")
-            raise
-        carry_on()
-
-    def abandon(self, why: str) -> str:
-        """Undo this generation; the run is as before. Returns an error text if locks could not be released, else ""."""
-        live = self.live
-        shared = {step.id() for step in self._shared()}
-        undo(live, [s for s in live.steps if s.state not in NOT_BEGUN and s.step.id() not in shared])
-        self._refresh()
-        served = live.back.was in ("complete", "unverified", "rolled-back")
-        left = live.lock.release() if served else ""
-        self._leave(why)
-        return left
-
-    def _leave(self, why: str) -> None:
-        """Set the run back to its state before this generation."""
-        self.live.beside = {"abandoned": self.live.back.number}
-        self.live.run.go("leave", why)
-        self.live.take_up()
-
-    def refused(self, why: str, message: str, *more: NextStep) -> NoReturn:
-        """Undo the preparation. Raises Refused with the reason."""
-        left = self.abandon(why)
-        after = self.live.situation()
-        after["true"] = "\n".join([LEFT_ALONE, *([left] if left else []), after["true"]])
-        refused = run_commands.back(self.live.past, self.live.bound.run).command if more else ""
-        # The responder wants the data that `finish` would remove.
-        harmless = run_commands.without_finish(after["next"])
-        after["next"] = (*more, *(step for step in harmless if step.command != refused))
-        raise Refused(message, reference="rollback-refused", **after)
-
-    def _shared(self) -> Sequence[Step]:
-        """The steps that are done once per run, not once per generation."""
-        once = set(self.live.procedure.steps)
-        return list(itertools.takewhile(lambda step: step in once, self.live.procedure.back))
-
-    def _may_begin(self) -> None:
-        """Raises Refused if data or manifests in place are not this run's, Halted if a host does not answer."""
-        live = self.live
-        views = ask_once(live.hosts, {n.name: live.procedure.may_return(n) for n in live.executor.nodes})
-        for verdict, kind in ((Verdict.NO, Refused), (Verdict.UNKNOWN, Halted)):
-            seen = {host: view for host, view in views.items() if view.verdict is verdict}
-            if seen:
-                raise kind(
-                    f"{live.bound.run} cannot be rolled back now: {next_steps.objections(seen)}",
-                    reference="cannot-roll-back",
-                    **next_steps.not_back(live.past, live.bound.run, seen),
-                )
-
-    def _refresh(self) -> None:
-        """After a swap back, repeat what an earlier generation had done: restart the kubelets.
-
-        Undoing the first step of the outage starts everything. So stop again what the earlier generation had not
-        started yet.
-        """
-        live = self.live
-        before = live.past.earlier[-1].steps
-        if not any(s.step.phase == "outage" and s.state == "UNDONE" for s in live.steps):
-            return
-        for step in (s.step for s in live.steps if s.step.again and before.get(s.step.id(), "PENDING") == "DONE"):
-            live.executor.carry_out(step, {n.name: list(step.do(n)) for n in live.executor.targets(step)}, "again")
-        roles = live.procedure.roles
-        if before.get(roles.start_api) in FINISHED and before.get(roles.start_controllers) not in FINISHED:
-            step = live.procedure.step(roles.start_controllers)
-            live.executor.carry_out(step, {n.name: step.way_back(n) for n in live.executor.nodes}, "again")
-
-    def _typed(self) -> NextStep:
-        """The command that begins a rollback by restore."""
-        return NextStep(run_commands.back(self.live.past.before, self.live.bound.run).command)
-
-    def _repeated(self) -> str:
-        """The same command with the responder's decisions so far, so that the next one adds to them."""
-        return " ".join([self._typed(), *self.live.options.words()])
-
-    # The data to restore.
+class RollbackData(Generations):
+    """The generations of a restore."""
 
     def before(self, current: StepRun) -> None:
         """Determine what a step of this generation needs to know. Raises Refused; the run is then unchanged."""
         live = self.live
-        if current.step in self._shared():
+        if current.step in self.shared():
             return
         source, absent = live.back.source, live.past.absent
         if source in absent and not self._staged():
@@ -155,16 +36,16 @@ class RollbackRestore:
                 "the host with the snapshot is absent",
                 f"{source} does not answer, but the rollback was to use its copy of the {live.back.data[0]} data; "
                 "start the rollback again: it will use another host's copy",
-                self._typed(),
+                self.typed(),
             )
         if not live.back.source:
             self._choose()
-        if not current.step.sources and not live.back.sha256:
+        if Effect.MAKES_SNAPSHOT not in current.step.effects and not live.back.sha256:
             self._figures()
 
     def _staged(self) -> bool:
         """True if every host has the snapshot, so that the host that made it is not needed any more."""
-        return all(s.state in FINISHED for s in self.live.steps if s.step.supplied)
+        return all(s.state in FINISHED for s in self.live.steps if Effect.STAGES_SNAPSHOT in s.step.effects)
 
     def _choose(self) -> None:
         """Choose the host with the best copy of the set-aside data, and the end of its log; journal both."""
@@ -208,7 +89,7 @@ class RollbackRestore:
         """Raises Refused with each host's figures, and the choices that are left."""
         data = self.live.back.data[0]
         figures = "".join(f"\n  {name}: {shown}" for name, shown in kept.figures().items())
-        back = self._typed()
+        back = self.typed()
         usable = [d.name for d in kept.disks if d.log and d.name in kept.real and d.name not in kept.unusable]
         choices = [NextStep(f"{back} --from {name}", f"restores the {data} data of {name}") for name in usable]
         if disagree:
@@ -294,7 +175,7 @@ class RollbackRestore:
         """Journal the snapshot's SHA-256, revision, and the bump that lifts it above all revisions seen by clients."""
         live = self.live
         n = next(n for n in live.executor.nodes if n.name == live.back.source)
-        answer = live.hosts.ask({n.name: [live.procedure.figures(n)]})[n.name][0]
+        answer = live.hosts.ask({n.name: [live.procedure.snapshot_stats(n)]})[n.name][0]
         if answer.unknown:
             self._stuck({n.name: answer.tail()}, f"the snapshot of the {live.back.data[0]} data could not be read")
         try:
@@ -362,6 +243,10 @@ class RollbackRestore:
                 NextStep(f"{back} --above REVISION", "REVISION: higher than any revision that a client may have seen"),
             )
         return max([*shown.values(), live.options.above])
+
+    def _repeated(self) -> str:
+        """The same command with the responder's decisions so far, so that the next one adds to them."""
+        return " ".join([self.typed(), *self.live.options.words()])
 
 
 def _first(live: LiveRun) -> Target:

@@ -1,0 +1,124 @@
+"""The checks of a restore, in the order of their table."""
+
+from __future__ import annotations
+
+from runbook.checks.preflight.certificate_chain import Chain, SnapshotsCluster
+from runbook.checks.preflight.certificates import Certificates, SameCertificates
+from runbook.checks.preflight.client_access import ClientCertificate, StepCommands
+from runbook.checks.preflight.cluster_token import Token
+from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
+from runbook.checks.preflight.data_directory import DataDirectory
+from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.disk_space import DiskSpace
+from runbook.checks.preflight.distribution import Distribution
+from runbook.checks.preflight.encryption import Encryption
+from runbook.checks.preflight.etcd_quota import Quota
+from runbook.checks.preflight.etcd_tools import EtcdTools, EtcdVersion, Tools
+from runbook.checks.preflight.host_locks import Locks
+from runbook.checks.preflight.kept_server import KeptServer
+from runbook.checks.preflight.members import ControlPlaneNodes, Members
+from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
+from runbook.checks.preflight.ownership import Ownership
+from runbook.checks.preflight.peer_network import ApiAddress, PeerPorts
+from runbook.checks.preflight.restore_needed import RestoreNeeded
+from runbook.checks.preflight.revision_bump import Bump
+from runbook.checks.preflight.rollback_requirements import WayBack
+from runbook.checks.preflight.running_jobs import OtherJobs
+from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
+from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.preflight.unlisted_members import Peers
+from runbook.checks.preflight.webhooks import Webhooks
+from runbook.checks.preflight.workspace import WorkspaceOwner
+from runbook.checks.static_pods.api_servers import ApiServerManifest
+from runbook.checks.static_pods.etcd_flags import EtcdFlags
+from runbook.checks.static_pods.kubelets import KubeletActive, KubeletObeys, OwnerExists, Runtime
+from runbook.checks.static_pods.listeners import Listeners
+from runbook.checks.static_pods.manifest_links import ManifestLinks
+from runbook.checks.static_pods.manifests import EtcdManifest, Manifests, OtherManifests
+from runbook.checks.static_pods.new_directory import HostPath, OldDirectory
+from runbook.checks.static_pods.pod_names import PodNames
+from runbook.checks.static_pods.uploaded_crictl import ListenersAfterUpload, RuntimeAfterUpload
+from runbook.checks.verify.etcd import EtcdHealthy
+from runbook.checks.verify.work_by_hand import WorkByHand
+from runbook.checks.verify.workloads import HeldBack, NodesReady, OwnChecks, Pods, Rbac, Secrets
+from runbook.model.check import CheckList
+
+PREFLIGHT = CheckList(
+    "preflight",
+    (
+        Reachable(),
+        Distribution(),
+        Locks(),
+        OtherJobs(),
+        Tools(),
+        EtcdTools(),
+        EtcdVersion(),
+        StepCommands(),
+        Clocks(),
+        PeerNames(),
+        PeerPorts(),
+        Manifests(),
+        OtherManifests(),
+        PodNames(),
+        EtcdManifest(),
+        ApiServerManifest(),
+        ClientCertificate(),
+        EtcdFlags(),
+        FollowedLogEnd(),
+        RestoreNeeded(),
+        SnapshotChoice(),
+        Members(),
+        ControlPlaneNodes(),
+        Peers(),
+        ApiAddress(),
+        KubeletActive(),
+        Listeners(),
+        Runtime(),
+        KubeletObeys(),
+        SnapshotWhole(),
+        SnapshotContent(),
+        KnownObjects(),
+        Encryption(),
+        Token(),
+        Bump(),
+        WhatIsLost(),
+        DiskSpace(),
+        Quota(),
+        WayBack(),
+        Certificates(),
+        SameCertificates(),
+        Chain(),
+        SnapshotsCluster(),
+        DataDirectory(),
+        HostPath(),
+        OldDirectory(),
+        Ownership(),
+        OwnerExists(),
+        WorkspaceOwner(),
+        Webhooks(),
+    ),
+)
+"""Before anything is changed."""
+
+PREPARED = CheckList("prepared", (ListenersAfterUpload(), RuntimeAfterUpload(), KeptServer()))
+"""After all preparations, before anything is stopped."""
+
+VERIFY = CheckList(
+    "verify",
+    (
+        StillReachable(),
+        EtcdHealthy(),
+        NodesReady(),
+        Pods(),
+        Secrets(),
+        Rbac(),
+        OwnChecks(),
+        HeldBack(),
+        ManifestLinks(),
+        WorkByHand(),
+    ),
+)
+"""On the restored cluster."""
+
+RETURN = CheckList("return", (Reachable(), Members(), Peers(), Encryption(), DiskSpace(), Quota()))
+"""Before a rollback that restores."""

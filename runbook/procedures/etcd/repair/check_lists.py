@@ -1,0 +1,35 @@
+"""The checks of a repair, in the order of their table."""
+
+from __future__ import annotations
+
+from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
+from runbook.checks.preflight.host_locks import Locks
+from runbook.checks.preflight.webhooks import Webhooks
+from runbook.checks.preflight.workspace import WorkspaceOwner
+from runbook.checks.repair.hosts import Renewal, RepairFiles, RepairRoom, RepairSettings
+from runbook.checks.repair.outcome import Repaired
+from runbook.checks.repair.quorum import Quorum, SameData
+from runbook.checks.verify.workloads import HeldBack, OwnChecks, Rbac, Secrets
+from runbook.model.check import CheckList
+
+REPAIR = CheckList(
+    "repair",
+    (
+        Reachable(),
+        Locks(),
+        Clocks(),
+        PeerNames(),
+        RepairFiles(),
+        RepairSettings(),
+        Quorum(),
+        SameData(),
+        Renewal(),
+        RepairRoom(),
+        WorkspaceOwner(),
+        Webhooks(),
+    ),
+)
+"""Before anything is changed."""
+
+REPAIRED = CheckList("repaired", (StillReachable(), Repaired(), Secrets(), Rbac(), OwnChecks(), HeldBack()))
+"""On the repaired cluster."""

@@ -1,1 +1,0 @@
-"""The procedure for control planes created by kubeadm."""

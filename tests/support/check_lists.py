@@ -1,0 +1,12 @@
+"""The operations' lists of checks, by their names."""
+
+from __future__ import annotations
+
+from runbook.model.check import Check
+from runbook.procedures.registry import operations
+
+LISTS = {checks.name: checks for one in operations() for checks in one.check_lists}
+
+
+def all_checks(name: str) -> tuple[Check, ...]:
+    return LISTS[name].checks
