@@ -174,7 +174,7 @@ class _Pass:
             return _Here((), ())
 
     def _look_slowly(self, check: Check, here: dict[str, _Here], broken: dict[str, list[Finding]]) -> None:
-        away = self._away(self.plan.snapshot.node or "") if check.fetches else None
+        away = self._away(self.plan.restore.snapshot.node or "") if check.fetches else None
         here[check.id()] = _Here((), (away,)) if away else self._here(check, broken)
 
     def _away(self, host: str) -> Result | None:

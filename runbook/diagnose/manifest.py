@@ -12,7 +12,7 @@ from typing import Any
 from runbook import __version__
 from runbook.base.errors import NextStep, closing
 from runbook.base.text import duration, plural, printable, size
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, RestorePlan
 
 SHOWN = 6
 """Maximum lines of one kind on the terminal; the archive has all of them."""
@@ -194,8 +194,11 @@ def _cluster(plan: Plan | None) -> dict[str, Any]:
     if plan is None:
         return {}
     count = len(plan.nodes)
+    topology = {"topology": "single node" if count == 1 else f"HA, {count} members"}
+    if not isinstance(plan, RestorePlan):
+        return topology
     return {
-        "topology": "single node" if count == 1 else f"HA, {count} members",
+        **topology,
         "bumpRevision": plan.cluster.bump_revision,
         "markCompacted": plan.cluster.mark_compacted,
         "snapshot": plan.snapshot.source,

@@ -36,7 +36,7 @@ from runbook.hosts.login import Unreachable
 from runbook.hosts.parallel import connect
 from runbook.hosts.settings import look_up
 from runbook.model.login_options import LoginOptions, as_options
-from runbook.model.plan import Plan, Snapshot, Ssh
+from runbook.model.plan import Plan, Ssh
 from runbook.model.step import Binding, Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
@@ -170,7 +170,7 @@ def ask_hosts(asked: Request) -> tuple[tuple[Seen, ...], Source]:
     typed = _places(asked.hosts, ssh, asked.to)
     places = list(typed.values())
     wanted = named(asked.snapshot, again)
-    plan = Plan("init", Snapshot("", Path("/")), tuple(places))
+    plan = Plan("init", tuple(places))
     enter_lab(plan)
     places = [_ported(p) for p in places]
     local: Future[Source] = Future()

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 from urllib.parse import urlsplit
 
 from runbook.base.text import printable
@@ -24,7 +23,7 @@ from runbook.discovery.client_certificate import Choice
 from runbook.discovery.questions import Backup, Looked, Stat
 from runbook.model import host_lock
 from runbook.model.network_address import host_key
-from runbook.model.plan import ApiServer, Node, Paths, Plan, Snapshot, Tools
+from runbook.model.plan import ApiServer, Node, Paths, Plan, Tools
 from runbook.model.sequels import ask_whole
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.transport import Hosts
@@ -242,7 +241,7 @@ def target(seen: Seen, count: int) -> Target:
     urls = seen.client_urls or ("https://127.0.0.1:2379",)
     node = replace(seen.place, paths=seen.paths, client_urls=urls, peer_urls=(), api_server=seen.api_server)
     own = Tools(seen.tool("etcdctl") or "etcdctl", seen.tool("etcdutl") or "etcdutl")
-    return Target(Plan("init", Snapshot("", Path("/")), (node,) * count, tools=own), Binding(run="init"), node)
+    return Target(Plan("init", (node,) * count, tools=own), Binding(run="init"), node)
 
 
 def round_two(seen: Seen, n: Target) -> list[Command]:

@@ -24,7 +24,7 @@ from runbook.guidance.findings import in_the_way, reason
 from runbook.model.absent import most_absent
 from runbook.model.check import CheckStep
 from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.states import FINISHED, Verdict, Views
 from runbook.model.step import Effect, Phase, Scope, Step, Target
@@ -69,7 +69,7 @@ class CatchUp:
         self._has_company()
         if any(Effect.STAGES_SNAPSHOT in s.step.effects and s.state not in FINISHED for s in self.steps):
             self.live.plan = self.live.context.supply(self.live.plan)
-            self.executor.plan = self._at_hand(self.live.plan)
+            self.executor.plan = self._with_source_node(self.live.plan.restore)
             self.executor.bind(self.executor.bound)
         self._may_begin()
         self.lock.not_anothers()
@@ -94,7 +94,7 @@ class CatchUp:
         self._is_well()
         self._settled()
 
-    def _at_hand(self, plan: Plan) -> Plan:
+    def _with_source_node(self, plan: RestorePlan) -> Plan:
         """If the plan takes the snapshot from a node, take it from any node that has it: the first may be gone."""
         live, from_ = self.live, plan.snapshot.node
         staged = next(s.step for s in self.steps if Effect.STAGES_SNAPSHOT in s.step.effects)

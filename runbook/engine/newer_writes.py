@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from runbook.base.text import listed, plural
 from runbook.model import data_places
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import NEWER_WRITES, NO_ANSWER, Reason
 from runbook.model.recovery_url import FRESHEST
 from runbook.model.states import Verdict, View
@@ -23,7 +23,7 @@ from runbook.snapshots.recovery.later_writes import Later, later_writes
 
 def promises_all_writes(plan: Plan) -> bool:
     """Return True for ``member://freshest`` without ``until=`` and ``force=true``."""
-    how = plan.snapshot.recovery
+    how = plan.snapshot.recovery if isinstance(plan, RestorePlan) else None
     return bool(how and how.member == FRESHEST and not (how.until or how.force))
 
 

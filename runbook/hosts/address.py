@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from dataclasses import asdict, dataclass, replace
 
-from runbook.model.plan import Ssh
+from runbook.model.plan import RepairPlan, RestorePlan, Ssh
 from runbook.model.step import Target
 
 COMMAND_LINE = "--host"
@@ -34,7 +34,8 @@ class Address:
         """Return the address of a run's target."""
         place, ssh = target.place, target.place.ssh
         address = cls.to(place.name, place.host, ssh)
-        return address if target.plan.snapshot.source or target.plan.repair else replace(address, named_by=COMMAND_LINE)
+        in_a_file = target.plan.text or isinstance(target.plan, RestorePlan | RepairPlan)
+        return address if in_a_file else replace(address, named_by=COMMAND_LINE)
 
     @classmethod
     def to(cls, name: str, host: str, ssh: Ssh) -> Address:

@@ -19,7 +19,7 @@ from runbook.lab import Lab
 from runbook.lab.layout import is_known_hosts
 from runbook.model.command_lines import adoption
 from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Node, Plan, Worker
+from runbook.model.plan import Node, Plan, RestorePlan, Worker
 from runbook.model.step import Binding, Target
 
 if TYPE_CHECKING:
@@ -67,7 +67,8 @@ def dial_ahead(plan: Plan) -> None:
 
     Skipped if a snapshot must first be hashed on a host, or fetched from a store, which may take minutes.
     """
-    if plan.snapshot.supplied or (plan.snapshot.node and not plan.snapshot.sha256):
+    source = plan.snapshot if isinstance(plan, RestorePlan) else None
+    if source and (source.supplied or (source.node and not source.sha256)):
         return
     enter_lab(plan)
     hosts.dial_ahead(targets(plan, Binding()))

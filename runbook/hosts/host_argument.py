@@ -5,14 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
-from pathlib import Path
 
 from runbook.base.errors import UsageError
 from runbook.hosts.address import Address
 from runbook.hosts.login import Unreachable
 from runbook.hosts.settings import explicit_user, look_up
 from runbook.model.durations import LONGEST
-from runbook.model.plan import Node, Plan, Snapshot, Ssh
+from runbook.model.plan import Node, Plan, Ssh
 from runbook.model.step import Binding, Target
 
 PLACE = re.compile(
@@ -41,7 +40,7 @@ def targets_of(words: Sequence[str], ssh: Ssh) -> list[Target]:
         own = replace(ssh, user=user or ssh.user, port=port)
         configured = as_configured(host, own, keep_user=bool(user))
         nodes.append(Node(host, host, (), (), ssh=replace(configured, port=port)))
-    plan = Plan("adopt", Snapshot("", Path("/")), tuple(nodes))
+    plan = Plan("adopt", tuple(nodes))
     return [Target(plan, Binding(run="adopt"), node) for node in nodes]
 
 

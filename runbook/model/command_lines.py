@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from runbook.base.errors import NextStep, command
 from runbook.model.login_options import LoginOptions, as_options
-from runbook.model.plan import Cluster, Node, Paths, Plan, Ssh, Timeouts, Tools, Verify, Worker
+from runbook.model.plan import Cluster, Node, Paths, Plan, RestorePlan, Ssh, Timeouts, Tools, Verify, Worker
 from runbook.model.step import Binding
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ def adoption(place: Node | Worker, run: str, workspace: str = "", *, without: st
 
 def on_survivors(plan: Plan, nodes: Sequence[Node]) -> tuple[NextStep, ...]:
     """Return how to restore on these nodes alone, if most control planes are gone for good."""
-    source, here = plan.snapshot, plan.snapshot.node in (None, *(n.name for n in nodes))
+    source, here = plan.restore.snapshot, plan.restore.snapshot.node in (None, *(n.name for n in nodes))
     relative = f"{source.base.path}?{source.source.partition('?')[2]}" if source.base else str(source.path)
     snapshot = source.source if "://" in source.source else relative  # it was relative to the plan's directory
     login = {
@@ -48,13 +48,13 @@ def on_survivors(plan: Plan, nodes: Sequence[Node]) -> tuple[NextStep, ...]:
     names = ", ".join(node.name for node in nodes)
     return (
         NextStep(write, f"restores {names} alone; the dead hosts must never start again with their old disks"),
-        *_unnamed(plan),
+        *_unnamed(plan.restore),
         NextStep(f"runbook run {SURVIVORS}"),
         NextStep("kubeadm join --control-plane", "on each new control plane, once the restored cluster works"),
     )
 
 
-def keys_to_copy(plan: Plan) -> list[str]:
+def keys_to_copy(plan: RestorePlan) -> list[str]:
     """Return the plan's keys that differ from their defaults, and that `init` cannot know."""
     source, cluster, usual = plan.snapshot.base or plan.snapshot, plan.cluster, Cluster()
     differs = {
@@ -74,7 +74,7 @@ def keys_to_copy(plan: Plan) -> list[str]:
         "spec.ssh.connectTimeout": len({n.ssh.connect_timeout for n in plan.nodes}) > 1,
         "spec.tools": replace(plan.tools, upload=None) != Tools(),
         "spec.paths.workspace": any(n.paths.workspace != Paths().workspace for n in plan.nodes),
-        "spec.restore.owner": plan.owner != Plan.owner,
+        "spec.restore.owner": plan.owner != RestorePlan.owner,
         "spec.timeouts": plan.timeouts != Timeouts(),
         "spec.verify": plan.verify != Verify(),
         "spec.notify": plan.notify,
@@ -82,7 +82,7 @@ def keys_to_copy(plan: Plan) -> list[str]:
     return [key for key, value in differs.items() if value]
 
 
-def _unnamed(plan: Plan) -> Sequence[NextStep]:
+def _unnamed(plan: RestorePlan) -> Sequence[NextStep]:
     """Return how to add the settings for which `init` has no options."""
     keys = keys_to_copy(plan)
     same = "; the sha256 only if you restore the same snapshot" if plan.snapshot.sha256 else ""

@@ -75,8 +75,8 @@ class Generation:
         path = self.snapshot(f"{place}/{run}")
         snapshot = Snapshot(f"host://{self.source}{path}", path, self.source or None, self.sha256 or None)
         verify = plan.verify if self.to == RESTORED else Verify(plan.verify.nodes_ready, plan.verify.pods)
-        cluster = Cluster(self.token, self.bump or plan.cluster.bump_revision)
-        return replace(plan, snapshot=snapshot, cluster=cluster, verify=verify)
+        cluster = Cluster(self.token, self.bump or plan.restore.cluster.bump_revision)
+        return replace(plan.restore, snapshot=snapshot, cluster=cluster, verify=verify)
 
 
 FORWARD = Generation()

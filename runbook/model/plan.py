@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import hashlib
 import json
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, dataclass, field, fields, replace
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Literal, Self
 from urllib.parse import urlsplit
 
 from runbook.model.repair import Repair
@@ -233,8 +233,6 @@ BY_TRIAGE = "`runbook triage` chose this source after reading the disks."
 """A comment in the plans that triage writes."""
 NOWHERE = Path("/dev/null/not-fetched")
 """The path of a snapshot that is still in its store. No file can exist there."""
-NO_SNAPSHOT = Snapshot("", NOWHERE)
-"""The snapshot of a repair plan."""
 
 
 @dataclass(frozen=True)
@@ -269,35 +267,38 @@ class Verify:
 
 @dataclass(frozen=True)
 class Plan:
-    """A valid plan. ``file`` is the path that it was read from, ``text`` its bytes."""
+    """A cluster's hosts, and how to work on them. :class:`RestorePlan` and :class:`RepairPlan` add an operation.
+
+    ``file`` is the path that it was read from, ``text`` its bytes.
+    """
 
     name: str
-    snapshot: Snapshot
     nodes: tuple[Node, ...]
     ticket: str = ""
-    cluster: Cluster = Cluster()
     workers: tuple[Worker, ...] = ()
     tools: Tools = Tools()
-    owner: str = "keep"
     timeouts: Timeouts = Timeouts()
     verify: Verify = Verify()
     notify: tuple[Webhook, ...] = ()
     file: Path = field(default=Path("plan.yaml"), compare=False)
     text: bytes = field(default=b"", compare=False, repr=False)
-    strategy: Literal["swap", "new-directory"] = "swap"
-    repair: tuple[Repair, ...] = ()
-    """The repairs of an ``EtcdRepair``, in order; empty for a restore."""
+
+    @property
+    def restore(self) -> RestorePlan:
+        """This plan, for code that only a restore reaches. Raises TypeError for any other plan."""
+        if not isinstance(self, RestorePlan):
+            raise TypeError(f"the plan {self.name} restores nothing")
+        return self
+
+    @property
+    def repair(self) -> tuple[Repair, ...]:
+        """The repairs, in order. Only a :class:`RepairPlan` has any."""
+        return ()
 
     @property
     def moves(self) -> bool:
-        """True if the restored data gets a new directory; see ``runbook.model.data_places``."""
-        return self.strategy == "new-directory"
-
-    @property
-    def compared_with_disks(self) -> bool:
-        """True if the source was chosen by triage, or is a member's own data. Only advice depends on this."""
-        how = self.snapshot.recovery
-        return bool(how and how.member) or BY_TRIAGE.encode() in self.text
+        """True if restored data gets a new directory; see ``runbook.model.data_places``."""
+        return False
 
     @property
     def initial_cluster(self) -> str:
@@ -313,38 +314,43 @@ class Plan:
         """Return the node with that name. Raises KeyError."""
         return {n.name: n for n in self.nodes}[name]
 
-    def as_written(self) -> Plan:
-        """Return the plan as it was before its snapshot was fetched from a store."""
-        return replace(self, snapshot=self.snapshot.as_written())
+    def shared(self) -> dict[str, Any]:
+        """Return the fields that do not belong to an operation, to build a plan for the same cluster."""
+        return {one.name: getattr(self, one.name) for one in fields(Plan)}
+
+    def as_written(self) -> Self:
+        """Return the plan as its file has it, without anything that was fetched for it."""
+        return self
 
     def pinned(self) -> dict[str, Any]:
         """Return everything that a resume may not change, as canonical JSON data.
 
         That is all except connections, timeouts, ``verify`` and ``notify``. A node's ``host`` is part of its
-        connection, because the node has the member's name. A worker's host is its name, and so pinned. Access to a
-        store and the key that decrypts its snapshots are connections too; the value of ``from`` is not.
+        connection, because the node has the member's name. A worker's host is its name, and so pinned.
         """
-        bare = replace(
-            self,
-            snapshot=replace(self.snapshot.as_written(), store=None, identity_file=None, recovery=None, base=None),
+        return replace(
+            self.as_written(),
             timeouts=Timeouts(),
             verify=Verify(),
             notify=(),
             nodes=tuple(replace(n, ssh=Ssh(), host="") for n in self.nodes),
             workers=tuple(replace(w, ssh=Ssh()) for w in self.workers),
-        )
-        plain: dict[str, Any] = json.loads(json.dumps(asdict(replace(bare, file=Path(), text=b"")), default=str))
-        del plain["file"], plain["text"]
-        return plain
+        )._plain()
 
     def digest(self) -> str:
         """Return the SHA-256 of the plan's content without comments and layout, as 64 hex digits."""
-        plain = json.loads(json.dumps(asdict(self.as_written()), default=str))
+        return hashlib.sha256(json.dumps(self._digested(), sort_keys=True).encode()).hexdigest()
+
+    def _plain(self) -> dict[str, Any]:
+        plain: dict[str, Any] = json.loads(json.dumps(asdict(replace(self, text=b"")), default=str))
         del plain["file"], plain["text"]
-        # Stored runs pin this digest and must still open, so these keys count only where they are set.
-        for key in ("notify", "repair"):
-            if not plain[key]:
-                del plain[key]
+        return plain
+
+    def _digested(self) -> dict[str, Any]:
+        """Stored runs pin the digest and must still open, so some keys count only where they are set."""
+        plain = self.as_written()._plain()
+        if not plain["notify"]:
+            del plain["notify"]
         for webhook in plain.get("notify", ()):
             for key in ("headers_from", "routing_key_from"):
                 if not any(webhook[key].values()):
@@ -352,11 +358,45 @@ class Plan:
         for node in plain["nodes"]:
             if node["api_server"] == asdict(ApiServer()):
                 del node["api_server"]
-        if self.strategy == "swap":
-            del plain["strategy"]
         for place in (*plain["nodes"], *plain["workers"]):
             if place["ssh"]["transport"] == "auto":
                 del place["ssh"]["transport"]
+        return plain
+
+
+@dataclass(frozen=True, kw_only=True)
+class RestorePlan(Plan):
+    """An ``EtcdRestore``."""
+
+    snapshot: Snapshot
+    cluster: Cluster = Cluster()
+    owner: str = "keep"
+    strategy: Literal["swap", "new-directory"] = "swap"
+
+    @property
+    def moves(self) -> bool:
+        """True with ``strategy: new-directory``."""
+        return self.strategy == "new-directory"
+
+    @property
+    def compared_with_disks(self) -> bool:
+        """True if the source was chosen by triage, or is a member's own data. Only advice depends on this."""
+        how = self.snapshot.recovery
+        return bool(how and how.member) or BY_TRIAGE.encode() in self.text
+
+    def as_written(self) -> Self:
+        """Return the plan as it was before its snapshot was fetched from a store."""
+        return replace(self, snapshot=self.snapshot.as_written())
+
+    def pinned(self) -> dict[str, Any]:
+        """Access to a store and the key that decrypts its snapshots are connections; the value of ``from`` is not."""
+        bare = replace(self.snapshot.as_written(), store=None, identity_file=None, recovery=None, base=None)
+        return Plan.pinned(replace(self, snapshot=bare))
+
+    def _digested(self) -> dict[str, Any]:
+        plain = super()._digested()
+        if self.strategy == "swap":
+            del plain["strategy"]
         if (recovery := plain["snapshot"]["recovery"]) and not recovery["member_dir"]:
             del recovery["member_dir"]
         if (base := plain["snapshot"]["base"]) and not base["warnings"]:
@@ -364,7 +404,14 @@ class Plan:
         for key in ("signed_by", "recovery", "base", "account", "warnings"):
             if not plain["snapshot"][key]:
                 del plain["snapshot"][key]
-        return hashlib.sha256(json.dumps(plain, sort_keys=True).encode()).hexdigest()
+        return plain
+
+
+@dataclass(frozen=True, kw_only=True)
+class RepairPlan(Plan):
+    """An ``EtcdRepair``."""
+
+    repair: tuple[Repair, ...] = ()
 
 
 def default_client_urls(peer_urls: tuple[str, ...]) -> tuple[str, ...]:

@@ -321,7 +321,7 @@ class Target:
     @property
     def token(self) -> str:
         """The new cluster's token."""
-        return self.plan.cluster.token.replace("$RUN", self.bound.run)
+        return self.plan.restore.cluster.token.replace("$RUN", self.bound.run)
 
 
 class Step(ABC):

@@ -11,7 +11,7 @@ from typing import Any
 
 from runbook.model.backup_plan import KEEP, Backup, Follow, Place, Schedule
 from runbook.model.durations import parse_age, parse_duration
-from runbook.model.plan import Plan, Snapshot, Timeouts
+from runbook.model.plan import Plan, Timeouts
 from runbook.model.retention import Keep
 from runbook.planfile.builder import Values, built_node, built_tools, local
 from runbook.planfile.problems import shown
@@ -99,7 +99,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
 
 
 def _hosts(data: Values, file: Path, text: bytes, base: Path) -> Plan:
-    """Return the hosts as a plan that restores nothing, for code that takes a restore plan."""
+    """Return the hosts, as a plan without an operation."""
     spec = data["spec"]
     waits = spec.get("timeouts", {})
     timeouts = Timeouts(
@@ -107,7 +107,6 @@ def _hosts(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     )
     return Plan(
         name=data["metadata"]["name"],
-        snapshot=Snapshot(source=spec["store"]["url"], path=Path()),
         nodes=tuple(built_node(node, spec.get("ssh", {}), spec.get("paths", {}), base) for node in spec["nodes"]),
         tools=built_tools(spec.get("tools", {}), base),
         timeouts=timeouts,

@@ -12,7 +12,6 @@ from runbook.model.durations import parse_duration
 from runbook.model.network_address import url_address
 from runbook.model.object_name import rbac_path, secret_path
 from runbook.model.plan import (
-    NO_SNAPSHOT,
     NOWHERE,
     ApiServer,
     Cluster,
@@ -21,6 +20,8 @@ from runbook.model.plan import (
     Paths,
     Place,
     Plan,
+    RepairPlan,
+    RestorePlan,
     Snapshot,
     Ssh,
     Timeouts,
@@ -72,21 +73,23 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     """Build the plan. Relative paths on the responder's machine start from the directory ``base``."""
     spec = data["spec"]
     ssh, paths = spec.get("ssh", {}), spec.get("paths", {})
-    return Plan(
+    shared = Plan(
         name=data["metadata"]["name"],
         ticket=data["metadata"].get("ticket", ""),
-        snapshot=snapshot_of(spec["snapshot"], base) if "snapshot" in spec else NO_SNAPSHOT,
-        repair=tuple(map(built_repair, spec.get("repair", []))),
-        cluster=Cluster(**_fields(spec.get("cluster", {}))),
         nodes=tuple(built_node(node, ssh, paths, base) for node in spec["nodes"]),
         workers=tuple(_worker(worker, ssh, paths, base) for worker in spec.get("workers", [])),
         tools=built_tools(spec.get("tools", {}), base),
-        **spec.get("restore", {}),
         timeouts=Timeouts(**{k: parse_duration(v) for k, v in _fields(spec.get("timeouts", {})).items()}),
         verify=_verify(spec.get("verify", {})),
         notify=tuple(built_webhook(entry, base) for entry in spec.get("notify", [])),
         file=file,
         text=text,
+    ).shared()
+    if "repair" in spec:
+        return RepairPlan(**shared, repair=tuple(map(built_repair, spec["repair"])))
+    cluster = Cluster(**_fields(spec.get("cluster", {})))
+    return RestorePlan(
+        **shared, snapshot=snapshot_of(spec["snapshot"], base), cluster=cluster, **spec.get("restore", {})
     )
 
 

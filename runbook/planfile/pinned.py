@@ -23,6 +23,8 @@ def pinned_differences(old: Plan, new: Plan) -> list[str]:
     The list is empty if ``new`` only changes connection settings (``nodes[].host``, every ``ssh``), timeouts,
     ``verify`` or ``notify``: everything that ``resume --plan`` may change.
     """
+    if type(old) is not type(new):
+        return ["kind"]
     before, after = old.pinned(), new.pinned()
     found: list[str] = []
     for field in before:

@@ -18,7 +18,7 @@ from runbook.cluster import tools
 from runbook.guidance.survivors import save_and_restore
 from runbook.model.absent import most_absent
 from runbook.model.command_lines import typed
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import Binding, Command
 from runbook.model.transport import Hosts
 from runbook.procedures.file_digest import DIGEST
@@ -50,14 +50,18 @@ def _tool_sums(plan: Plan) -> dict[str, str]:
 
 def planned_binding(plan: Plan) -> Binding:
     """Return the values in the plan itself, and the checksums of the tools to upload. Raises Refused."""
-    bound = Binding(sha256="") if plan.repair else Binding(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True)
+    bound = (
+        Binding(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True)
+        if isinstance(plan, RestorePlan)
+        else Binding(sha256="")
+    )
     return replace(bound, **_tool_sums(plan))  # type: ignore[arg-type]  # the keys name only fields of type str
 
 
 def preview_binding(plan: Plan) -> tuple[Binding, str]:
     """Return the binding as known without a connection, and a note. Raises Refused for a damaged snapshot."""
     bound = planned_binding(plan)
-    if plan.repair:
+    if not isinstance(plan, RestorePlan):
         return bound, ""
     if plan.snapshot.node:
         return bound, f"the snapshot is on {plan.snapshot.node}; the run will determine its SHA-256 and check it first"
@@ -87,7 +91,7 @@ def leaving_out(plan: Plan, bound: Binding, names: Sequence[str]) -> Binding:
     if plan.repair:
         require_needed(plan, tuple(names))
     most_absent(plan, names, save_and_restore)
-    if plan.snapshot.node in names:
+    if isinstance(plan, RestorePlan) and plan.snapshot.node in names:
         raise UsageError(
             f"--without {plan.snapshot.node}: the snapshot is on that node's disk (spec.snapshot.from)",
             reference="node-holds-snapshot",
@@ -105,7 +109,7 @@ def leaving_out(plan: Plan, bound: Binding, names: Sequence[str]) -> Binding:
 
 def full_binding(plan: Plan, bound: Binding, hosts_of: Callable[[Binding], Hosts]) -> Binding:
     """Return the binding with the snapshot's SHA-256, if necessary from the node that has it. Raises Refused."""
-    if bound.known:
+    if bound.known or not isinstance(plan, RestorePlan):
         return bound
     if plan.snapshot.fetched:
         return replace(bound, sha256=inspect_source(plan.snapshot).sha256)
@@ -142,7 +146,7 @@ def check_again(plan: Plan, bound: Binding) -> str:
 
 def binding_for_checks(plan: Plan) -> tuple[Binding, str]:
     """Return the preview's binding and start reading the snapshot. If it is damaged, the checks report that."""
-    if plan.repair:
+    if not isinstance(plan, RestorePlan):
         return preview_binding(plan)
     begin_reading(plan)
     if not (plan.snapshot.node or plan.snapshot.supplied):

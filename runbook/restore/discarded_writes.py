@@ -52,7 +52,7 @@ def counted(plan: Plan, bound: Binding, past: Replay) -> Writes:
         waiting.busy(sys.stderr, "waiting for etcd's list of keys"),
         closing(hosts_of(plan, Claim(0))(bound)) as hosts,
     ):
-        if began := restored_revision(hosts, there, past.back, plan.cluster.bump_revision):
+        if began := restored_revision(hosts, there, past.back, plan.restore.cluster.bump_revision):
             for (listing,) in hosts.ask({n.name: WhatIsLost().asks(n) for n in there}).values():
                 if listing.ok and (now := living(listing)) and now.revision >= began:
                     return Writes(now.revision - began, written(now, began) if now.whole else None)

@@ -34,7 +34,7 @@ def final_count(directory: Path, nodes: Sequence[Target], past: Replay) -> dict[
             disks = [held.enter_context(contextlib.closing(_set_aside(n))) for n in nodes]
             present = [(n, disk) for n, disk in zip(nodes, disks, strict=True) if n.name not in past.absent]
             at_the_stop.read_ends([disk for _, disk in present])
-            how, account = nodes[0].plan.snapshot.recovery, past.header.get(RECOVERED)
+            how, account = nodes[0].plan.restore.snapshot.recovery, past.header.get(RECOVERED)
             set_aside = bool(how and how.member_dir)
             loss = at_the_stop.count(disks, lambda: _snapshot(*present[0], held), account, set_aside=set_aside)
     except (RunbookError, SourceTrouble, OSError) as error:
@@ -63,7 +63,7 @@ def _set_aside(n: Target) -> HostDisk:
 
 def _snapshot(n: Target, disk: HostDisk, held: contextlib.ExitStack) -> IO[bytes]:
     """Open this machine's copy if it is still the run's snapshot. Otherwise fetch the one that a host has."""
-    source = n.plan.snapshot
+    source = n.plan.restore.snapshot
     here = not source.node and (source.fetched or not source.supplied)
     with contextlib.suppress(RunbookError, OSError):
         if here and inspect_source(source).sha256 == n.bound.sha256:

@@ -12,7 +12,7 @@ from runbook.base import debug_log
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.checks.preflight.snapshot_integrity import summed_up
 from runbook.hosts.connecting import dial_ahead
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import Binding
 from runbook.restore.binding import planned_binding, preview_binding
 from runbook.view.preview import document as preview
@@ -29,7 +29,7 @@ def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[Binding, str]:
     snapshot's SHA-256 may still be unknown: the first checks compare it with the plan's value, or compute it from the
     plan's own file (see :func:`is_late`).
     """
-    if plan.repair:
+    if not isinstance(plan, RestorePlan):
         return preview_binding(plan)
     bound: Future[tuple[Binding, str]] = Future()
 
@@ -53,8 +53,10 @@ def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[Binding, str]:
 
 def is_late(plan: Plan, bound: Binding) -> bool:
     """Return True if a run that starts now gets the snapshot's SHA-256 only from its first checks (:func:`learned`)."""
-    source = plan.snapshot
-    return not bound.known and not source.node and not source.supplied and source.path.exists()
+    if bound.known:
+        return False
+    source = plan.restore.snapshot
+    return not source.node and not source.supplied and source.path.exists()
 
 
 def learned(plan: Plan, bound: Binding, findings: Sequence[Finding], procedure: Procedure) -> Mapping[str, str]:

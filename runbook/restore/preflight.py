@@ -23,7 +23,7 @@ from runbook.guidance.survivors import save_and_restore
 from runbook.hosts.connecting import hosts_of, missing_files, targets
 from runbook.hosts.parallel import Fleet
 from runbook.model.command_lines import typed
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.step import Target
 from runbook.model.transport import Claim
@@ -68,6 +68,8 @@ class Verdict:
     @property
     def place(self) -> str:
         """Location of that snapshot; "" for a file on this machine."""
+        if not isinstance(self.plan, RestorePlan):
+            return ""
         source = self.plan.snapshot
         return f"on {source.node}" if source.node else f"at {source.shown}" if source.supplied else ""
 
@@ -134,7 +136,7 @@ def checked(plan: Plan, bound: Binding, *, measure: bool = False) -> Verdict:
 
     ``measure``: if nothing blocks, also measure how fast the nodes receive data.
     """
-    if plan.snapshot.fetched:
+    if isinstance(plan, RestorePlan) and plan.snapshot.fetched:
         begin_reading(plan)
     connect = hosts_of(plan, Claim(0))
     lacking = missing_files(plan)
@@ -180,7 +182,7 @@ def way_out(plan: Plan, bound: Binding, found: Sequence[Finding]) -> Sequence[Ne
     """Return the commands that restore without the silent nodes: on the others, or on the survivors alone."""
     silent = [n.name for n in plan.nodes if any(f.host == n.name and f.code in SILENT for f in found)]
     left = [n for n in plan.nodes if n.name not in {*silent, *bound.absent}]
-    if plan.repair or not silent or not left:
+    if not isinstance(plan, RestorePlan) or not silent or not left:
         return ()
     if 2 * len(left) <= len(plan.nodes):
         return save_and_restore(plan, left)

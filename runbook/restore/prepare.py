@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from runbook.base.errors import NextStep, UsageError
 from runbook.model.command_lines import again, typed
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
 from runbook.model.step import Binding
 from runbook.procedures.registry import for_plan
@@ -42,7 +42,7 @@ class Restore:
 
     @property
     def procedure(self) -> Procedure:
-        """The steps for the plan's distribution."""
+        """The steps of the plan's operation."""
         return for_plan(self.plan, self.bound.absent)
 
     @property
@@ -75,8 +75,8 @@ def for_preview(plan: Plan, without: Sequence[str] = (), *, check: bool = False)
 
 def _approved(made: Restore, approve: str) -> None:
     """Raise UsageError if the approved digest is another, or does not specify the snapshot."""
-    source = made.plan.snapshot
-    if source.recovery and not source.recovery.until.isdecimal():
+    source = made.plan.snapshot if isinstance(made.plan, RestorePlan) else None
+    if source and source.recovery and not source.recovery.until.isdecimal():
         raise UsageError(
             f"--approve {approve}: a digest cannot approve this snapshot: the log may give another revision later",
             reference="snapshot-not-pinned",
@@ -84,7 +84,7 @@ def _approved(made: Restore, approve: str) -> None:
             means="spec.snapshot.from needs until=REVISION",
             next=(NextStep(f"runbook preview --check {made.typed}", "shows the revision"),),
         )
-    if source.store is not None and not source.sha256 and "?" in source.source:  # the store may have a newer one
+    if source and source.store and not source.sha256 and "?" in source.source:  # the store may have a newer one
         plan = shlex.quote(str(made.plan.file))
         raise UsageError(
             f"--approve {approve}: a digest cannot approve this snapshot: spec.snapshot.from may select another later",

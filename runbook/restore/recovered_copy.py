@@ -11,7 +11,7 @@ from typing import TextIO
 
 from runbook.base.errors import UsageError
 from runbook.base.redaction.typed import masked
-from runbook.model.plan import Place, Plan, Snapshot
+from runbook.model.plan import Place, Plan, RestorePlan, Snapshot
 from runbook.model.recovery_url import FRESHEST
 from runbook.planfile.builder import snapshot_of
 from runbook.planfile.locations import snapshot_url
@@ -38,7 +38,7 @@ def built(url: str, hosts: Plan | None, store: Place, identity_file: Path | None
     values = {"from": url, "store": {"endpoint": store.endpoint, "region": store.region}}
     source = snapshot_of(values | ({"identityFile": str(identity_file)} if identity_file else {}), Path.cwd())
     source = replace(source, recovery=source.recovery and replace(source.recovery, force=True))
-    plan = replace(hosts, snapshot=source) if hosts else Plan("", source, ())
+    plan = RestorePlan(**(hosts or Plan("", ())).shared(), snapshot=source)
     _require_node(source, plan)
     with contextlib.ExitStack() as held:
         made = snapshot_supply.recovered(plan, held, stream)

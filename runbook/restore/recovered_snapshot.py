@@ -12,7 +12,7 @@ from typing import IO, Any
 from runbook.base.errors import Refused
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceTrouble
-from runbook.model.plan import Plan, Recovery, Snapshot
+from runbook.model.plan import Recovery, RestorePlan, Snapshot
 from runbook.model.step import Binding, Target
 from runbook.runs import directory as runs
 from runbook.snapshots import scratch
@@ -24,7 +24,9 @@ from runbook.snapshots.recovery.account import Account
 from runbook.snapshots.recovery.disks import CopiedDisk, HostDisk, host_disks
 
 
-def built(plan: Plan, how: Recovery, base: Snapshot | None, held: contextlib.ExitStack, log: StoredLog | None) -> Plan:
+def built(
+    plan: RestorePlan, how: Recovery, base: Snapshot | None, held: contextlib.ExitStack, log: StoredLog | None
+) -> RestorePlan:
     """Return the plan with its snapshot, until ``held`` is closed. A ``base`` from a store is fetched already.
 
     With a ``log`` from the store, no host is asked. Raises Refused, SourceTrouble, StoreTrouble and OSError.
@@ -72,7 +74,7 @@ def pinned(source: Snapshot, account: Mapping[str, Any]) -> Snapshot:
     return replace(source, recovery=again, base=base)
 
 
-def from_a_host(plan: Plan, bound: Binding, held: contextlib.ExitStack) -> Plan | None:
+def from_a_host(plan: RestorePlan, bound: Binding, held: contextlib.ExitStack) -> RestorePlan | None:
     """Return the plan with the snapshot that this run has already sent to some host; None if no host has it."""
 
     def fetch() -> bool:

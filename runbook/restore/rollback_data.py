@@ -196,7 +196,7 @@ class RollbackData(Generations):
     def _begun(self) -> int:
         """The revision of the data in place when this run put it there; 0 if no host knows."""
         live = self.live
-        before, bump = live.past.before.back, live.approved.cluster.bump_revision
+        before, bump = live.past.before.back, live.approved.restore.cluster.bump_revision
         return kept_data.restored_revision(live.hosts, live.executor.nodes, before, bump)
 
     def _not_older(self, revision: int, begun: int) -> None:
@@ -206,7 +206,7 @@ class RollbackData(Generations):
         would lose everything.
         """
         live = self.live
-        restored = begun - live.approved.cluster.bump_revision
+        restored = begun - live.approved.restore.cluster.bump_revision
         if live.back.to != OLD or live.options.older or live.past.before.back.number or revision >= restored:
             return
         self.refused(

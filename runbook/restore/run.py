@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from runbook.base.errors import Refused
 from runbook.hosts.connecting import hosts_of
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, RestorePlan
 from runbook.model.repair import as_journalled
 from runbook.model.transport import Claim
 from runbook.restore import builds
@@ -57,7 +57,7 @@ def start(
     with supply.at_hand(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
         if not consent:
             return _begin(restore, here, listener())
-        verdict = checked(here, restore.bound, measure=not here.snapshot.node)
+        verdict = checked(here, restore.bound, measure=not here.restore.snapshot.node)
         if refusal := verdict.refusal():
             raise refusal
         agreed = AgreedLoss(verdict.findings)
@@ -115,9 +115,7 @@ def _begin(restore: Restore, plan: Plan, progress: Progress, review: Review | No
         "plan_digest": plan.digest(),
         "plan_sha256": plan.text_sha256,
         "ticket": plan.ticket,
-        "snapshot": plan.snapshot.source,
-        **({FOUND: plan.snapshot.shown} if plan.snapshot.store else {}),
-        **({RECOVERED: json.loads(plan.snapshot.account)} if plan.snapshot.account else {}),
+        **_snapshot_fields(plan),
         "snapshot_sha256": "" if late else bound.sha256,
         "etcdctl_sha256": bound.etcdctl_sha256,
         "etcdutl_sha256": bound.etcdutl_sha256,
@@ -137,3 +135,14 @@ def _begin(restore: Restore, plan: Plan, progress: Progress, review: Review | No
     with run.locked() as journal:
         on = EngineSession("run", run, journal, plan, bound, progress, absent, review=review)
         return carry_out(on, lambda engine, _: _forward(engine))
+
+
+def _snapshot_fields(plan: Plan) -> dict[str, object]:
+    """Return what the journal's first line says about the snapshot. Every first line has the field ``snapshot``."""
+    if not isinstance(plan, RestorePlan):
+        return {"snapshot": ""}
+    return {
+        "snapshot": plan.snapshot.source,
+        **({FOUND: plan.snapshot.shown} if plan.snapshot.store else {}),
+        **({RECOVERED: json.loads(plan.snapshot.account)} if plan.snapshot.account else {}),
+    }

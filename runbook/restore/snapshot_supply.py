@@ -24,7 +24,7 @@ from runbook.base.text import size, utc
 from runbook.guidance import next_steps
 from runbook.hosts.connecting import missing_files
 from runbook.hosts.upload import SourceTrouble
-from runbook.model.plan import ChoiceWarning, Place, Plan, Recovery, Snapshot
+from runbook.model.plan import ChoiceWarning, Place, Plan, Recovery, RestorePlan, Snapshot
 from runbook.model.recovery_url import as_a_store
 from runbook.model.snapshot_url import Reference, about, is_reference, parse_reference
 from runbook.model.states import FINISHED
@@ -64,9 +64,9 @@ def located(plan: Plan, again: str, stream: TextIO) -> Plan:
 
     Reads only the store's list and sidecars. ``again`` is the command to type again. Raises Refused.
     """
-    source = plan.snapshot
-    if source.store is None or source.name:
+    if not isinstance(plan, RestorePlan) or plan.snapshot.store is None or plan.snapshot.name:
         return plan
+    source = plan.snapshot
     with _refusing(again):
         store = _open(plan)
         found = _found(store, plan)
@@ -111,7 +111,7 @@ def at_hand(plan: Plan, again: str, stream: TextIO | None) -> Iterator[Plan]:
     """
     with contextlib.ExitStack() as held:
         with _refusing(again):
-            plan = plan if missing_files(plan) else _fetched(plan, held, stream)
+            plan = plan if missing_files(plan) or plan.repair else _fetched(plan.restore, held, stream)
         yield plan
 
 
@@ -120,15 +120,16 @@ def for_checks(plan: Plan, stream: TextIO) -> Iterator[Plan]:
     """Like :func:`at_hand`, but record a failure in the plan, so that the checks report it with all other findings."""
     with contextlib.ExitStack() as held:
         try:
-            plan = plan if missing_files(plan) else _fetched(plan, held, stream)
+            plan = plan if missing_files(plan) or plan.repair else _fetched(plan.restore, held, stream)
         except _Amiss as error:
             plan = replace(
-                plan, snapshot=replace(plan.snapshot, trouble=json.dumps({"saw": error.saw, "do": error.do}))
+                plan.restore,
+                snapshot=replace(plan.restore.snapshot, trouble=json.dumps({"saw": error.saw, "do": error.do})),
             )
         yield plan
 
 
-def recovered(plan: Plan, held: contextlib.ExitStack, stream: TextIO) -> Snapshot:
+def recovered(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO) -> Snapshot:
     """Build the plan's snapshot for a command that starts no run; it lasts while ``held`` is open. Raises Refused."""
     try:
         return _fetched(plan, held, stream).snapshot
@@ -169,9 +170,9 @@ class Supply:
 
     def __call__(self, plan: Plan, stream: TextIO | None = None) -> Plan:
         """Return the plan with the run's own snapshot on this machine. Raises Halted if it is not available."""
-        source = plan.snapshot
-        if not source.supplied or source.fetched:
+        if not isinstance(plan, RestorePlan) or not plan.snapshot.supplied or plan.snapshot.fetched:
             return plan
+        source = plan.snapshot
         name = str(self.past.header.get(FOUND, "")).rpartition("/")[2]
         try:
             if source.recovery:
@@ -185,7 +186,7 @@ class Supply:
                 f"the snapshot is not available: {error}", reference="snapshot-unavailable", **after
             ) from error
 
-    def _again(self, plan: Plan, stream: TextIO | None) -> Plan:
+    def _again(self, plan: RestorePlan, stream: TextIO | None) -> RestorePlan:
         """Return the plan with the snapshot that the run has built. Raises _Amiss."""
         source, account = plan.snapshot, self.past.header.get(RECOVERED, {})
         with _building():
@@ -211,7 +212,9 @@ def _building() -> Iterator[None]:
         raise _Amiss(f"cannot build the snapshot: {error}", "no partial copy was kept") from error
 
 
-def _from_store(plan: Plan, source: Snapshot, how: Recovery, held: contextlib.ExitStack, stream: TextIO | None) -> Plan:
+def _from_store(
+    plan: RestorePlan, source: Snapshot, how: Recovery, held: contextlib.ExitStack, stream: TextIO | None
+) -> RestorePlan:
     """Build on the newest base that has the moment: with its followed log, or else with the hosts' log."""
     with _building():
         bases = restoring.bases(_open(replace(plan, snapshot=source)), plan.name, how.until, source.name)
@@ -237,8 +240,12 @@ def _from_store(plan: Plan, source: Snapshot, how: Recovery, held: contextlib.Ex
 
 
 def _built(
-    plan: Plan, how: Recovery, held: contextlib.ExitStack, stream: TextIO | None, log: restoring.StoredLog | None = None
-) -> Plan:
+    plan: RestorePlan,
+    how: Recovery,
+    held: contextlib.ExitStack,
+    stream: TextIO | None,
+    log: restoring.StoredLog | None = None,
+) -> RestorePlan:
     with contextlib.ExitStack() as briefly:
         base = plan.snapshot.base and _fetched(replace(plan, snapshot=plan.snapshot.base), briefly, stream).snapshot
         with _building(), waiting.busy(stream, "reading the write-ahead log") if stream else contextlib.nullcontext():
@@ -287,7 +294,7 @@ def _told(place: Place, name: str = "", opened: str = "") -> Iterator[None]:
         raise _Amiss(f"cannot download {where}: {error}", "no partial copy was kept") from error
 
 
-def _open(plan: Plan) -> Store:
+def _open(plan: RestorePlan) -> Store:
     place = _place(plan.snapshot)
     with _told(place):
         return open_store(place, plan)
@@ -299,7 +306,7 @@ def _place(source: Snapshot) -> Place:
     return source.store
 
 
-def _found(store: Store, plan: Plan) -> Found:
+def _found(store: Store, plan: RestorePlan) -> Found:
     """Return the snapshot that the plan names, or the one that it means now. Raises _Amiss."""
     source = plan.snapshot
     reference = parse_reference(source.source)
@@ -326,7 +333,7 @@ def _signed_instead(store: Store, keys: Sequence[str]) -> str:
     return "this store has no snapshot that these keys have signed"
 
 
-def _fetched(plan: Plan, held: contextlib.ExitStack, stream: TextIO | None, bound: str = "") -> Plan:
+def _fetched(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | None, bound: str = "") -> RestorePlan:
     """Return the plan with its snapshot on this machine while ``held`` is open. Raises _Amiss."""
     source = plan.snapshot
     if source.recovery and not source.fetched:

@@ -19,7 +19,7 @@ from pathlib import Path
 
 from runbook.hosts.parallel import connect
 from runbook.lab import Lab
-from runbook.model.plan import Node, Plan, Snapshot, Ssh
+from runbook.model.plan import Node, RestorePlan, Snapshot, Ssh
 from runbook.model.step import Action, Binding, Command, Result, Target, Upload
 from runbook.model.transport import Claim
 
@@ -45,7 +45,7 @@ def targets(lab: Lab, user: str) -> list[Target]:
     """The lab's nodes, as a plan would name them."""
     ssh = Ssh(user=user, identity_file=lab.identity, known_hosts_file=lab.known_hosts)
     nodes = tuple(Node(h.name, h.ip, (f"https://{h.ip}:2380",), (), ssh=ssh) for h in lab.nodes)
-    plan = Plan("bench", Snapshot("x", Path("x")), nodes)
+    plan = RestorePlan("bench", nodes, snapshot=Snapshot("x", Path("x")))
     return [Target(plan, Binding(run=f"bench-{user}"), node) for node in nodes]
 
 

@@ -16,7 +16,7 @@ from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
 from runbook.guidance import host_facts
 from runbook.model.generation import FORWARD, OLD, RESTORED
-from runbook.model.plan import Node, Paths, Plan, Snapshot, default_client_urls
+from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
 from runbook.model.step import Binding, Target
 from runbook.model.transport import LOCK
 from runbook.procedures.etcd.procedure import PROCEDURE
@@ -48,10 +48,10 @@ def plan(nodes: int = 3, *, wal: bool = False, moves: str = "") -> Plan:
     for index in range(nodes):
         urls = (f"https://10.0.1.{10 + index}:2380",)
         members.append(Node(f"m{index + 1}", f"10.0.1.{10 + index}", urls, default_client_urls(urls), paths=paths))
-    return Plan(
+    return RestorePlan(
         "fake",
-        Snapshot("file:///s.db", Path("/s.db")),
         tuple(members),
+        snapshot=Snapshot("file:///s.db", Path("/s.db")),
         text=b"the plan",
         strategy="new-directory" if moves else "swap",
     )

@@ -22,7 +22,7 @@ from runbook.engine.probing import ask_once, ask_until
 from runbook.hosts.parallel import Fleet, connect
 from runbook.lab import Lab
 from runbook.lab.fill import etcd_of
-from runbook.model.plan import Node, Paths, Plan, Snapshot, Ssh, Worker
+from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, Ssh, Worker
 from runbook.model.states import Verdict, View, judge
 from runbook.model.step import Action, Binding, Command, Probe, Question, Result, Target
 from runbook.model.transport import Claim
@@ -48,7 +48,10 @@ def plan_of(lab: Lab, snapshot: Path, **changes: Any) -> Plan:
     )
     workers = tuple(Worker(h.ip, ssh) for h in lab.hosts if h.worker)
     text = b"# the plan of a test\n"
-    return replace(Plan("test", Snapshot(f"file://{snapshot}", snapshot), nodes, workers=workers, text=text), **changes)
+    return replace(
+        RestorePlan("test", nodes, workers=workers, text=text, snapshot=Snapshot(f"file://{snapshot}", snapshot)),
+        **changes,
+    )
 
 
 def sh(lab: Lab, host: str, script: str, *words: str, timeout: float = 60.0) -> str:

@@ -28,7 +28,7 @@ from runbook.hosts.parallel import connect
 from runbook.lab import Lab
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Cluster, Node, Plan, Snapshot, Ssh, Timeouts, Tools, Verify
+from runbook.model.plan import Cluster, Node, Plan, RestorePlan, Snapshot, Ssh, Timeouts, Tools, Verify
 from runbook.model.step import Binding, Target
 from runbook.model.transport import Claim
 from tests.lab.conftest import eventually
@@ -55,7 +55,7 @@ def plan(lab: Lab, snapshot: Path) -> Plan:
     ssh = Ssh(user="ops", identity_file=lab.identity, known_hosts_file=lab.known_hosts)
     nodes = tuple(Node(h.name, h.ip, (f"https://{h.ip}:2380",), (f"https://{h.ip}:2379",), ssh) for h in lab.nodes)
     quick = Timeouts(nodes_ready=1, quorum=1, command=1)
-    return Plan("checks", Snapshot(f"file://{snapshot}", snapshot), nodes, timeouts=quick)
+    return RestorePlan("checks", nodes, timeouts=quick, snapshot=Snapshot(f"file://{snapshot}", snapshot))
 
 
 def survey(lab: Lab, plan: Plan, group: str = "preflight", checks: Sequence[Check] | None = None) -> list[Finding]:

@@ -23,7 +23,7 @@ from runbook.hosts.parallel import Fleet, connect
 from runbook.hosts.script_output import script_output
 from runbook.hosts.session import Ended, Session
 from runbook.hosts.throughput import measure
-from runbook.model.plan import Node, Paths, Plan, Snapshot, Ssh
+from runbook.model.plan import Node, Paths, RestorePlan, Snapshot, Ssh
 from runbook.model.step import Action, Binding, Command, Result, Target, Upload
 from runbook.model.transport import Claim
 from runbook.model.trouble import Cause
@@ -63,7 +63,10 @@ class Hosts:
     def __init__(self, laptop: Laptop, transport: str, root: Path, port: str = "node") -> None:
         ssh = Ssh(port=int(laptop.server.words[port]), connect_timeout=30.0, transport=transport)
         nodes = tuple(Node(n, "cp1", (), (), ssh=ssh, paths=Paths(workspace=str(root / n))) for n in ("m1", "m2"))
-        targets = [Target(Plan("p", Snapshot("x", Path("x")), nodes), Binding(run="run"), node) for node in nodes]
+        targets = [
+            Target(RestorePlan("p", nodes, snapshot=Snapshot("x", Path("x"))), Binding(run="run"), node)
+            for node in nodes
+        ]
         self.dirs = {t.name: Path(t.run_dir) for t in targets}
         for directory in self.dirs.values():
             directory.mkdir(parents=True)

@@ -56,7 +56,7 @@ from runbook.cluster.key_listing import LIST
 from runbook.hosts.address import Address
 from runbook.model.check import places
 from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Cluster, Node, Plan, Snapshot, Ssh, Timeouts, Verify, Worker
+from runbook.model.plan import Cluster, Node, Plan, RestorePlan, Snapshot, Ssh, Timeouts, Verify, Worker
 from runbook.model.step import Action, Binding, Command, Result, Target
 from runbook.model.transport import Witness
 from runbook.snapshots.format.content import read
@@ -74,10 +74,10 @@ NODES = tuple(
     Node(name, f"cp{i + 1}.internal", (f"https://10.0.1.{10 + i}:2380",), (f"https://10.0.1.{10 + i}:2379",))
     for i, name in enumerate(NAMES)
 )
-PLAN = Plan(
+PLAN = RestorePlan(
     "prod",
-    Snapshot(f"file://{DB}", DB),
     NODES,
+    snapshot=Snapshot(f"file://{DB}", DB),
     workers=(Worker("w1.internal"),),
     timeouts=Timeouts(nodes_ready=1, quorum=1, command=1),
     verify=Verify(secrets=("default/known",), rbac=("clusterrole/cluster-admin", "role/kube-system/x")),

@@ -41,7 +41,7 @@ class SnapshotsCluster(OnFiles, id="SnapshotsCluster"):
 
     def applies(self, plan: Plan) -> bool:
         """Only for snapshots with CA fingerprints in their sidecar."""
-        return bool(plan.snapshot.fingerprints)
+        return bool(plan.restore.snapshot.fingerprints)
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Compare the CA fingerprints in the sidecar: one store may hold snapshots of several clusters.
@@ -51,7 +51,7 @@ class SnapshotsCluster(OnFiles, id="SnapshotsCluster"):
         other: dict[str, list[str]] = {}
         same = 0
         for node, seen in all_seen(plan, answers):
-            for name, fingerprint in plan.snapshot.fingerprints:
+            for name, fingerprint in plan.restore.snapshot.fingerprints:
                 path = f"{pki(node)}/{name}"
                 try:
                     here = certificates.certificate(seen.pem(path)).fingerprint if seen.pem(path) else ""
@@ -62,7 +62,8 @@ class SnapshotsCluster(OnFiles, id="SnapshotsCluster"):
                 same += here == fingerprint
         if other:
             paths = listed(f"{path} ({listed(names)})" for path, names in other.items())
-            saw = f"{plan.snapshot.shown} is from a cluster with other CA certificates; these files differ: {paths}"
+            shown = plan.restore.snapshot.shown
+            saw = f"{shown} is from a cluster with other CA certificates; these files differ: {paths}"
             do = (
                 "check that the snapshot is from this cluster; if the CA was replaced after the snapshot, tokens and "
                 "kubelet certificates from that time are invalid"

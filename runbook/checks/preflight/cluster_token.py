@@ -26,7 +26,7 @@ class Token(Check, id="Token"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan sets a fixed token; one with the run ID is always new."""
-        return "$RUN" not in plan.cluster.token
+        return "$RUN" not in plan.restore.cluster.token
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The manifests, and the ID of the running cluster, which depends on its token."""

@@ -136,8 +136,8 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         seen = [(node, living(results[0])) for node, results in heard(answers, plan.nodes)]
         lists = sorted(((n, one) for n, one in seen if one), key=lambda pair: not pair[1].revision)
         serving = lists[0] if lists and lists[0][1].revision else None
-        if plan.snapshot.account:
-            yield from self._recovered(json.loads(plan.snapshot.account), content, serving, now)
+        if plan.restore.snapshot.account:
+            yield from self._recovered(json.loads(plan.restore.snapshot.account), content, serving, now)
             return
         at, how = taken(content)
         source = _Source(f"the snapshot was taken {_ago(at, now, how)}", at, dated=at != content.renewed)

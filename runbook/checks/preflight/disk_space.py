@@ -51,7 +51,7 @@ class DiskSpace(Check, id="DiskSpace"):
         """The file systems, and the size of a snapshot on this host."""
         if not isinstance(n.place, Node):
             return ()
-        source = n.plan.snapshot
+        source = n.plan.restore.snapshot
         there = [ask("stat", "-L", "-c", "%s", "--", str(source.path))] if source.node == n.name else []
         if n.name == _discards(n.plan, n.bound):
             address = host_and_port(next(iter(n.node.client_urls), ""), 2379)
@@ -61,10 +61,10 @@ class DiskSpace(Check, id="DiskSpace"):
 
     def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
         """The size of a snapshot on this machine."""
-        if plan.snapshot.node:
+        if plan.restore.snapshot.node:
             return ()
         try:
-            return [Result(0, str(os.stat(plan.snapshot.path).st_size))]
+            return [Result(0, str(os.stat(plan.restore.snapshot.path).st_size))]
         except OSError as error:
             return [Result(1, err=str(error))]
 
@@ -76,7 +76,7 @@ class DiskSpace(Check, id="DiskSpace"):
         for node, (room, *more) in heard(answers, plan.nodes):
             lines = [line.split() for line in room.out.splitlines()]
             kept = more[-1].out.strip() if node.name == _discards(plan, bound) else ""
-            staged = bound.back.number and plan.snapshot.node == node.name  # a rollback has created it there
+            staged = bound.back.number and plan.restore.snapshot.node == node.name  # a rollback has created it there
             needs = _needs(Target(plan, bound, node), octets)
             needs[0] = (needs[0][0], (0 if staged else octets) + (int(kept) if _whole([kept]) else 0))
             if not room.ok or len(lines) != len(needs) or not all(len(w) == 6 and _whole(w) for w in lines):
@@ -129,10 +129,10 @@ def _discards(plan: Plan, bound: Binding) -> str:
 
 def snapshot_size(plan: Plan, answers: Answers) -> int | None:
     """Return the size of the snapshot in bytes, from the answers to :class:`DiskSpace`; None if unknown."""
-    if plan.snapshot.node is None:
+    if plan.restore.snapshot.node is None:
         result = answers[""][0]
     else:
-        mine = answers.get(plan.snapshot.node, ())
+        mine = answers.get(plan.restore.snapshot.node, ())
         result = mine[1] if len(mine) > 1 else Result(None)
     text = result.out.strip()
     return int(text) if result.ok and _whole([text]) else None

@@ -191,7 +191,7 @@ class EtcdTools(Check, id="EtcdTools"):
         given = iter(results)
         restore, hashkv, version = (next(given) if name in names else None for name, *_ in OPTION_QUESTIONS)
         wanted = ["--initial-cluster-token", "--initial-advertise-peer-urls", "--skip-hash-check"]
-        if plan.cluster.bump_revision:
+        if plan.restore.cluster.bump_revision:
             wanted += ["--bump-revision", "--mark-compacted"]
         absent = [w for w in wanted if restore and w not in restore.out + restore.err]
         do = (
@@ -202,7 +202,7 @@ class EtcdTools(Check, id="EtcdTools"):
             saw = f"`etcdutl snapshot restore --help` shows none of the options that runbook needs: {restore.tail()}"
             return self.blocks(host, saw, do)
         if absent:
-            old = f" (available since {dots(BUMP_SINCE)})" if plan.cluster.bump_revision else ""
+            old = f" (available since {dots(BUMP_SINCE)})" if plan.restore.cluster.bump_revision else ""
             return self.blocks(host, f"`etcdutl snapshot restore` has no {listed(absent)}{old}", do)
         if hashkv and "--rev" not in hashkv.out + hashkv.err:
             return self.blocks(host, f"`etcdctl endpoint hashkv` has no --rev: {hashkv.tail()}", do)

@@ -30,14 +30,14 @@ class SnapshotChoice(Check, id="SnapshotChoice"):
 
     def applies(self, plan: Plan) -> bool:
         """Only for a snapshot from a store."""
-        return plan.snapshot.store is not None
+        return plan.restore.snapshot.store is not None
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Report what was found when the snapshot was selected, so that it stands before the question."""
-        for warning in plan.snapshot.warnings:
+        for warning in plan.restore.snapshot.warnings:
             yield self.warns("", warning.saw, warning.do, {"id": warning.id})
-        if plan.snapshot.fetched and not plan.snapshot.warnings:
-            yield self.ok("", plan.snapshot.shown)
+        if plan.restore.snapshot.fetched and not plan.restore.snapshot.warnings:
+            yield self.ok("", plan.restore.snapshot.shown)
 
 
 class FollowedLogEnd(Check, id="FollowedLogEnd"):
@@ -49,7 +49,7 @@ class FollowedLogEnd(Check, id="FollowedLogEnd"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the end of the log is restored."""
-        how = plan.snapshot.recovery
+        how = plan.restore.snapshot.recovery
         return bool(how and how.from_store and not how.until)
 
     def asks(self, n: Target) -> Sequence[Command]:
@@ -60,7 +60,7 @@ class FollowedLogEnd(Check, id="FollowedLogEnd"):
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """A chain of hashes cannot show that its last segments were removed. Only the members can."""
-        account = json.loads(plan.snapshot.account or "{}")
+        account = json.loads(plan.restore.snapshot.account or "{}")
         ends = [note["data"]["end"] for note in account.get("notes", ()) if note["id"] == "followed"]
         if not ends:
             return
@@ -77,6 +77,6 @@ class FollowedLogEnd(Check, id="FollowedLogEnd"):
             f"{duration(max(later.values()))}: the follower had stopped, or the last segments were removed"
         )
         do = "run `runbook triage`: unless these members have started again empty, member://freshest has newer data"
-        if plan.compared_with_disks:
+        if plan.restore.compared_with_disks:
             do = "find out why the log ends early; if another disk can be brought back, it may have the later writes"
         yield self.warns("", saw, do, {"end": ends[0], "hosts": list(later)})

@@ -40,7 +40,7 @@ class Ownership(Check, id="Ownership"):
                 look = ssh_command(node, "ls", "-lZ", path)
                 do = f"install coreutils with SELinux support on the host; to see the labels: {look}"
                 yield self.blocks(node.name, saw, do)
-            if len(owner) == 3 and owner[0] != str(runs_as) and runs_as != 0 and plan.owner == "keep":
+            if len(owner) == 3 and owner[0] != str(runs_as) and runs_as != 0 and plan.restore.owner == "keep":
                 wrong = True
                 saw = (
                     f"etcd.yaml runs etcd as user {runs_as}, but {path} belongs to user {owner[0]}, and the restored "

@@ -81,7 +81,7 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
                 saw = f"etcd answers on {', '.join(hosts)}, but seems to have started again empty: "
                 saw += "the ConfigMap kube-system/kubeadm-config is missing"
                 do = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
-                if plan.compared_with_disks:
+                if plan.restore.compared_with_disks:
                     do = "if clients wrote there what you need, save it first: the restore replaces that cluster"
             else:
                 saw = f"etcd on {', '.join(hosts)} holds another Kubernetes cluster than the snapshot: the namespace "
@@ -93,7 +93,7 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
         saw = "etcd and the API server answer on every control-plane host"
         saw = f"the cluster is healthy: {saw}" if known else f"{saw}, but etcd did not say which cluster it holds"
         saw += ". A restore discards all changes since the "
-        saw += "restored revision" if plan.snapshot.recovery else "snapshot"
+        saw += "restored revision" if plan.restore.snapshot.recovery else "snapshot"
         do = (
             "restore only to undo a mistake, such as deleted objects. To get one object back without an outage: "
             "`runbook snapshot extract`. To replace one member instead: "

@@ -74,13 +74,13 @@ class Bump(Check, id="Bump"):
         """The member's revision, and that of a snapshot on this host."""
         if not is_node(n):
             return ()
-        return [own_status(n), *([status_there(n)] if n.plan.snapshot.node == n.name else [])]
+        return [own_status(n), *([status_there(n)] if n.plan.restore.snapshot.node == n.name else [])]
 
     def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
         """The snapshot's revision; for a snapshot on a node, that of the downloaded copy."""
         now = Result(0, str(beyond(time.time())))
-        if not plan.snapshot.node:
-            return [local_revision(plan.snapshot.path), now]
+        if not plan.restore.snapshot.node:
+            return [local_revision(plan.restore.snapshot.path), now]
         try:
             return [Result(0, str(fetched(plan).result().revision)), now]
         except (ValueError, OSError) as error:
@@ -100,7 +100,7 @@ class Bump(Check, id="Bump"):
             for node, results in heard(answers, plan.nodes)
             if (seen := statuses(results[0])) and (living := max(s.revision for s in seen)) <= HIGHEST
         }
-        bump = plan.cluster.bump_revision
+        bump = plan.restore.cluster.bump_revision
         restored = snapshot + bump
         if bump == 0:
             do = "set spec.cluster.bumpRevision: 1000000000 in the plan"
@@ -149,10 +149,10 @@ def _on_disks(plan: Plan) -> int:
 
     A log may go beyond its database, but not by the half of :data:`MARGIN` that the caller adds.
     """
-    how = plan.snapshot.recovery
-    if not (how and plan.snapshot.account) or how.directory:
+    how = plan.restore.snapshot.recovery
+    if not (how and plan.restore.snapshot.account) or how.directory:
         return 0
-    notes = json.loads(plan.snapshot.account)["notes"]
+    notes = json.loads(plan.restore.snapshot.account)["notes"]
     if not any(note["id"] in ("disk", "log") for note in notes):
         return 0
     return max(int(note["data"].get(name) or 0) for note in notes for name in ("revision", "last"))
@@ -163,7 +163,7 @@ def _snapshot_revision(plan: Plan, answers: Answers) -> int | None:
     if result.ok:
         return int(result.out)
     for node, results in heard(answers, plan.nodes):
-        if node.name == plan.snapshot.node and len(results) > 1 and results[1].ok:
+        if node.name == plan.restore.snapshot.node and len(results) > 1 and results[1].ok:
             try:
                 return etcd.snapshot_status(results[1].out).revision
             except untrusted.ParseError:

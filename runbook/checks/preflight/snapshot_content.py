@@ -52,20 +52,20 @@ def begin_reading(plan: Plan) -> None:
     A snapshot on a node must wait for the checks, which first confirm that the host answers and is not locked. A
     snapshot in a store must wait for its download.
     """
-    source = plan.snapshot
+    source = plan.restore.snapshot
     if source.node is None and (not source.supplied or source.fetched):
-        begin(plan.snapshot.path, tuple(wanted(plan).values()))
+        begin(plan.restore.snapshot.path, tuple(wanted(plan).values()))
 
 
 def named(plan: Plan) -> str:
     """Return the snapshot's name for messages: its path, and the node if it is on a node's disk."""
-    source = plan.snapshot
+    source = plan.restore.snapshot
     return f"{source.path} on {source.node}" if source.node else source.shown
 
 
 def fetched(plan: Plan) -> Future[Fetched]:
     """Download a node's snapshot, once for all checks that need it. Errors are those of ``reader.begin_there``."""
-    source = plan.snapshot
+    source = plan.restore.snapshot
     node = plan.node(source.node or "")
     address = Address.to(node.name, node.host, node.ssh).to_json()
     keys = tuple(wanted(plan).values())
@@ -73,7 +73,7 @@ def fetched(plan: Plan) -> Future[Fetched]:
 
 
 def _content(plan: Plan) -> Content:
-    source = plan.snapshot
+    source = plan.restore.snapshot
     if source.node:
         return fetched(plan).result().content
     reading = begin(source.path, tuple(wanted(plan).values()))
@@ -150,8 +150,8 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
             yield self.blocks("", seen.err, "wait until nothing writes to the file, then try again")
         elif seen.code == UNREAD:
             yield self.warns("", seen.err, unknown)
-        elif seen.unknown and plan.snapshot.node in bound.absent:
-            saw = f"{named(plan)} was not read, because this run leaves {plan.snapshot.node} out"
+        elif seen.unknown and plan.restore.snapshot.node in bound.absent:
+            saw = f"{named(plan)} was not read, because this run leaves {plan.restore.snapshot.node} out"
             yield self.warns("", saw, unknown)
 
     def asks(self, n: Target) -> Sequence[Command]:
@@ -168,7 +168,7 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
             return
         if content.lacks:
             saw = f"{path} lacks {content.lacks}, so writes are missing"
-            if plan.snapshot.allow_missing_trailer:
+            if plan.restore.snapshot.allow_missing_trailer:
                 yield self.blocks("", saw, "copy the database again while etcd is stopped, or use another member's")
             else:
                 yield self.warns("", f"{saw}: its member was damaged", "use a snapshot of another member, if you can")

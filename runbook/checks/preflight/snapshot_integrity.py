@@ -69,7 +69,7 @@ def save_there(n: Target) -> list[str]:
 
 def status_there(n: Target) -> Command:
     """Return the question for the status of the plan's snapshot, which is on this host."""
-    path = str(n.plan.snapshot.path)
+    path = str(n.plan.restore.snapshot.path)
     return script(STATUS, path, *tools.early(n, "etcdutl"), "snapshot", "status", path, "-w", "json", timeout=60)
 
 
@@ -82,7 +82,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Checksums and status, only from the node that has the snapshot."""
-        source = n.plan.snapshot
+        source = n.plan.restore.snapshot
         if source.node != n.name or not isinstance(n.place, Node):
             return ()
         wait = n.plan.timeouts.restore
@@ -90,7 +90,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
 
     def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
         """The local file, or the copy downloaded from elsewhere, read from end to end."""
-        source = plan.snapshot
+        source = plan.restore.snapshot
         if source.node:
             return [_copy(plan)]
         if source.trouble:
@@ -104,9 +104,9 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Judge a local file directly; for a file on a node, first the host's answer, then the downloaded copy."""
         looked = answers[""][0]
-        if plan.snapshot.node is None:
+        if plan.restore.snapshot.node is None:
             yield from self._looked(plan, bound, "", looked)
-        for node, (read, status) in heard(answers, [n for n in plan.nodes if n.name == plan.snapshot.node]):
+        for node, (read, status) in heard(answers, [n for n in plan.nodes if n.name == plan.restore.snapshot.node]):
             yield from self._there(plan, bound, node, read, status, looked)
 
     def _looked(self, plan: Plan, bound: Binding, host: str, result: Result) -> Iterator[Finding]:
@@ -115,7 +115,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
             yield self.blocks(host, problem["saw"], problem["do"])
             return
         facts = json.loads(result.out)
-        path = plan.snapshot.shown
+        path = plan.restore.snapshot.shown
         changed = self._changed(bound, host, path, facts["sha256"])
         if changed:
             yield changed
@@ -137,13 +137,13 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
     def _there(
         self, plan: Plan, bound: Binding, node: Node, read: Result, status: Result, copy: Result
     ) -> Iterator[Finding]:
-        path = str(plan.snapshot.path)
+        path = str(plan.restore.snapshot.path)
         if path.lower().endswith(".part"):
             do = "wait until the backup is complete, or use another snapshot"
             yield self.blocks(node.name, f"{path} is an incomplete snapshot (.part); a backup may be writing it", do)
             return
         if not read.ok:
-            look = ssh_command(node, "ls", "-la", str(plan.snapshot.path.parent))
+            look = ssh_command(node, "ls", "-la", str(plan.restore.snapshot.path.parent))
             do = f"correct spec.snapshot.from in the plan; to see the files on the host: {look}"
             yield self.blocks(node.name, f"{path}: {read.tail()}", do)
             return
@@ -214,7 +214,7 @@ def _damage(plan: Plan, facts: Mapping[str, str]) -> str:
     if octets % 512 not in (0, TRAILER):
         size_is = f"it has {octets} bytes, but a snapshot has a multiple of 512, or 32 more"
         return f"the file is truncated, or something was added: {size_is}"
-    if octets % 512 == 0 and not plan.snapshot.allow_missing_trailer:
+    if octets % 512 == 0 and not plan.restore.snapshot.allow_missing_trailer:
         return (
             "the file has no checksum at its end; if it is a raw copy of member/snap/db, set "
             "spec.snapshot.allowMissingTrailer: true"
@@ -226,8 +226,8 @@ def _damage(plan: Plan, facts: Mapping[str, str]) -> str:
     if octets % 512 == TRAILER and facts.get("trailer") != body:
         end = facts.get("trailer", "")[:16]
         return f"the file is damaged: the checksum at its end is {end}…, but that of its content is {body[:16]}…"
-    if plan.snapshot.sha256 and plan.snapshot.sha256.lower() != sha256:
-        return f"the file's sha256 is {sha256}, but the plan has {plan.snapshot.sha256.lower()}"
+    if plan.restore.snapshot.sha256 and plan.restore.snapshot.sha256.lower() != sha256:
+        return f"the file's sha256 is {sha256}, but the plan has {plan.restore.snapshot.sha256.lower()}"
     return ""
 
 

@@ -141,11 +141,11 @@ class OwnerExists(Check, id="OwnerExists"):
 
     def applies(self, plan: Plan) -> bool:
         """Not for ``keep``, the default: the new data gets the old data's owner."""
-        return plan.owner != "keep"
+        return plan.restore.owner != "keep"
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The names that the host does not know."""
-        user, _, group = n.plan.owner.partition(":")
+        user, _, group = n.plan.restore.owner.partition(":")
         return [script(OWNER, user, group or user)] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
@@ -157,4 +157,4 @@ class OwnerExists(Check, id="OwnerExists"):
                 missing = f"the host has no {' and no '.join(unknown)}"
                 yield self.blocks(node.name, missing if unknown else f"cannot look up the owner: {result.tail()}", do)
             else:
-                yield self.ok(node.name, plan.owner)
+                yield self.ok(node.name, plan.restore.owner)

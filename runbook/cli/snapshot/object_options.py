@@ -22,7 +22,7 @@ from runbook.cli.options import namespace_option
 from runbook.cli.snapshot.options import ENDPOINT, IDENTITY, OUTPUT, REGION
 from runbook.cli.snapshot.output import show, snapshot_of, tell
 from runbook.model.object_name import parse_objects
-from runbook.model.plan import Place, Plan
+from runbook.model.plan import Place, RestorePlan
 from runbook.model.recovery_url import FRESHEST, needs_log, with_fixed_times
 from runbook.planfile import load as planfile
 from runbook.restore import recovered_copy
@@ -133,8 +133,8 @@ class Request:
         return self.identity_file or planned or None
 
     @cached_property
-    def _restore_plan(self) -> Plan | None:
-        return planfile.load(self.plan) if self.plan and not planfile.is_backup(self.plan) else None
+    def _restore_plan(self) -> RestorePlan | None:
+        return planfile.load(self.plan).restore if self.plan and not planfile.is_backup(self.plan) else None
 
     def deliver(self, pieces: Iterable[str]) -> None:
         """Print the result as it comes, or write it to the file and print the file's name."""

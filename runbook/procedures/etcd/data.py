@@ -56,7 +56,7 @@ def figures(n: Target) -> Probe:
 
 def restore(n: Target) -> Command:
     """Restore the staged snapshot next to the data in place, gently, as a new cluster of the plan's members."""
-    cluster = n.plan.cluster
+    cluster = n.plan.restore.cluster
     words = [
         *("nice", "-n", "10", "ionice", "-c", "2", "-n", "7"),
         *(etcdutl(n), "snapshot", "restore", in_generation(n, "snapshot.db")),
@@ -68,9 +68,9 @@ def restore(n: Target) -> Command:
         words += ["--wal-dir", INTO_WAL]
     if cluster.bump_revision:
         words += ["--bump-revision", str(cluster.bump_revision), "--mark-compacted"]
-    if n.plan.snapshot.allow_missing_trailer:
+    if n.plan.restore.snapshot.allow_missing_trailer:
         words += ["--skip-hash-check"]
-    before = (*restore_words(n), n.bound.sha256, n.plan.owner)
+    before = (*restore_words(n), n.bound.sha256, n.plan.restore.owner)
     _, data_dir, _, tag = restore_words(n)
     copies = in_generation(n, "snapshot.db"), f"{data_dir}/.{tag}.restoring/data/member/snap/db"
     return replace(script(scripts.RESTORE, *before, *words, timeout=n.plan.timeouts.restore), copies=copies)

@@ -79,7 +79,7 @@ def proven_file(n: Target, name: str, sha256: str) -> Probe:
 
     It is always read if it has no checksum that the restore itself would verify.
     """
-    if n.plan.snapshot.allow_missing_trailer:
+    if n.plan.restore.snapshot.allow_missing_trailer:
         return _of_sha256(n, sha256, scripts.DIGEST, in_generation(n, name), slow=True)
     return _of_sha256(n, sha256, scripts.PROVEN, in_generation(n, name), sha256, slow=True)
 
@@ -119,7 +119,7 @@ def stage_tools(n: Target) -> list[Action]:
 
 def bring_snapshot(n: Target) -> Upload:
     """Upload the snapshot to this generation's directory, from this machine or from the node that has it."""
-    source = n.plan.snapshot
+    source = n.plan.restore.snapshot
     return Upload(
         in_generation(n, "snapshot.db"),
         n.bound.sha256,

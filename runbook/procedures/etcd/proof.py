@@ -54,7 +54,7 @@ def _compacted(n: Target, result: Result) -> str:
 def _at_restored_revision(n: Target, text: str, *words: str, everyone: bool = False) -> Command:
     """An etcdctl command at a revision that the host computes from the snapshot's figures and the plan's bump."""
     ask = etcdctl(n, *words, timeout=HASHING, everyone=everyone)
-    bump = str(n.plan.cluster.bump_revision)
+    bump = str(n.plan.restore.cluster.bump_revision)
     return script(text, in_generation(n, "snapshot.json"), bump, *ask.words(), timeout=HASHING + 2, changes=False)
 
 
@@ -76,7 +76,7 @@ def same_data_everywhere(n: Target, *, brief: bool = False) -> Probe:
         proof &= probe("every member answers", status, total(member_view.endpoints, n))
     if n.name in (n.present[0].name, n.bound.joining):
         proof &= probe("equal hashes at the restored revision", _all_hashes(n), total(_hashes, n), slow=True)
-    if n.plan.cluster.mark_compacted and not brief:
+    if n.plan.restore.cluster.mark_compacted and not brief:
         old = _at_restored_revision(n, scripts.COMPACTED, "get", "runbook", "--keys-only")
         proof &= probe("older revisions are compacted", old, total(_compacted, n), slow=True)
     return proof
@@ -99,10 +99,10 @@ def bump_enough(n: Target) -> Probe:
         head, _, rest = result.out.partition("\n\n" if "\n\n" in result.out else "\n")
         snapshot = etcd.snapshot_status(head)
         seen = etcd.endpoint_status(rest) if rest.strip() else ()
-        if not seen or n.plan.cluster.bump_revision == 0:
+        if not seen or n.plan.restore.cluster.bump_revision == 0:
             return ""
         least = max(s.revision for s in seen) + (SINCE if result.code == 4 else 0)
-        restored = snapshot.revision + n.plan.cluster.bump_revision
+        restored = snapshot.revision + n.plan.restore.cluster.bump_revision
         if restored > least:
             return ""
         enough = least - snapshot.revision + 1_000_000_000

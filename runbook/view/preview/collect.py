@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
 from runbook.model.check import CheckList, CheckStep
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import Action, Binding, Command, Effect, Irreversible, Probe, Step, Target, Upload
 
 if TYPE_CHECKING:
@@ -65,8 +65,8 @@ def placeholders(plan: Plan, bound: Binding) -> Binding:
 
     The SHA-256 of a snapshot on a node or in a store is not known yet, unless the plan has it.
     """
-    source = plan.snapshot
-    sha256 = (source.sha256 or "$SHA256") if source.node or source.supplied else bound.sha256
+    source = plan.snapshot if isinstance(plan, RestorePlan) else None
+    sha256 = (source.sha256 or "$SHA256") if source and (source.node or source.supplied) else bound.sha256
     return replace(bound, run="$RUN", holder="$HOLDER", sha256=sha256)
 
 

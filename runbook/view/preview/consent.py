@@ -73,7 +73,7 @@ def render(
     lines = [
         *_rows(screen, _circumstances(plan, bound, note, findings, rate)),
         "",
-        *_rows(screen, [("Source", plan.snapshot.shown), ("Age", _age(data))]),
+        *_rows(screen, [("Source", plan.restore.snapshot.shown), ("Age", _age(data))]),
         *(_table(screen, data) if tabled else _rows(screen, _uncounted(figures))),
         *_rows(screen, _named(lost, counted=tabled and not data.get("at_least"))),
         *(_listing(screen, plan, lost) if any(data.get(verb) for verb in VERBS) else []),
@@ -167,7 +167,7 @@ def _named(lost: Sequence[Finding], *, counted: bool) -> list[tuple[str, str]]:
 
 def _listing(screen: Screen, plan: Plan, lost: Sequence[Finding]) -> list[str]:
     """Return the command that lists every object. A moment is given by its revision, because the log goes on."""
-    source, file = plan.snapshot, str(plan.file)
+    source, file = plan.restore.snapshot, str(plan.file)
     word = source.shown if source.supplied or source.node else str(source.path)
     if source.recovery:
         revision = next((f.data["revision"] for f in lost if f.data.get("note") == "moment"), None)

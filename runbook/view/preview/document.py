@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
+from runbook.model.plan import RestorePlan
 from runbook.model.step import Action, Binding, Command, Effect, Irreversible, Probe, Upload
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import repair
@@ -75,6 +76,17 @@ def document(plan: Plan, bound: Binding, procedure: Procedure) -> dict[str, Any]
 # Parts of the document.
 
 
+def _restore(plan: RestorePlan, bound: Binding) -> dict[str, Any]:
+    return {
+        "snapshot": {"from": plan.snapshot.source, "sha256": None if "$" in bound.sha256 else bound.sha256 or None},
+        "cluster": {
+            "token": plan.cluster.token,
+            "bump_revision": plan.cluster.bump_revision,
+            "mark_compacted": plan.cluster.mark_compacted,
+        },
+    }
+
+
 def _plan(whole: RunOutline) -> dict[str, Any]:
     plan = whole.plan
     return {
@@ -82,16 +94,8 @@ def _plan(whole: RunOutline) -> dict[str, Any]:
         "file": str(plan.file),
         "ticket": plan.ticket,
         "digest": plan.digest(),
-        "snapshot": {
-            "from": plan.snapshot.source,
-            "sha256": None if "$" in whole.bound.sha256 else whole.bound.sha256 or None,
-        },
+        **(_restore(plan, whole.bound) if isinstance(plan, RestorePlan) else {"snapshot": None, "cluster": None}),
         "repair": [{str(one.verb): one.target} for one in plan.repair],
-        "cluster": {
-            "token": plan.cluster.token,
-            "bump_revision": plan.cluster.bump_revision,
-            "mark_compacted": plan.cluster.mark_compacted,
-        },
         "nodes": [
             {
                 "name": n.name,

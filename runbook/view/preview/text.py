@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Protocol
 from runbook import __version__
 from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, plural, printable, visible
+from runbook.model.plan import RestorePlan
 from runbook.model.step import Action, Command, Effect, Irreversible, Phase, Probe
 from runbook.model.webhook import EVENTS
 from runbook.view.preview import collect as outlook
@@ -102,21 +103,11 @@ def render(
 
 def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
     """Return what is restored where, and whether the hosts were asked."""
-    plan, cluster = whole.plan, whole.plan.cluster
-    seen = checked.sha256 if checked else ""
-    bump = f"every revision raised by {cluster.bump_revision}" if cluster.bump_revision else "revisions not raised"
-    marked = "older revisions marked as compacted" if cluster.mark_compacted else "older revisions not marked"
-    restores = [
-        ("snapshot", printable(plan.snapshot.source)),
-        ("sha256", _sum(whole, seen, checked.place if checked else "")),
-        *([("", printable(note))] if note and not seen else []),
-        *([("", fetches(plan))] if plan.snapshot.node or plan.snapshot.supplied else []),
-        ("cluster", f"token {cluster.token}; {bump}; {marked}"),
-    ]
+    plan = whole.plan
     rows = [
         ("plan", f"{plan.name} ({plan.file})"),
         *([("ticket", printable(plan.ticket))] if plan.ticket else []),
-        *(repair.rows(plan) or restores),
+        *(repair.rows(plan) or _restore_rows(whole, note, checked)),
         *(("webhook", _webhook(webhook)) for webhook in plan.notify),
         ("program", f"runbook {__version__}"),
     ]
@@ -132,6 +123,20 @@ def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
         *screen.wrapped(f"PREVIEW: {does} on {count}. {asked}."),
         "",
         *(line for label, said in rows for line in screen.labelled(f"  {label}", said, 12)),
+    ]
+
+
+def _restore_rows(whole: RunOutline, note: str, checked: Checked | None) -> list[tuple[str, str]]:
+    plan, cluster = whole.plan.restore, whole.plan.restore.cluster
+    seen = checked.sha256 if checked else ""
+    bump = f"every revision raised by {cluster.bump_revision}" if cluster.bump_revision else "revisions not raised"
+    marked = "older revisions marked as compacted" if cluster.mark_compacted else "older revisions not marked"
+    return [
+        ("snapshot", printable(plan.snapshot.source)),
+        ("sha256", _sum(whole, seen, checked.place if checked else "")),
+        *([("", printable(note))] if note and not seen else []),
+        *([("", fetches(plan))] if plan.snapshot.node or plan.snapshot.supplied else []),
+        ("cluster", f"token {cluster.token}; {bump}; {marked}"),
     ]
 
 
@@ -153,7 +158,7 @@ def _sum(whole: RunOutline, seen: str, place: str) -> str:
     return whole.bound.sha256 if bound else unknown
 
 
-def fetches(plan: Plan) -> str:
+def fetches(plan: RestorePlan) -> str:
     """Describe how a snapshot on a node or in a store is fetched for the checks."""
     if plan.snapshot.recovery:
         return "built on this machine from a write-ahead log, in unnamed temporary files, then sent to the hosts"

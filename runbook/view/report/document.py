@@ -9,6 +9,7 @@ from runbook.base.clock import between
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.model import data_places
 from runbook.model.generation import tag
+from runbook.model.plan import RestorePlan
 from runbook.model.states import FINISHED
 from runbook.model.step import Binding, Effect, Target
 from runbook.procedures.registry import of_run
@@ -129,7 +130,7 @@ def proof(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> dict
         return None
     later = [line for line in seen if "joining" in line and line["seq"] > whole[0]["seq"]]
     hosts = [host for line in (*whole, *later) for host, saw in (line.get("saw") or {}).items() if saw == "yes"]
-    compacted = [COMPACTED] if plan is None or plan.cluster.mark_compacted else []
+    compacted = [COMPACTED] if not isinstance(plan, RestorePlan) or plan.cluster.mark_compacted else []
     return {"at": whole[0]["at"], "hosts": list(dict.fromkeys(hosts)), "says": [*PROVEN, *compacted]}
 
 

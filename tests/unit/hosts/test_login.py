@@ -13,7 +13,7 @@ from runbook.hosts.address import Address
 from runbook.hosts.fabric_login import open_hop
 from runbook.hosts.login import Unreachable
 from runbook.hosts.route import route
-from runbook.model.plan import Node, Plan, Snapshot
+from runbook.model.plan import Node, Plan, RestorePlan, Snapshot
 from runbook.model.step import Binding, Target
 from tests.support.golden_errors import raises_golden
 
@@ -21,7 +21,8 @@ from tests.support.golden_errors import raises_golden
 def target(snapshot: str = "") -> Target:
     """A host of a plan, or of the command line where there is no snapshot."""
     node = Node("m1", "nosuchhost", (), ())
-    return Target(Plan("p", Snapshot(snapshot, Path("/")), (node,)), Binding(), node)
+    plan = RestorePlan("p", (node,), snapshot=Snapshot(snapshot, Path("/"))) if snapshot else Plan("p", (node,))
+    return Target(plan, Binding(), node)
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.hosts.login import Again, Unreachable
 from runbook.hosts.parallel import Fleet, connect
-from runbook.model.plan import Node, Plan, Snapshot
+from runbook.model.plan import Node, RestorePlan, Snapshot
 from runbook.model.step import Action, Binding, Command, Result, Target
 from runbook.model.transport import Claim
 from runbook.model.trouble import Trouble
@@ -39,7 +39,7 @@ class Quiet:
 
 def fleet(*names: str) -> Fleet:
     nodes = tuple(Node(name, name, (f"https://{name}:2380",), ()) for name in names)
-    plan = Plan("prod", Snapshot("x", Path("x")), nodes)
+    plan = RestorePlan("prod", nodes, snapshot=Snapshot("x", Path("x")))
     return connect([Target(plan, Binding(run="prod-1"), node) for node in nodes], Claim(7))
 
 

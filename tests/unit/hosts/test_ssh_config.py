@@ -15,7 +15,7 @@ from runbook.hosts.connecting import missing_files
 from runbook.hosts.host_argument import targets_of
 from runbook.hosts.login import Unreachable
 from runbook.hosts.route import route
-from runbook.model.plan import Node, Plan, Snapshot, Ssh
+from runbook.model.plan import Node, RestorePlan, Snapshot, Ssh
 from tests.support.golden_errors import raises_golden
 
 KEYS = ("hostname", "port", "user", "proxyjump")
@@ -144,7 +144,9 @@ def test_a_plan_without_user_and_port_means_root_and_22(home: Path) -> None:
 
 def test_the_default_known_hosts_file_may_be_missing_if_another_one_counts(home: Path) -> None:
     def missing(ssh: Ssh) -> int:
-        return len(missing_files(Plan("p", Snapshot("x", Path("x")), (Node("m1", "cp1", (), (), ssh=ssh),))))
+        return len(
+            missing_files(RestorePlan("p", (Node("m1", "cp1", (), (), ssh=ssh),), snapshot=Snapshot("x", Path("x"))))
+        )
 
     write(home, {MAIN: "GlobalKnownHostsFile HOME/site\n"})
     assert missing(Ssh()) == 1

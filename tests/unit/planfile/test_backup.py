@@ -10,7 +10,7 @@ import yaml
 from jsonschema import Draft202012Validator
 
 from runbook.model.backup_plan import KEEP, Backup, Place, Schedule
-from runbook.model.plan import Timeouts, Tools
+from runbook.model.plan import Plan, Timeouts, Tools
 from runbook.model.retention import Keep
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import PlanErrors, load, load_backup, validate
@@ -56,7 +56,7 @@ def test_defaults_are_the_dataclasses(tmp_path: Path) -> None:
     assert (one.keep, one.schedule, one.hosts.tools) == (KEEP, Schedule(), Tools())
     assert one.hosts.timeouts == Timeouts(command=60.0, restore=1800.0)
     assert [n.client_urls for n in one.hosts.nodes] == [("https://10.0.1.10:2379",)]
-    assert one.hosts.snapshot.source == "s3://bucket/prod"
+    assert type(one.hosts) is Plan
 
 
 def test_everything_given() -> None:

@@ -13,7 +13,7 @@ import pytest
 import yaml
 from jsonschema import Draft202012Validator
 
-from runbook.model.plan import Cluster, Node, OwnCheck, Paths, Place, Plan, Ssh, Timeouts, Tools, Verify
+from runbook.model.plan import Cluster, Node, OwnCheck, Paths, Place, Plan, RestorePlan, Ssh, Timeouts, Tools, Verify
 from runbook.model.webhook import SecretFrom, Webhook
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
@@ -101,7 +101,7 @@ def test_defaults_are_the_dataclasses() -> None:
     one = plan()
     home = Path("~/.ssh/known_hosts").expanduser()
     ssh = Ssh(known_hosts_file=home)
-    assert one == Plan(
+    assert one == RestorePlan(
         name="prod",
         snapshot=one.snapshot,
         nodes=(Node("m1", "cp1", ("https://10.0.1.10:2380",), ("https://10.0.1.10:2379",), ssh, Paths()),),

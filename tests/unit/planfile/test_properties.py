@@ -23,6 +23,7 @@ from runbook.model.plan import (
     Paths,
     Place,
     Plan,
+    RestorePlan,
     Snapshot,
     Ssh,
     Timeouts,
@@ -174,7 +175,7 @@ def plans(draw: st.DrawFn) -> Plan:
     bump = draw(st.integers(0, 2**62))
     spots = st.sampled_from(["local", "all", *names])
     checks = draw(st.lists(lines, max_size=3, unique=True))
-    return Plan(
+    return RestorePlan(
         name=draw(labels),
         ticket=draw(st.just("") | lines),
         snapshot=Snapshot(

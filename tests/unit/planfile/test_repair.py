@@ -6,8 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from runbook.model.plan import RepairPlan
 from runbook.planfile import load as planfile
 from runbook.planfile.schema import REPAIR, schema
+from tests.support import repair_plans
 from tests.support.repair_plans import plan, text
 
 
@@ -57,3 +59,11 @@ def test_the_other_keys_are_those_of_a_restore() -> None:
     own, theirs = (dict(one["$defs"]) for one in (schema(REPAIR), schema()))
     del own["repair"]
     assert own == {name: part for name, part in theirs.items() if name not in ("snapshot", "cluster", "worker")}
+
+
+def test_a_repair_has_no_snapshot() -> None:
+    made = repair_plans.plan("restart: m1")
+    assert isinstance(made, RepairPlan)
+    assert not hasattr(made, "snapshot")
+    with pytest.raises(TypeError):
+        _ = made.restore

@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 
 from runbook.cluster import clients, tools
 from runbook.cluster.commands import COMPONENTS
-from runbook.model.plan import Cluster, Node, Paths, Plan, Snapshot, Tools, Verify, Worker
+from runbook.model.plan import Cluster, Node, Paths, Plan, RestorePlan, Snapshot, Tools, Verify, Worker
 from runbook.model.step import Action, Binding, Command, Effect, Irreversible, Phase, Probe, Scope, Step, Target, Upload
 from runbook.model.transport import LOCK
 from runbook.procedures.etcd import data, scripts
@@ -150,10 +150,10 @@ def test_plan_text_is_never_part_of_a_script(one: str, two: str, three: str) -> 
         Node(f"m{i}{one}", "h", (f"https://10.0.0.{i}:2380/{two}",), (f"https://10.0.0.{i}:2379",), paths=paths)
         for i in (1, 2, 3)
     )
-    nasty = Plan(
+    nasty = RestorePlan(
         "p",
-        Snapshot("file:///s", Path(f"/srv/{three}")),
         nodes,
+        snapshot=Snapshot("file:///s", Path(f"/srv/{three}")),
         cluster=Cluster(token=f"t{one}"),
         tools=Tools(etcdctl=f"/b{two}/etcdctl", etcdutl=f"/b{three}/etcdutl"),
         owner=f"u{one}:g",

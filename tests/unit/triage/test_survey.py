@@ -19,7 +19,7 @@ from runbook.checks.preflight import certificates
 from runbook.cluster.etcd import HashKV
 from runbook.discovery.draft import Draft
 from runbook.discovery.observations import Seen, target
-from runbook.model.plan import Plan, Snapshot
+from runbook.model.plan import Plan
 from runbook.model.step import Result
 from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.triage import hashes, host_state, membership, other_data
@@ -144,7 +144,7 @@ def completed(states: str, *names: str, live: bool = False):
         Listed(n, name.strip("-+"), (f"https://cp{n}:2380",), "+" in name) for n, name in enumerate(names, 1)
     )
     c = cluster(states, roster=() if live else roster, voters=sum(not one.learner for one in roster))
-    plan = Plan("p", Snapshot("", Path("/")), tuple(m.node for m in c.members))
+    plan = Plan("p", tuple(m.node for m in c.members))
     return membership.completed(c, plan, Draft(), [], roster if live else ())
 
 
