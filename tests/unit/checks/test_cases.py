@@ -50,7 +50,8 @@ def verified(path: Path) -> list[Finding]:
     reference = path.parent.name
     assert reference in CHECKS, f"{path}: no check has the reference {reference}"
     case, plan = read(path)
-    everything = findings(case.change, plan=plan, group=CHECKS[reference].group)
+    group = "verify" if CHECKS[reference] in all_checks("verify") else "preflight"
+    everything = findings(case.change, plan=plan, group=group)
     unknown = [f"{name} (on {host})" for host, name in sorted(case.unused)]
     assert not unknown, f"{path}: no check sends {', '.join(unknown)}; the checks send {', '.join(sorted(case.sent))}"
     mine = [f for f in everything if of_check(f.check) == reference and f.severity is not Severity.OK]
