@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test test-more test-long lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
 	test-lab-3.7 etcd-3.7 kubernetes-types \
-	compat coverage mutation sweep damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
+	compat coverage mutation sweep broken-clusters damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
@@ -87,6 +87,10 @@ mutation: setup ## change the code in small ways, and count the changes that no 
 sweep: setup tools ## the whole crash sweep on the fake hosts, and all examples of the property tests (hours)
 	$(BIN)/pytest -v -s --timeout 7200 -m "sweep" --durations 30 tests
 	RUNBOOK_EXAMPLES=all $(BIN)/pytest -q -n 2 --timeout 3600 -m "hypothesis and not lab and not sweep" tests
+
+SEEDS ?= 1-300
+broken-clusters: setup tools ## break labs at random, follow triage, ask etcd; SEEDS=1-20 for fewer (300 take hours)
+	$(BIN)/python -m tests.broken $(SEEDS)
 
 damage: setup tools etcd-3.6 etcd-3.7 ## damage real members' disks in thousands of ways, and recover from each (20 minutes)
 	$(BIN)/python -m tests.bench.damage

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from runbook.cluster.repair_files import CERTIFICATES
 from runbook.lab import Lab
 from tests.faults.triage.damage import do, takes_writes
 from tests.faults.triage.kit import Responder
@@ -147,8 +146,7 @@ def test_certificates_are_renewed_without_a_restart_of_etcd_and_a_rollback_bring
 
 def test_the_expired_certificate_of_a_kubelet_is_renewed(desk: Responder) -> None:
     pem, pki = "/var/lib/kubelet/pki/kubelet-client-current.pem", "/etc/kubernetes/pki"
-    expire = f"{CERTIFICATES.replace('-days 365', '-days -1')}\nsigned_again {pem} {pki}/ca; openssl pkey -in {pem}"
-    on(desk, "m3", f"{{ {expire}; }} > /root/pem && cat /root/pem > {pem}; systemctl stop kubelet")
+    do(desk, "expire_kubelet m3", "stop-kubelet m3")
     way = desk.triage()["ways"]["renew-certificates"]
     desk.runbook("run", way["plan"], "--yes")
     assert on(desk, "m3", f"openssl verify -CAfile {pki}/ca.crt {pem} && openssl pkey -noout -in {pem}")

@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from runbook.base.shell import load
+from runbook.cluster.repair_files import CERTIFICATES
 from runbook.lab.errors import LabError
 from runbook.lab.fill import etcd_of
 from tests.lab.conftest import eventually
@@ -153,9 +154,61 @@ def refused(desk: Desk, host: str) -> None:
     logged(desk, host, "found data inconsistency with peers")
 
 
+def expire_kubelet(desk: Desk, host: str) -> None:
+    pem = "/var/lib/kubelet/pki/kubelet-client-current.pem"
+    again = f"{CERTIFICATES.replace('-days 365', '-days -1')}\nsigned_again {pem} {PKI}/ca; openssl pkey -in {pem}"
+    desk.lab.exec(host, ["sh", "-c", f"{{ {again}; }} > /root/pem && cat /root/pem > {pem}"], check=True)
+
+
+def _change_members(desk: Desk, host: str, *words: str) -> None:
+    """Etcd refuses a change until its members have been connected for five seconds."""
+    eventually(f"member {words[0]}", lambda: desk.etcdctl(host, "member", *words), every=1)
+
+
+def _other(desk: Desk, host: str) -> str:
+    return next(node.name for node in desk.lab.nodes if node.name != host)
+
+
+def remove_member(desk: Desk, host: str) -> None:
+    (line,) = (line for line in desk.etcdctl(host, "member", "list").splitlines() if f" {host}," in line)
+    _change_members(desk, _other(desk, host), "remove", line.partition(",")[0])
+
+
+def add_again(desk: Desk, host: str, *options: str) -> None:
+    remove_member(desk, host)
+    _change_members(
+        desk, _other(desk, host), "add", host, f"--peer-urls=https://{desk.lab.host(host).ip}:2380", *options
+    )
+
+
+def add_stranger(desk: Desk, host: str, options: tuple[str, ...] = ()) -> None:
+    """Add a member at an address of the lab that no host has."""
+    _change_members(desk, host, "add", "m9", "--peer-urls=https://10.0.1.50:2380", *options)
+
+
+def stay_learner(desk: Desk, host: str) -> None:
+    add_again(desk, host, "--learner")
+    do(desk, f"stop {host}", f"wipe {host}")
+    everyone = ",".join(f"{node.name}=https://{node.ip}:2380" for node in desk.lab.nodes)
+    desk.lab.exec(host, ["sh", "-c", SCRIPT, "damage", "join", everyone], check=True)
+    do(desk, f"start {host}")
+    eventually(f"{host} follows", lambda: desk.etcdctl(host, "get", "era", "--consistency=s"), every=1)
+
+
+def set_back(desk: Desk, host: str) -> None:
+    """As when a virtual machine returns to its own snapshot: the member forgets entries that it has acknowledged."""
+    do(desk, f"stop {host}", f"copy-member {host}", f"start {host}")
+    takes_writes(desk, host)
+    do(desk, f"stop {host}", f"copy-back {host}", f"start {host}")
+
+
+_OF_MEMBERS = (remove_member, add_again, stay_learner, set_back)
 _PLAIN = (kill_leader, start_empty, exceed_quota, delete_namespace, delete_two_namespaces, delete_config_maps)
 ACTIONS: dict[str, Callable[[Desk, str], object]] = {
     **{f.__name__: f for f in (*_PLAIN, settle, snapshot_often, lose_database_writes, diverge, refused)},
+    **{f.__name__: f for f in (*_OF_MEMBERS, expire_kubelet)},
+    "add_voter": add_stranger,
+    "add_learner": partial(add_stranger, options=("--learner",)),
     "corrupt_alarm": partial(raise_alarm, "CORRUPT"),
     "space_alarm": partial(raise_alarm, "NOSPACE"),
     "expire_etcd": partial(expire, ("etcd/server.crt", "etcd/peer.crt")),

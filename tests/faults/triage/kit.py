@@ -15,12 +15,16 @@ from tests.lab.kit import Desk
 
 
 class Responder(Desk):
-    def triage(self, *more: str | Path, user: str = "root", hosts: str = "", code: int = 0) -> dict[str, Any]:
-        """The JSON document, with the ways by ID."""
+    def logins(self, user: str = "root", hosts: str = "") -> list[str]:
+        """The options that name the hosts."""
         lab = self.lab
         words = [f"--host={user}@{node.ip}" for node in lab.nodes if not hosts or node.name in hosts]
-        words += [f"--identity-file={lab.identity}", f"--known-hosts-file={lab.known_hosts}", "--output=json"]
-        said = self.runbook("triage", *words, *more, code=code, cwd=self.home).stdout
+        return [*words, f"--identity-file={lab.identity}", f"--known-hosts-file={lab.known_hosts}"]
+
+    def triage(self, *more: str | Path, user: str = "root", hosts: str = "", code: int = 0) -> dict[str, Any]:
+        """The JSON document, with the ways by ID."""
+        words = (*self.logins(user, hosts), "--output=json", *more)
+        said = self.runbook("triage", *words, code=code, cwd=self.home).stdout
         print(said)
         found = json.loads(said)
         return {**found, "ways": {way["id"]: way for way in found.get("ways", ())}}

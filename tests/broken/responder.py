@@ -1,0 +1,152 @@
+"""A responder who follows the loop of triage, and does by hand only what is physical."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import subprocess
+import time
+from dataclasses import dataclass, field
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+from runbook.checks.repair.walk import INTERRUPTS
+from tests.broken.generator import Fault
+from tests.broken.judge import Command, Loss
+from tests.faults.triage.damage import do
+from tests.faults.triage.kit import Responder
+from tests.lab.conftest import SSHD_LISTENS, eventually
+
+Json = dict[str, Any]
+ROUNDS = 10
+LOCKED = 6
+SECOND_LOOK = 12.0
+"""Seconds before triage is asked again about something that may only be starting: longer than the first back-off."""
+
+
+@dataclass
+class Loop:
+    """``physical`` are the faults that are still to be ended by hand."""
+
+    desk: Responder
+    physical: list[Fault]
+    backup: str
+    limit: float
+    """Seconds after which a command is given up."""
+    commands: list[Command] = field(default_factory=list)
+    losses: list[Loss] = field(default_factory=list)
+    story: list[str] = field(default_factory=list)
+
+    def follow(self) -> str:
+        """Return triage's last answer, or the reference of the error with which the loop ends."""
+        idle = failures = 0
+        for _ in range(ROUNDS):
+            found = self._triage()
+            answer = found.get("recommended") or found.get("reference", "crashed")
+            ways = [way for way in found.get("ways", ()) if way["open"]]
+            self.story.append(answer)
+            if found.get("exit_code") == LOCKED:
+                failures += not self._end_run(found["next"])
+            elif self._by_hand(found, ways):
+                continue
+            elif way := self._choose(ways):
+                failures += not self._run(way)
+            elif self._replace_hardware():
+                continue
+            elif answer == "nothing" or (idle := idle + 1) > 1:
+                return answer
+            else:
+                time.sleep(SECOND_LOOK)
+            if failures > 1:
+                return "run-failed"
+        return "endless"
+
+    def _triage(self) -> Json:
+        backup = [f"--snapshot={self.backup}"] * bool(self.backup)
+        return json.loads(self._type("triage", *self.desk.logins(), *backup, "-o", "plans")[1] or "{}")
+
+    def _by_hand(self, found: Json, ways: list[Json]) -> bool:
+        """End the physical faults that triage shows, if it asks for a person or has reached no host."""
+        if ways and all(step["command"] for step in ways[0]["steps"]):
+            return False
+        members = {member["host"]: member for member in found.get("members", ())}
+
+        def shown(fault: Fault) -> bool:
+            theirs = [members.get(self.desk.lab.host(name).ip, {"data": "unknown"}) for name in fault.hosts]
+            return not fault.kind.late and any(m["data"] == "unknown" or m["full"] for m in theirs)
+
+        return self._end([fault for fault in self.physical if shown(fault)])
+
+    def _replace_hardware(self) -> bool:
+        """A new machine is delivered only when nothing else is left to do."""
+        return self._end([fault for fault in self.physical if fault.kind.late])
+
+    def _end(self, faults: list[Fault]) -> bool:
+        for fault in faults:
+            self.physical.remove(fault)
+            self.story.append(line := " ".join((fault.kind.hands, *fault.hosts)))
+            do(self.desk, line)
+            for host in fault.hosts:
+                eventually(
+                    "a login", lambda host=host: self.desk.lab.exec(host, ["sh", "-c", SSHD_LISTENS], check=True)
+                )
+        time.sleep(5 * bool(faults))  # as long as a person needs to return to the keyboard
+        return bool(faults)
+
+    def _choose(self, ways: list[Json]) -> Json | None:
+        """Take the recommended way. If that is to bring back a host that is gone for good, take the next one."""
+        gone = any(fault.kind.late for fault in self.physical)
+        if gone and ways and ways[0]["id"] == "restart" and not ways[0]["plan"]:
+            ways = [way for way in ways if way["plan"]]
+            self.story += [f"instead {way['id']}" for way in ways[:1]]
+        return ways[0] if ways and ways[0]["plan"] else None
+
+    def _run(self, way: Json) -> bool:
+        code, events = self._engine("run", way["plan"], "--yes")
+        told = (event.get("do", "") for event in events if event.get("severity") == "blocks")
+        if any("runbook finish" in advice for advice in told):
+            for run in sorted(path.name for path in (self.desk.home / "state/runs").iterdir()):
+                self._engine("finish", run, "--yes")
+            code, events = self._engine("run", way["plan"], "--yes")
+        if any(event.get("to") in ("outage", "repairing") for event in events):
+            swapped = (_at(event) for event in events if event.get("step") == "SwapData")
+            until = max(swapped, default=time.time())
+            self.losses += [Loss(**loss, until=until) for loss in way["losses"]]
+        return code == 0
+
+    def _end_run(self, offered: list[str]) -> bool:
+        """Type the first of the commands that triage offers for an unfinished run."""
+        commands = (words for words in map(shlex.split, offered) if words[1] in ("resume", "rollback"))
+        return self._engine(*next(commands)[1:], "--yes")[0] == 0
+
+    def _engine(self, *words: str) -> tuple[int, list[Json]]:
+        code, said = self._type(*words)
+        events = [json.loads(line) for line in said.splitlines()]
+        announced = [
+            _at(event)
+            for event in events
+            if event.get("to") == "outage" or (event.get("severity") == "warns" and INTERRUPTS in event["saw"])
+        ]
+        last = self.commands.pop()
+        self.commands.append(Command(last.words, last.began, last.ended, code, min(announced, default=float("inf"))))
+        if code:
+            self.story.append(f"{words[0]} ends with {code}")
+        return code, events
+
+    def _type(self, *words: str) -> tuple[int, str]:
+        """The output stays in the desk's directory, to be read after a failure."""
+        began, process = time.time(), self.desk.popen(*words, "--output=json", cwd=self.desk.home)
+        try:
+            said, errors = process.communicate(timeout=self.limit)
+        except subprocess.TimeoutExpired:
+            process.kill()
+            said, errors = process.communicate()
+        short = " ".join(Path(word).name for word in words[:2] if not word.startswith("-"))
+        self.commands.append(Command(short, began, time.time(), process.returncode))
+        (self.desk.home / f"{len(self.commands):02}-{words[0]}.txt").write_text(said + errors)
+        return process.returncode, said
+
+
+def _at(event: Json) -> float:
+    return datetime.fromisoformat(event["at"]).timestamp()

@@ -1,0 +1,82 @@
+"""One seed from the boot of its lab to the verdict."""
+
+from __future__ import annotations
+
+import os
+import time
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from runbook.lab import Lab
+from tests.broken import eyes
+from tests.broken.generator import Incident, incident
+from tests.broken.judge import Outcome, Verdict, Write, judge
+from tests.broken.responder import Loop
+from tests.faults.triage.damage import do
+from tests.faults.triage.kit import Responder
+from tests.lab.repairkit import furnished
+from tests.patience import patient
+from tests.waits import set_waits
+
+DISK = "800m"
+SETTLES = 3.0
+"""Seconds after the last fault in which a leader without a majority steps down, and a new one is elected."""
+
+
+def trial(seed: int, home: Path, limit: float = 600) -> tuple[Verdict, dict[str, Any]]:
+    """Return the verdict, and what else is worth keeping. ``limit``: the seconds that one command may take."""
+    case, name, began = incident(seed), f"broken{os.getpid()}", time.time()
+    try:
+        with pytest.MonkeyPatch.context() as patch:
+            # The lab's kubelet notices a manifest at once.
+            set_waits(patch, kubelet_relist=3, first_notice=3600.0)
+            desk = Responder(Lab.up(name, nodes=case.nodes, disk=DISK, wait=patient(180)), home)
+            seen, story = _play(case, desk, limit)
+    finally:
+        Lab(name).down()
+    commands = [f"{one.words} {one.ended - one.began:.0f} s" for one in seen.commands]
+    return judge(seen), {
+        "story": story,
+        "commands": commands,
+        "writes": len(seen.writes),
+        "took": round(time.time() - began),
+    }
+
+
+def _play(case: Incident, desk: Responder, limit: float) -> tuple[Outcome, list[str]]:
+    lab = desk.lab
+    lab.fill(objects=40)
+    furnished(desk)
+    with eyes.writing(lab) as log:
+        time.sleep(1)
+        if case.compacted:
+            do(desk, "compact m1")
+        backup = _backup(case, desk)
+        for fault in case.faults:
+            time.sleep(1)  # so that the disks and the backup differ in age
+            do(desk, *fault.lines())
+            if "diverge" in fault.kind.do:
+                log.writes.append(Write("GOODVALUE", "m1", max(one.revision for one in log.writes), time.time()))
+        time.sleep(SETTLES)
+        before, broken, file = eyes.state(lab, 2), time.time(), desk.snapshot if backup else None
+        had = eyes.on_disks(lab, file)
+        loop = Loop(desk, [fault for fault in case.faults if fault.kind.hands], backup, limit)
+        recommended = loop.follow()
+    after, has = eyes.state(lab, patient(10)), eyes.on_disks(lab, file)
+    hosts = [host.name for host in lab.nodes]
+    seen = (broken, log.writes, had, has, loop.losses, loop.commands, log.served)
+    return Outcome(hosts, before, after, recommended, *seen), loop.story
+
+
+def _backup(case: Incident, desk: Responder) -> str:
+    """Return what the responder names with ``--snapshot``."""
+    if not case.backup:
+        return ""
+    desk.lab.snapshot(desk.snapshot)
+    if case.backup == "file":
+        return str(desk.snapshot)
+    (store := desk.home / "store").mkdir(mode=0o700)
+    desk.runbook("snapshot", "push", desk.snapshot, f"file://{store}/", "--name=lab")
+    return f"file://{store}/?latest=verified"

@@ -1,0 +1,126 @@
+"""Each row of the table of broken clusters can fail, and the seeds are what the documents say."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import asdict, replace
+from typing import Any
+
+import pytest
+
+from tests.broken.generator import KINDS, incident
+from tests.broken.judge import Command, End, Loss, Outcome, State, Write, judge
+from tests.broken.table import table
+from tests.faults.triage.damage import ACTIONS, SCRIPT
+
+HOSTS = ["m1", "m2", "m3"]
+WELL = State(HOSTS, HOSTS, HOSTS, hashes=1, values=frozenset("a"))
+A, B = Write("a", "m1", 10, at=1), Write("b", "m1", 20, at=2)
+
+
+def outcome(**changes: Any) -> Outcome:
+    return replace(Outcome(HOSTS, WELL, WELL, "nothing", broken=5, writes=[A], had={"m1": frozenset("a")}), **changes)
+
+
+def test_a_whole_cluster_passes() -> None:
+    assert (judge(outcome()).passed, judge(outcome()).end) == (True, End.HEALTHY)
+
+
+@pytest.mark.parametrize(
+    ("write", "holder", "loss", "unnamed", "named"),
+    [
+        (B, "m2", None, 1, 0),
+        (B, "backup", None, 1, 0),
+        (B, "", None, 0, 0),
+        (replace(B, at=6), "", None, 1, 0),
+        (B, "m2", Loss("after-revision", revision=19), 0, 1),
+        (B, "m2", Loss("after-revision", revision=20), 1, 0),
+        (B, "m2", Loss("after-revision", revision=19, until=1.5), 1, 0),
+        (replace(B, apart=True), "m1", Loss("after-revision", revision=19), 1, 0),
+        (replace(B, apart=True), "m1", Loss("separate-cluster", ["m1"]), 0, 1),
+        (replace(B, apart=True), "m1", Loss("separate-cluster", ["m2"]), 1, 0),
+        (B, "m2", Loss("separate-cluster", ["m1"]), 1, 0),
+        (B, "m2", Loss("after-log-damage", ["m2"]), 0, 1),
+        (B, "m3", Loss("after-log-damage", ["m2"]), 1, 0),
+        (B, "m2", Loss("anything"), 1, 0),
+    ],
+)
+def test_a_write_that_is_gone(write: Write, holder: str, loss: Loss | None, unnamed: int, named: int) -> None:
+    had = {holder: frozenset("b")} if holder else {}
+    verdict = judge(outcome(writes=[A, write], had=had, has=had, losses=[loss] if loss else []))
+    assert (len(verdict.unnamed), len(verdict.named), verdict.passed) == (unnamed, named, not unnamed)
+
+
+@pytest.mark.parametrize(
+    ("served", "announced", "lost"),
+    [
+        (range(90, 160), float("inf"), False),
+        ([*range(90, 110), *range(115, 160)], float("inf"), False),
+        ([*range(90, 110), *range(130, 160)], float("inf"), True),
+        (range(90, 110), float("inf"), True),
+        ([*range(90, 110), *range(140, 160)], 108, False),
+        ([*range(90, 110), *range(140, 160)], 130, True),
+        ([*range(50, 80), *range(140, 160)], float("inf"), False),
+    ],
+)
+def test_a_silence_during_a_command(served: list[float], announced: float, lost: bool) -> None:
+    verdict = judge(outcome(served=served, commands=[Command("run", 100, 150, announced=announced)]))
+    assert (bool(verdict.quorum_lost), verdict.passed) == (lost, not lost)
+
+
+@pytest.mark.parametrize(
+    "amiss",
+    [
+        {"serving": HOSTS[:2]},
+        {"ready": HOSTS[:2]},
+        {"voters": HOSTS[:2]},
+        {"voters": [*HOSTS, "unstarted"]},
+        {"learners": 1},
+        {"hashes": 2},
+        {"alarms": ["NOSPACE"]},
+        {"missing": ["/registry/namespaces/payments"]},
+    ],
+)
+def test_triages_word_does_not_make_a_cluster_healthy(amiss: dict[str, Any]) -> None:
+    verdict = judge(outcome(after=replace(WELL, **amiss)))
+    assert (verdict.end, verdict.passed) == (End.ELSEWHERE, False)
+
+
+def test_investigate_passes_only_if_nothing_is_worse() -> None:
+    two = replace(WELL, serving=HOSTS[:2], ready=HOSTS[:2])
+    dead = outcome(recommended="investigate", before=State(), after=State())
+    assert judge(outcome(recommended="investigate", before=two, after=two)).end is End.INVESTIGATE
+    assert judge(outcome(recommended="investigate", after=two)).end is End.ELSEWHERE
+    assert judge(outcome(recommended="restart", before=two, after=two)).end is End.ELSEWHERE
+    assert judge(replace(dead, has=dead.had)).end is End.INVESTIGATE
+    assert (judge(dead).end, judge(dead).unnamed) == (End.ELSEWHERE, ["a"])
+
+
+@pytest.mark.parametrize(
+    ("changed", "count", "met"),
+    [
+        ({"end": End.INVESTIGATE}, 3, True),
+        ({"end": End.INVESTIGATE}, 4, False),
+        ({"end": End.ELSEWHERE}, 1, False),
+        ({"unnamed": ["a"]}, 1, False),
+        ({"quorum_lost": ["20 s"]}, 1, False),
+        ({"named": 7}, 9, True),
+    ],
+)
+def test_the_goals_of_the_table(changed: dict[str, Any], count: int, met: bool) -> None:
+    results = [asdict(judge(outcome())) | {"seed": seed} | (changed if seed < count else {}) for seed in range(100)]
+    assert table(results)[1] == met
+    assert not table([*results, {"seed": 100, "error": "the lab did not boot"}])[1]
+
+
+def test_the_seeds_have_every_size_and_every_kind() -> None:
+    incidents = [incident(seed) for seed in range(1, 301)]
+    assert incidents[16] == incident(17)
+    assert {one.nodes for one in incidents} == {1, 2, 3, 5}
+    assert {len(one.faults) for one in incidents} == {1, 2, 3}
+    assert len(Counter(fault.kind.name for one in incidents for fault in one.faults)) == len(KINDS) >= 30
+
+
+def test_every_action_exists() -> None:
+    actions = {action for kind in KINDS for action in (*kind.do, kind.hands or "start")}
+    assert {one for one in actions - set(ACTIONS) if f"\n  {one})" not in SCRIPT} == {"crash", "boot", "plug", "unplug"}
