@@ -17,6 +17,7 @@ class Verb(StrEnum):
     REMOVE = "remove"
     REPLACE = "replace"
     ADD = "add"
+    PREPARE = "prepareRestore"
 
 
 LEAVING = (Verb.REMOVE, Verb.REPLACE)
@@ -44,6 +45,8 @@ class Repair:
     def __str__(self) -> str:
         if self.verb is Verb.CLEAR_ALARM:
             return f"clear the alarm {self.target}"
+        if self.verb is Verb.PREPARE:
+            return f"prepare {self.target} for a restore"
         return f"{'renew the certificates of' if self.verb is Verb.RENEW else self.verb} {self.target}"
 
 

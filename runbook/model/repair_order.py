@@ -50,7 +50,7 @@ def witness_of(plan: Plan, at: int, absent: Collection[str] = ()) -> str:
 
 def subjects(repairs: Sequence[Repair]) -> list[str]:
     """Return the nodes on which the repairs start something, so that they cannot do without their hosts."""
-    named = (r.target for r in repairs if r.verb in (Verb.RESTART, Verb.RENEW, *JOINING))
+    named = (r.target for r in repairs if r.verb in (Verb.RESTART, Verb.RENEW, Verb.PREPARE, *JOINING))
     return list(dict.fromkeys([*named, *(name for repair in repairs for name in repair.then_start)]))
 
 

@@ -15,8 +15,8 @@ from runbook.planfile.rules import SPEC, Complaint, View, choice, node_names
 REPAIRS: Where = (*SPEC, "repair")
 MOST = 99
 OPTIONS = {
-    "manifestFrom": (Verb.RESTART, Verb.RENEW, *JOINING),
-    "configFile": (Verb.RESTART, Verb.RENEW, Verb.ADD, *LEAVING),
+    "manifestFrom": (Verb.RESTART, Verb.RENEW, *JOINING, Verb.PREPARE),
+    "configFile": (Verb.RESTART, Verb.RENEW, Verb.ADD, *LEAVING, Verb.PREPARE),
     "compactTo": (Verb.CLEAR_ALARM,),
     "thenStart": LEAVING,
 }
@@ -73,6 +73,8 @@ def _order(repairs: Sequence[Repair], names: Sequence[str]) -> Iterator[Complain
         is_member = repair.target in repair_order.members(names, repairs, at)
         if (repair.verb, repair.target) in ((earlier.verb, earlier.target) for earlier in repairs[:at]):
             yield where, f"found {name} twice for {repair.verb}; remove one entry"
+        elif (repair.verb is Verb.PREPARE) != (repairs[0].verb is Verb.PREPARE):
+            yield where, f"found {Verb.PREPARE} beside another repair; write a plan for each"
         elif repair.verb is Verb.ADD and is_member:
             yield where, f"found {name}, which an earlier entry has made a member; remove this entry"
         elif repair.verb in (Verb.RESTART, *LEAVING) and repair.target in names and not is_member:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
+from typing import Literal
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed
@@ -37,6 +38,15 @@ class Kind(StrEnum):
 
 
 @dataclass(frozen=True)
+class Loss:
+    """Writes that a way gives up although a disk may have them: those of some members, or those after a revision."""
+
+    id: Literal["empty-cluster", "other-cluster", "after-log-damage", "after-revision"]
+    members: tuple[str, ...] = ()
+    revision: int = 0
+
+
+@dataclass(frozen=True)
 class Way:
     """``why`` says why a way is open or closed, ``why_not`` why an open one is not the first.
 
@@ -54,6 +64,8 @@ class Way:
     plan: str = ""
     steps: tuple[NextStep, ...] = ()
     digest: str = ""
+    losses: tuple[Loss, ...] = ()
+    """What ``loses`` says, for programs."""
 
 
 def decide(cluster: Cluster) -> list[Way]:
@@ -206,7 +218,23 @@ def _replace(c: Cluster) -> Way:
     outage = "until the alarm is cleared" if c.alarms else "none, if no other member fails meanwhile"
     if waiting:
         outage = f"from the stop of {names(members)} until {names(waiting)} runs again"
-    return Way(Kind.REPLACE, True, why, later, loses, outage)
+    return Way(Kind.REPLACE, True, why, later, loses, outage, losses=_of_separate_clusters(members))
+
+
+def _of_separate_clusters(members: Sequence[Member]) -> tuple[Loss, ...]:
+    empty, other = (tuple(m.name for m in members if m.data is data) for data in (Data.EMPTY, Data.FOREIGN))
+    return tuple(loss for loss in (Loss("empty-cluster", empty), Loss("other-cluster", other)) if loss.members)
+
+
+def _after(revision: int) -> tuple[Loss, ...]:
+    return (Loss("after-revision", revision=revision),)
+
+
+def _restore(c: Cluster, way: Way) -> Way:
+    """Add what every restore has in common."""
+    apart = [m for m in c.members if m.data in (Data.EMPTY, Data.FOREIGN)]
+    loses = way.loses + (f"; what was written to the separate cluster on {names(apart)} is lost" if apart else "")
+    return replace(way, loses=loses, outage=RESTORE_OUTAGE, losses=(*way.losses, *_of_separate_clusters(apart)))
 
 
 def _proof(c: Cluster, staying: list[Member]) -> str:
@@ -254,16 +282,20 @@ def _survivor(c: Cluster) -> Way:
     later = "it is needed only if no majority can come back" if c.viable else "the recommended way comes first"
     source, what = c.survivor, "the freshest disk that is left"
     loses = "no acknowledged write: a majority of the logs is intact"
+    losses: tuple[Loss, ...] = ()
+    ran = [m for m in c.voting if m.started]
     if c.salvage:
-        source, what, loses = c.salvage.url, c.salvage.what, c.salvage.loses
+        source, what, loses, losses = c.salvage.url, c.salvage.what, c.salvage.loses, _after(c.salvage.revision)
+    elif not c.complete and len(ran) < len(c.voting) and all(m.data is Data.INTACT for m in ran):
+        loses = "no acknowledged write: the log of every member that has ever run is intact"
     elif not c.complete:
         loses = "writes that only the lost members had; none if the survivor was up to date"
         if cut := [m for m in c.members if m.fault == "log-damaged"]:
             loses = f"writes after the damage in the log of {names(cut)}, unless another member's log has them"
-    if apart := [m for m in c.members if m.data in (Data.EMPTY, Data.FOREIGN)]:
-        loses += f"; what was written to the separate cluster on {names(apart)} is lost"
+            losses = (Loss("after-log-damage", tuple(m.name for m in cut)),)
     source = with_option(source, "force=true") if c.quorum else source
-    return Way(Kind.SURVIVOR, True, f"{state}; {what} can restore the cluster", later, loses, RESTORE_OUTAGE, source)
+    why = f"{state}; {what} can restore the cluster"
+    return _restore(c, Way(Kind.SURVIVOR, True, why, later, loses, source=source, losses=losses))
 
 
 def with_option(url: str, option: str) -> str:
@@ -309,7 +341,8 @@ def _point(c: Cluster) -> Way:
     source = base and with_option(base, f"until=before-delete:{deletion.target}")
     loses = f"every change since then, in all namespaces; writes to objects so far: {deletion.later}"
     why += "; restore only if that was an accident"
-    return Way(Kind.POINT, True, why, "the recommended way comes first", loses, RESTORE_OUTAGE, source)
+    later, losses = "the recommended way comes first", _after(deletion.revision - 1)
+    return _restore(c, Way(Kind.POINT, True, why, later, loses, source=source, losses=losses))
 
 
 def _snapshot(c: Cluster) -> Way:
@@ -319,15 +352,15 @@ def _snapshot(c: Cluster) -> Way:
     why = "a snapshot was given" if has_data else "no disk that was read has a database that can be trusted"
     if c.replay:
         why += f"; {c.replay.what}"
-        return Way(
-            Kind.SNAPSHOT, True, why, "the recommended way comes first", c.replay.loses, RESTORE_OUTAGE, c.replay.url
-        )
+        later = "the recommended way comes first"
+        return _restore(c, Way(Kind.SNAPSHOT, True, why, later, c.replay.loses, source=c.replay.url))
     loses = "every change since the snapshot"
     newest = max((m.revision for m in c.members if m.data is Data.INTACT), default=0)
     newest = max(newest, c.salvage.revision if c.salvage else 0)
     if c.snapshot.revision and newest >= c.snapshot.revision:
         loses += f": it has revision {c.snapshot.revision}, and the members have {newest}"
-    return Way(Kind.SNAPSHOT, True, why, "it is the last resort", loses, RESTORE_OUTAGE, c.snapshot.url)
+    later, losses = "it is the last resort", _after(c.snapshot.revision or 0)
+    return _restore(c, Way(Kind.SNAPSHOT, True, why, later, loses, source=c.snapshot.url, losses=losses))
 
 
 def warnings(c: Cluster) -> Iterator[tuple[str, str]]:

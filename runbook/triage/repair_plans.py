@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -29,23 +29,37 @@ Digest = Callable[[Path], str]
 """Returns the digest that `preview` prints for a plan file."""
 
 
-def with_plan(way: Way, cluster: Cluster, draft: Draft, out: Path | None, digest: Digest) -> Way:
-    """Write the plan into ``out``, or else into the state directory. Without anything to run, there is no plan."""
-    work = REPAIRS[way.id](cluster)
-    steps = tuple(map(by_hand, work.by_hand))
-    if not work.repairs:
-        return replace(way, steps=steps)
-    now = datetime.now(UTC)
-    try:
-        file = out / f"{way.id}.yaml" if out else _own_directory() / f"{way.id}-{now:%Y%m%dt%H%M%S}z.yaml"
-        file = free_name(file) if os.path.lexists(file) else file
-        write(file, render(work.repairs, cluster, draft, way.why, now), False, str)
-        approved = digest(file)
-    except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
-        why = error.strerror if isinstance(error, OSError) else error.message
-        return replace(way, steps=(by_hand(f"no plan could be written ({why}): name a directory with -o"), *steps))
-    run = NextStep(f"runbook run {shlex.quote(str(file))}", "checks the hosts, and asks before it changes anything")
-    return replace(way, plan=str(file), digest=approved, steps=(run, *steps))
+@dataclass(frozen=True)
+class Writer:
+    """Writes plans into ``out``, or else into the state directory."""
+
+    cluster: Cluster
+    draft: Draft
+    out: Path | None
+    digest: Digest
+
+    def with_plan(self, way: Way) -> Way:
+        """Give a way that repairs its plan and its steps. Without anything to run, there is no plan."""
+        work = REPAIRS[way.id](self.cluster)
+        way = self.with_run(way, work.repairs, way.id, "checks the hosts, and asks before it changes anything")
+        return replace(way, steps=(*way.steps, *map(by_hand, work.by_hand)))
+
+    def with_run(self, way: Way, repairs: Sequence[Repair], name: str, note: str) -> Way:
+        """Write these repairs, make them the way's plan, and add the step that runs it."""
+        if not repairs:
+            return way
+        now = datetime.now(UTC)
+        try:
+            file = self.out / f"{name}.yaml" if self.out else _own_directory() / f"{name}-{now:%Y%m%dt%H%M%S}z.yaml"
+            file = free_name(file) if os.path.lexists(file) else file
+            write(file, render(repairs, self.cluster, self.draft, way.why, now), False, str)
+            approved = self.digest(file)
+        except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
+            why = error.strerror if isinstance(error, OSError) else error.message
+            failed = by_hand(f"no plan could be written ({why}): name a directory with -o")
+            return replace(way, steps=(*way.steps, failed))
+        run = NextStep(f"runbook run {shlex.quote(str(file))}", note)
+        return replace(way, plan=str(file), digest=approved, steps=(*way.steps, run))
 
 
 def _own_directory() -> Path:

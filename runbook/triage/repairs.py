@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 
 from runbook.base.text import listed
 from runbook.model.repair import JOINING, NOSPACE, Repair, Verb
-from runbook.triage.decision import Kind, to_renew, to_replace, to_restart
+from runbook.triage.decision import Kind, to_investigate, to_renew, to_replace, to_restart
 from runbook.triage.diagnosis import held_back
-from runbook.triage.facts import ETCD, Cluster, Member
+from runbook.triage.facts import ETCD, KUBELET, RUNTIME, Cluster, Member
 
 NO_LOGIN = "the repair needs a healthy member: fix the login on one, and name it with --host"
 JOIN = "`kubeadm join --control-plane`"
@@ -98,6 +98,24 @@ def _replace(c: Cluster) -> Work:
         repairs += [*(_entry(Verb.REMOVE, m) for m in leaving[len(first) :]), *(_entry(Verb.ADD, m) for m in back)]
     renewed = [Repair(Verb.RENEW, m.name) for m in back if m.expired]
     return Work([*renewed, *repairs], [_new_host(m) for m in gone])
+
+
+def before_restore(c: Cluster) -> Work:
+    """Return what the hosts of a restore need first. A restore stops and starts its pods through the kubelet."""
+    work = Work()
+    for m in (m for m in c.members if not (m.silent or m.bare)):
+        work.by_hand += _obstacles(m)
+        if m.kubelet_certificate:
+            work.by_hand.append(f"renew the certificates first: the kubelet on {m.name} cannot start with its own")
+        if m.stray or m.forces_new_cluster or {KUBELET, RUNTIME} & set(m.stopped):
+            work.repairs.append(Repair(Verb.PREPARE, m.name, m.stray, m.config_file))
+    return work
+
+
+def after_investigation(c: Cluster) -> Work:
+    """Once a person has corrected why a pod fails, a restart ends the kubelet's back-off."""
+    failing = (found.member for found in to_investigate(c) if found.member.exits and not c.disputed)
+    return Work([_entry(Verb.RESTART, m) for m in failing if not (m.broken or m.kubelet_certificate)])
 
 
 def _new_host(m: Member) -> str:

@@ -47,7 +47,7 @@ class Report:
             "compared_revision": c.compared,
             "set_aside": [asdict(data) | {"url": data.url} for data in c.set_aside],
             "deletions": [asdict(deletion) for deletion in c.deletions],
-            "ways": [vars(way) | {"steps": [_for_programs(step, way) for step in way.steps]} for way in self.ways],
+            "ways": [_way_document(way) for way in self.ways],
             "warnings": [{"id": id_, "text": text} for id_, text in self.warnings],
             "exit_code": 0,
         }
@@ -67,10 +67,13 @@ class Report:
         return visible("\n".join([*lines, "", *_verdict(first, screen)]))
 
 
-def _for_programs(step: NextStep, way: Way) -> dict[str, Any]:
-    """A program has no terminal on which to answer the question of `run`."""
-    approved = {"command": f"{step.command} --approve {way.digest}"} if way.digest and step.verb == "run" else {}
-    return vars(step) | approved
+def _way_document(way: Way) -> dict[str, Any]:
+    """A program has no terminal on which to answer the question of a repair, which is the way's first `run`."""
+    steps = [vars(step) for step in way.steps]
+    if way.digest:
+        at = next(at for at, step in enumerate(way.steps) if step.verb == "run")
+        steps[at] = steps[at] | {"command": f"{way.steps[at].command} --approve {way.digest}"}
+    return vars(way) | {"steps": steps, "losses": [asdict(loss) for loss in way.losses]}
 
 
 def _document(m: Member) -> dict[str, Any]:

@@ -15,13 +15,19 @@ from runbook.discovery.init import Request, plan_from
 from runbook.discovery.observations import Seen
 from runbook.discovery.output_file import free_name, write
 from runbook.model.plan import BY_TRIAGE
-from runbook.triage.by_hand import by_hand, precautions, services
+from runbook.triage.by_hand import by_hand
 from runbook.triage.decision import Way
-from runbook.triage.facts import Cluster, Data, names
+from runbook.triage.facts import Data, names
+from runbook.triage.repair_plans import Writer
+from runbook.triage.repairs import before_restore
 
 
-def with_plan(way: Way, cluster: Cluster, asked: Request, seen: Sequence[Seen], out: Path | None) -> Way:
-    """Add the steps, and write the plan into ``out``, under a free name. Raises Refused and UsageError."""
+def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[Seen]) -> Way:
+    """Add the steps, and write the plan under a free name. Raises Refused and UsageError.
+
+    If the hosts must be prepared first, that repair is the way's ``plan``, because it is the one that can run now.
+    """
+    cluster, out = writer.cluster, writer.out
     if not way.source:
         found = f"; files on the hosts: {listed(cluster.found)}" if cluster.found else ""
         unusable = (f"{data.directory} on {data.member} ({data.why})" for data in cluster.set_aside if data.why)
@@ -50,8 +56,11 @@ def with_plan(way: Way, cluster: Cluster, asked: Request, seen: Sequence[Seen], 
     def again(other: Path) -> str:
         return replace(init, out=other).typed().removesuffix(" --force")
 
-    steps = list(precautions(cluster))
+    needed = before_restore(cluster)
+    steps = list(map(by_hand, needed.by_hand))
     steps += [by_hand(f"make sure that {names(silent)} can never start with the old data")] if left_out else []
+    if awaited:
+        steps.append(by_hand(f"bring {names(silent)} back if you can, and ask again; the run below goes on without it"))
     steps += [by_hand(note) for note in made.draft.notes("upload") if note in made.warnings]
     if out:
         write(file, made.text, False, again)
@@ -60,12 +69,13 @@ def with_plan(way: Way, cluster: Cluster, asked: Request, seen: Sequence[Seen], 
     if wiped := [m for m in cluster.members if m.data in (Data.MISSING, Data.EMPTY) and m.node.host not in gone]:
         danger = "a host without data may serve an empty cluster"
         steps.append(by_hand(f"keep the workers away from the API on {names(wiped)} until the run stops it: {danger}"))
-    steps += [step for m in cluster.members if not m.bare for step in services(m)]
-    name = shlex.quote(str(file))
+    way = replace(way, plan=str(file) if out else "", steps=tuple(steps))
+    way = writer.with_run(way, needed.repairs, f"before-{way.id}", "puts etcd.yaml right, and starts the kubelets")
+    steps, name = list(way.steps), shlex.quote(str(file))
     steps.append(NextStep(preview_command(made.draft, there, name), "shows what is lost; changes nothing"))
     steps.append(NextStep(run_command(made.draft, there, name)))
     if left_out:
         steps.append(by_hand("delete the lost nodes, and add new hosts with `kubeadm join --control-plane`"))
     if gone:
         steps.append(by_hand(f"run `kubeadm reset` on {listed(sorted(gone))}, and then `kubeadm join --control-plane`"))
-    return replace(way, plan=str(file) if out else "", steps=tuple(steps))
+    return replace(way, steps=tuple(steps))

@@ -9,12 +9,12 @@ from pathlib import Path
 from runbook.base.errors import NextStep, Refused
 from runbook.discovery.init import Request, ask_hosts, plan_from
 from runbook.planfile import load as planfile
-from runbook.triage import repair_plans, restores
+from runbook.triage import restores
 from runbook.triage.by_hand import investigation
 from runbook.triage.decision import Kind, Way, decide, warnings
 from runbook.triage.examine import examine, refuse_locked
-from runbook.triage.repair_plans import Digest
-from runbook.triage.repairs import REPAIRS
+from runbook.triage.repair_plans import Digest, Writer
+from runbook.triage.repairs import REPAIRS, after_investigation
 from runbook.triage.report import Report
 
 
@@ -36,16 +36,20 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
             f"cannot copy the members' data to TMPDIR: {error}", reference="member-data-unreadable"
         ) from error
 
+    writer = Writer(cluster, made.draft, out, digest)
+
     def with_steps(way: Way) -> Way:
         if not way.open or way.id is Kind.NOTHING:
             return way
         again = NextStep(asked.typed(), "afterwards: shows what is left to do")
         if way.id is Kind.INVESTIGATE:
-            return replace(way, steps=(*investigation(cluster), again))
+            way, then = replace(way, steps=tuple(investigation(cluster))), after_investigation(cluster).repairs
+            way = writer.with_run(way, then, "after-investigation", "after that: starts the pods without the back-off")
+            return replace(way, plan="", steps=(*way.steps, again))  # the loop ends here, because a person comes first
         if way.id in REPAIRS:
-            way = repair_plans.with_plan(way, cluster, made.draft, out, digest)
+            way = writer.with_plan(way)
             return replace(way, steps=(*way.steps, again))
-        return restores.with_plan(way, cluster, asked, seen, out)
+        return restores.with_plan(way, writer, asked, seen)
 
     notes = list(warnings(cluster))
     known = {m.node.host for m in cluster.members}

@@ -1,4 +1,4 @@
-"""What the judge sees: a writer on each member, etcd's answers, and the bytes on the disks. No product code reads them."""
+"""What the judge sees: a writer on each member, etcd's answers, and the bytes on the disks."""
 
 from __future__ import annotations
 

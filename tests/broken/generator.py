@@ -66,10 +66,10 @@ class Incident:
 
 def incident(seed: int) -> Incident:
     """Each kind has dice of its own, so a new kind changes only the seeds that draw it."""
-    dice = random.Random(f"incident {seed}")
+    dice = random.Random(f"incident {seed}")  # noqa: S311 - it must repeat
     (nodes,) = dice.choices(list(SIZES), list(SIZES.values()))
     count, backup, compacted = dice.randint(1, 3), dice.choice(("", "", "file", "store")), dice.random() < 0.3
-    own = {kind.name: random.Random(f"{kind.name} {seed}") for kind in KINDS}
+    own = {kind.name: random.Random(f"{kind.name} {seed}") for kind in KINDS}  # noqa: S311
     faults: list[Fault] = []
     for kind in sorted(KINDS, key=lambda kind: own[kind.name].expovariate(kind.weight)):
         if len(faults) < count and (fault := _fault(kind, nodes, faults, own[kind.name])):

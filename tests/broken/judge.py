@@ -35,7 +35,8 @@ class Loss:
         """``holders``: the hosts whose disks had the write, and "backup"."""
         return write.at < self.until and {
             "after-revision": write.revision > self.revision and not write.apart,
-            "separate-cluster": write.host in self.members and holders <= set(self.members),
+            "empty-cluster": write.host in self.members and write.apart,
+            "other-cluster": write.host in self.members and holders <= set(self.members),
             "after-log-damage": bool(holders) and holders <= set(self.members),
         }.get(self.id, False)
 

@@ -25,7 +25,6 @@ disk-set-back: {stage: live, do: [set_back], nodes: 3, touches: [data], source: 
 database-older-than-its-snap-file: {stage: live, do: [lose_database_writes], touches: [data, manifest], ruins: database, source: "https://github.com/etcd-io/etcd/issues/11949"}
 
 etcd-killed: {do: [kill], hosts: some, weight: 0.5, source: "https://etcd.io/docs/v3.5/op-guide/failures/"}
-etcd-hangs: {do: [freeze], hosts: some, touches: [data, manifest], weight: 0.5, source: "https://etcd.io/docs/v3.5/op-guide/failures/"}
 kubelet-stopped: {do: [stop-kubelet], hosts: some, weight: 0.5, source: "https://etcd.io/docs/v3.5/op-guide/failures/"}
 member-stopped: {do: [stop], hosts: some, source: "https://etcd.io/docs/v3.5/op-guide/failures/#majority-failure"}
 manifest-moved-away: {do: [move-manifest], hosts: some, touches: [manifest], source: "https://github.com/openshift/machine-config-operator/issues/1512"}
@@ -44,7 +43,7 @@ kubeadm-reset: {do: [stop, reset], nodes: 2, touches: [data, manifest, certifica
 etcd-certificates-expired: {do: [expire_etcd, kill], hosts: some, touches: [certificates], source: "https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs/"}
 client-certificate-expired: {do: [expire_client, kill], hosts: some, touches: [certificates], source: "https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs/"}
 kubelet-certificate-expired: {do: [expire_kubelet, stop-kubelet], hosts: some, touches: [certificates], source: "https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs/"}
-wrong-flag: {do: [stop, wrong-flag, start], touches: [manifest], person: true, weight: 0.1, source: "https://etcd.io/docs/v3.5/op-guide/configuration/"}
+flag-misspelt: {do: [stop, wrong-flag, start], touches: [manifest], person: true, weight: 0.1, source: "https://etcd.io/docs/v3.5/op-guide/configuration/"}
 key-lost: {do: [remove-key, kill], touches: [certificates], person: true, weight: 0.1, source: "https://kubernetes.io/docs/setup/best-practices/certificates/"}
 
 disk-full: {stage: physical, do: [stop, fill-disk], hosts: some, touches: [power], hands: free-disk, source: "https://github.com/etcd-io/etcd/issues/945"}

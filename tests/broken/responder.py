@@ -8,6 +8,7 @@ import subprocess
 import time
 from dataclasses import dataclass, field
 from datetime import datetime
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -103,13 +104,17 @@ class Loop:
         return ways[0] if ways and ways[0]["plan"] else None
 
     def _run(self, way: Json) -> bool:
-        code, events = self._engine("run", way["plan"], "--yes")
+        """Of the printed command, only ``--without`` is kept, for a host that cannot be brought back."""
+        printed = next(shlex.split(s["command"]) for s in way["steps"] if s["command"].startswith("runbook run "))
+        without = [f"--without={name}" for option, name in pairwise(printed) if option == "--without"]
+        code, events = self._engine("run", way["plan"], *without, "--yes")
         told = (event.get("do", "") for event in events if event.get("severity") == "blocks")
         if any("runbook finish" in advice for advice in told):
             for run in sorted(path.name for path in (self.desk.home / "state/runs").iterdir()):
                 self._engine("finish", run, "--yes")
-            code, events = self._engine("run", way["plan"], "--yes")
-        if any(event.get("to") in ("outage", "repairing") for event in events):
+            code, events = self._engine("run", way["plan"], *without, "--yes")
+        # A way may first have to prepare the hosts. That run gives nothing up.
+        if any(event.get("to") == ("repairing" if way["id"] == "replace-member" else "outage") for event in events):
             swapped = (_at(event) for event in events if event.get("step") == "SwapData")
             until = max(swapped, default=time.time())
             self.losses += [Loss(**loss, until=until) for loss in way["losses"]]

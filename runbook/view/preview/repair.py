@@ -32,6 +32,8 @@ def service(plan: Plan) -> list[str]:
     """Return what clients notice, as far as the plan shows it. The checks know which members really serve."""
     verbs = {repair.verb for repair in plan.repair}
     members = len(repair_order.members_before(plan, 0))
+    if Verb.PREPARE in verbs:
+        return ["etcd is restarted where its manifest changes; the Kubernetes API comes back only with the restore"]
     said = []
     if verbs & {Verb.RENEW, *LEAVING, *JOINING}:
         said.append("one API server is stopped at a time, and the requests to that host fail meanwhile")

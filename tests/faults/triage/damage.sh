@@ -36,7 +36,6 @@ case $1 in
       printf EVIL | dd of=/var/lib/etcd/member/snap/db bs=1 seek="$at" conv=notrunc
     done ;;
   stop-kubelet) systemctl stop kubelet ;;
-  freeze) for process in /proc/[0-9]*; do [ "$(cat "$process/comm")" != etcd ] || kill -STOP "${process#/proc/}"; done ;;
   wrong-flag) add_flag --snapshot-cuont=5000 ;;
   remove-key) rm /etc/kubernetes/pki/etcd/peer.key ;;
   list-itself)

@@ -100,3 +100,14 @@ def test_a_renewal_keeps_names_usages_and_key_and_its_undo_spares_a_new_key(tmp_
     (of_etcd / "peer.crt").write_bytes(rekeyed := ca.issue("m1", usages)[0])
     assert sh(scripts.UNRENEW, tmp_path / "old", tmp_path / "done") == 0
     assert (read("server"), (of_etcd / "peer.crt").read_bytes()) == (old, rekeyed)
+
+
+def test_before_a_restore_an_etcd_without_a_log_may_only_join(tmp_path: Path) -> None:
+    (file := tmp_path / "etcd.yaml").write_text(manifests(HOST, [HOST])["etcd.yaml"])
+    (with_log := tmp_path / "wal").mkdir()
+    (with_log / "0-0.wal").touch()
+    for wal, before in ((with_log, 0), (tmp_path / "none", 1)):
+        assert sh(repair_scripts.MENDED, file, "", wal, MEMBERS) == before
+        assert sh(scripts.WITHOUT_DATA, wal, "sh", "-c", repair_scripts.EDIT, "runbook", tmp_path, "", MEMBERS) == 0
+        assert sh(repair_scripts.MENDED, file, "", wal, MEMBERS) == 0
+        assert (pod_manifest.manifest(file.read_text()).flag("initial-cluster-state") == "existing") == bool(before)

@@ -19,7 +19,7 @@ from runbook.model.plan import Node
 from runbook.snapshots.recovery.disks import CopiedDisk
 from runbook.snapshots.recovery.history import Event
 from runbook.triage.by_hand import by_hand, investigation
-from runbook.triage.decision import Kind, Way, decide, warnings
+from runbook.triage.decision import Kind, Loss, Way, decide, warnings
 from runbook.triage.deletions import deletions
 from runbook.triage.exits import Cause, Exit
 from runbook.triage.facts import API, ETCD, KUBELET, PODS, Cluster, Data, Deletion, Listed, Member, Salvage
@@ -292,3 +292,25 @@ def test_the_last_screen_says_which_of_the_steps_it_shows(commands: tuple[str, .
     c = cluster("up up no-api")
     way = replace(decide(c)[0], steps=tuple(NextStep(command, "" if command else "look") for command in commands))
     golden(Report(c, (way,), ()).text().rpartition("Verdict")[2])
+
+
+@pytest.mark.parametrize(
+    ("states", "facts", "losses"),
+    [
+        ("up up wiped", {}, []),
+        ("empty up up", {}, [Loss("empty-cluster", ("m1",))]),
+        ("up", {"deletions": DELETED}, [Loss("after-revision", revision=499)]),
+        ("wiped", {"salvage": ASIDE}, [Loss("after-revision", revision=700)]),
+        (
+            "empty",
+            {"snapshot": Source("file:///s", revision=5)},
+            [Loss("after-revision", (), 5), Loss("empty-cluster", ("m1",))],
+        ),
+    ],
+)
+def test_the_losses_for_programs(states: str, facts: dict[str, Any], losses: list[Loss]) -> None:
+    assert list(decide(cluster(states, **facts))[0].losses) == losses
+
+
+def test_a_voter_that_never_started_takes_no_write_with_it() -> None:
+    golden(*(decide(cluster(states))[0].loses for states in ("waits unstarted", "waits wiped unstarted")))

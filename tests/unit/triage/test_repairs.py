@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import subprocess
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -12,12 +11,13 @@ import pytest
 
 from runbook.discovery.draft import Draft
 from runbook.model import repair_order
+from runbook.model.repair import Repair, Verb
 from runbook.planfile import load as planfile
 from runbook.triage import repair_plans
-from runbook.triage.by_hand import DROP_FORCE
+from runbook.triage.by_hand import investigation
 from runbook.triage.decision import Kind, decide
 from runbook.triage.facts import Cluster
-from runbook.triage.repairs import REPAIRS
+from runbook.triage.repairs import REPAIRS, after_investigation, before_restore
 from runbook.triage.report import Report
 from tests.unit.triage.test_decision import DELETED, STATES, cluster, report
 
@@ -64,7 +64,9 @@ def test_every_plan_is_valid_and_talks_to_a_sound_member() -> None:
 
 def test_the_step_for_programs_approves_the_plan_and_no_file_is_overwritten(tmp_path: Path) -> None:
     c = cluster("up up wiped")
-    first, second = (repair_plans.with_plan(decide(c)[0], c, Draft(), tmp_path, lambda _: "abc") for _ in range(2))
+    first, second = (
+        repair_plans.Writer(c, Draft(), tmp_path, lambda _: "abc").with_plan(decide(c)[0]) for _ in range(2)
+    )
     assert first.plan != second.plan
     assert first.steps[0].command == f"runbook run {first.plan}"
     (way,) = Report(c, (first,), ()).document()["ways"]
@@ -73,7 +75,7 @@ def test_the_step_for_programs_approves_the_plan_and_no_file_is_overwritten(tmp_
 
 def test_a_plan_that_cannot_be_written_does_not_hide_the_findings(tmp_path: Path) -> None:
     c = cluster("up up wiped")
-    way = repair_plans.with_plan(decide(c)[0], c, Draft(), tmp_path / "missing", str)
+    way = repair_plans.Writer(c, Draft(), tmp_path / "missing", str).with_plan(decide(c)[0])
     assert (way.plan, [step.command for step in way.steps]) == ("", [""])
 
 
@@ -95,16 +97,19 @@ def test_no_command_selects_a_container_outside_kube_system() -> None:
 
 
 @pytest.mark.parametrize(
-    ("line", "removed"),
-    [
-        ("    - --force-new-cluster", True),
-        ("    - -force-new-cluster=true", True),
-        ("    command: [etcd, --force-new-cluster]", False),
-        ("    - name: ETCD_FORCE_NEW_CLUSTER", False),
-    ],
+    ("states", "expected"),
+    [("wiped wiped waits", ""), ("wiped wiped stopped", "m3"), ("forced reset stopped silent", "m1 m3")],
 )
-def test_the_removal_before_a_restore_fails_if_the_setting_stays(line: str, removed: bool, tmp_path: Path) -> None:
-    manifest = tmp_path / "etcd.yaml"
-    manifest.write_text(f"    - etcd\n{line}\n    - --name=m1\n")
-    ended = subprocess.run(["sh", "-c", DROP_FORCE, manifest], capture_output=True, check=False)
-    assert (ended.returncode == 0) == removed == (manifest.read_text() == "    - etcd\n    - --name=m1\n")
+def test_the_engine_prepares_the_hosts_of_a_restore(states: str, expected: str) -> None:
+    c = cluster(states)
+    repairs = before_restore(c).repairs
+    assert [(one.verb, one.target) for one in repairs] == [(Verb.PREPARE, name) for name in expected.split()]
+    if repairs:
+        text = repair_plans.render(repairs, c, Draft(), "", datetime.now(UTC))
+        assert list(planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0].repair) == repairs
+
+
+def test_an_investigation_prints_only_commands_that_read() -> None:
+    c = cluster("up crashes kubelet-loops")
+    assert [step.command for step in investigation(c) if "systemctl" in step.command] == []
+    assert after_investigation(c).repairs == [Repair(Verb.RESTART, "m2")]

@@ -38,11 +38,11 @@ def edit(n: Target, members: str = "") -> Command:
     return script(repair_scripts.EDIT, *words, timeout=n.plan.timeouts.command)
 
 
-def mended(n: Target) -> Probe:
-    """etcd.yaml is in place, and etcd will not force a new cluster."""
+def mended(n: Target, members: str = "") -> Probe:
+    """etcd.yaml is in place, and etcd will not force a new cluster. Without data, it joins these members, if any."""
     words = (f"{n.node.paths.manifests}/etcd.yaml", repair_files.config_file(n.plan, n.name), repair_files.wal(n.node))
     says = "etcd.yaml is in place, without force-new-cluster"
-    return look(says, repair_scripts.MENDED, *words, timeout=n.plan.timeouts.command)
+    return look(says, repair_scripts.MENDED, *words, members, timeout=n.plan.timeouts.command)
 
 
 def put_back(n: Target, *names: str) -> list[Command]:
@@ -91,6 +91,11 @@ def with_data(n: Target, command: Command, *, otherwise: str = "fail") -> Comman
     """Return the command so that it runs only if the member has a write-ahead log."""
     guard = ("sh", "-c", scripts.WITH_DATA, "runbook", repair_files.wal(n.node), otherwise)
     return replace(command, argv=(*guard, *command.argv))
+
+
+def without_data(n: Target, command: Command) -> Command:
+    """Return the command so that it runs only if the member has no write-ahead log."""
+    return replace(command, argv=("sh", "-c", scripts.WITHOUT_DATA, "runbook", repair_files.wal(n.node), *command.argv))
 
 
 def aside(n: Target, at: int) -> str:

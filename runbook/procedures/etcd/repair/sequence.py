@@ -92,6 +92,9 @@ def _steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:
         if verb is Verb.RESTART:
             yield from (services.MendManifest(*entry) for entry in entries)
             yield services.StartServices(*entries[0], [repair.target for _, repair in entries])
+        elif verb is Verb.PREPARE:
+            targets = [repair.target for _, repair in entries]
+            yield from (kind(*entries[0], targets) for kind in (services.MendForRestore, services.StartKubelet))
         elif verb is Verb.RENEW:  # all files first: with expired ones on its peers, no API server gets ready
             yield from (services.RenewCertificates(*entry) for entry in entries)
             # A newcomer's old data must not start: with another one's, it could form the old cluster again.

@@ -54,6 +54,38 @@ class StartServices(RepairStep, id="StartServices"):
         return self.marked(n)
 
 
+class MendForRestore(MendManifest, id="MendForRestore"):
+    """As :class:`MendManifest`, also on a host without data. There, etcd is made to fail instead of starting empty.
+
+    It is told to join a cluster that has no other member (``cannot fetch cluster info from peer urls``). Once the
+    restore has given it a log, etcd ignores these flags.
+    """
+
+    changes_short = "how etcd may start"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [
+            *host.stop(n, "etcd"),
+            host.edit(n),
+            host.without_data(n, host.edit(n, _alone(n))),
+            pods.start(n, "etcd"),
+        ]
+
+    def done(self, n: Target) -> Probe:
+        return host.mended(n, _alone(n))
+
+
+def _alone(n: Target) -> str:
+    return ",".join(f"{n.name}={url}" for url in n.node.peer_urls)
+
+
+class StartKubelet(StartServices, id="StartKubelet"):
+    """Start the container runtime and the kubelet, which a restore needs on every host."""
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [host.runtime(n), host.services(n), self.mark(n)]
+
+
 class RenewCertificates(RepairStep, id="RenewCertificates"):
     """Sign the certificates of kubeadm again, and the kubelet's if it is due. The old files stay until `finish`."""
 

@@ -1,6 +1,13 @@
-# Arguments: etcd.yaml, etcd's configuration file or "", WAL directory. Read-only. Without a log, nothing may start.
+# Arguments: etcd.yaml, etcd's configuration file or "", WAL directory, the members that an etcd without a log must join
+# or "". Read-only. Without a log and without these members, nothing may start.
 
-ls "$3"/*.wal > /dev/null 2>&1 || exit 0
+members=
+if ! ls "$3"/*.wal > /dev/null 2>&1; then
+  [ -n "$4" ] || exit 0
+  members=$4
+fi
 [ -f "$1" ] || { echo "$1 is missing"; exit 1; }
 if [ -n "$2" ]; then file=$2 form=config; else file=$1 form=manifest; fi
-[ "$(edited "$file" "$form" "")" = "$(cat -- "$file")" ] || { echo "$file has force-new-cluster"; exit 1; }
+[ "$(edited "$file" "$form" "$members")" != "$(cat -- "$file")" ] || exit 0
+echo "$file ${members:+lets etcd start an empty cluster, or }has force-new-cluster"
+exit 1
