@@ -9,8 +9,10 @@ import shlex
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
+from hashlib import sha256
 from pathlib import Path
 from typing import TypeVar
 
@@ -86,19 +88,41 @@ class Fleet:
 
         An exception from the witness is raised once all hosts have ended.
         """
+        actions, failed = self._with_outputs(actions)
         self._fetched = self._small_files(actions)
         try:
-            return self._act(actions, key, witness)
+            return self._act(actions, key, witness) | failed
         finally:
             self._fetched = {}
+
+    def _with_outputs(
+        self, actions: Mapping[str, Sequence[Action]]
+    ) -> tuple[dict[str, list[Action]], dict[str, Result]]:
+        """Fill the uploads that another host prints. Also return the hosts for which that failed; they do nothing."""
+        filled, failed = {name: list(each) for name, each in actions.items()}, {}
+        for name, each in actions.items():
+            for at, action in enumerate(each):
+                if not (isinstance(action, Upload) and action.printed_by and action.source_node):
+                    continue
+                node, asked = action.source_node, replace(action.printed_by, large=True)
+                said = self.ask({node: [asked]})[node][0] if node in self._links else Result(1, err="it is absent")
+                if not said.ok:  # its output may have keys
+                    why = replace(said, out="").tail() or f"exit code {said.code}"
+                    failed[name] = Result(1, err=f"cannot get {action.source} from {node}: {why}")
+                    break
+                content = said.out.encode()
+                filled[name][at] = replace(
+                    action, sha256=sha256(content).hexdigest(), content=content, source_node=None
+                )
+        return {name: each for name, each in filled.items() if name not in failed}, failed
 
     def _small_files(self, actions: Mapping[str, Sequence[Action]]) -> dict[tuple[str, str, str], bytes | None]:
         """Read the small files that go from one host to others: once, and without a new process and its logins."""
         uploads = [(name, a) for name, each in actions.items() for a in each if isinstance(a, Upload)]
         wanted = {(u.source_node, u.source, u.sha256) for name, u in uploads if u.source_node and u.source_node != name}
 
-        def read(node: str, path: str, sha256: str) -> bytes | None:
-            return self._each([node], lambda link, _: transfer.small_file(link, path, sha256), lambda *_: None)[node]
+        def read(node: str, path: str, digest: str) -> bytes | None:
+            return self._each([node], lambda link, _: transfer.small_file(link, path, digest), lambda *_: None)[node]
 
         return {file: read(*file) for file in wanted if file[0] in self._links}
 
@@ -224,7 +248,7 @@ class Fleet:
         if own:
             return transfer.deliver(link, what, None, call.stop)
         if upload.content is not None:
-            if len(upload.content) <= transfer.SMALL and b"\0" not in upload.content:
+            if len(upload.content) <= transfer.SMALL and b"\0" not in upload.content and not upload.printed_by:
                 text = upload.content.decode("utf-8", "surrogateescape")
                 return transfer.deliver(link, what, None, call.stop, inline=text)
             return transfer.deliver(link, what, transfer.Bytes(upload.content), call.stop)

@@ -128,8 +128,9 @@ def write_base(base: Path, tools: Toolchain) -> list[tuple[str, str]]:
     for name in (*ETCD, "kubectl"):
         _offer(name, tools.programs[name], base, guest, binds)
     own = Path(__file__).parent / "bin"
-    shutil.copy2(own / "crictl", base / "usr/local/bin/crictl")
-    os.chmod(base / "usr/local/bin/crictl", 0o755)  # noqa: S103 - a program
+    for name in ("crictl", "kubeadm"):
+        shutil.copy2(own / name, base / "usr/local/bin" / name)
+        os.chmod(base / "usr/local/bin" / name, 0o755)  # noqa: S103 - a program
     # In both directories: this machine may have a real one, which would find no systemd.
     for place in ("usr/local/bin/systemctl", "usr/bin/systemctl"):
         (base / place).symlink_to(f"{GUEST}/bin/systemctl")

@@ -58,7 +58,7 @@ def base_objects() -> Iterator[tuple[str, Json]]:
         yield f"/apis/{RBAC}/v1/clusterrolebindings/{name}", {"roleRef": role, "subjects": subjects}
     yield (
         "/api/v1/namespaces/kube-system/configmaps/kubeadm-config",
-        {"data": {"ClusterConfiguration": "kind: ClusterConfiguration\n"}},
+        {"data": {"ClusterConfiguration": "apiVersion: kubeadm.k8s.io/v1beta3\nkind: ClusterConfiguration\n"}},
     )
 
 

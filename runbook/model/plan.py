@@ -414,6 +414,11 @@ class RepairPlan(Plan):
     repair: tuple[Repair, ...] = ()
 
 
+def usual_peer_url(address: str) -> str:
+    """Return the peer URL that kubeadm gives a member at this IP address."""
+    return f"https://{f'[{address}]' if ':' in address else address}:2380"
+
+
 def default_client_urls(peer_urls: tuple[str, ...]) -> tuple[str, ...]:
     """Return the default client URLs: each peer host with port 2379."""
     urls = []

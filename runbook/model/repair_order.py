@@ -48,6 +48,15 @@ def witness_of(plan: Plan, at: int, absent: Collection[str] = ()) -> str:
     return witness([node.name for node in plan.nodes], plan.repair, at, absent)
 
 
+def newcomers(repairs: Sequence[Repair]) -> dict[str, int]:
+    """Return the nodes that join, each with the index of its first such repair."""
+    found: dict[str, int] = {}
+    for at, repair in enumerate(repairs):
+        if repair.verb in JOINING:
+            found.setdefault(repair.target, at)
+    return found
+
+
 def subjects(repairs: Sequence[Repair]) -> list[str]:
     """Return the nodes on which the repairs start something, so that they cannot do without their hosts."""
     named = (r.target for r in repairs if r.verb in (Verb.RESTART, Verb.RENEW, Verb.PREPARE, *JOINING))

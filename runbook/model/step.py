@@ -136,6 +136,9 @@ class Upload:
     mode: int = 0o600
     timeout: float = 1800.0
     named: str = ""
+    printed_by: Command | None = None
+    """A read-only command on ``source_node`` whose output is the file. It passes through memory only, and ``source``
+    describes it. The checksum is taken on the way."""
 
 
 Action = Command | Upload

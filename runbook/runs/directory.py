@@ -119,6 +119,11 @@ class Run:
         return self.path / "plan.resumed.yaml"
 
     @property
+    def growing_path(self) -> Path:
+        """Path of the repair plan that adds the control planes which the restore has left out, if any."""
+        return self.path / "grow.yaml"
+
+    @property
     def strange(self) -> str:
         """The reason why this directory is not a run of this program; "" if it may be one."""
         try:

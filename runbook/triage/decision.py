@@ -257,7 +257,8 @@ def _unusable(m: Member) -> str:
     if not m.started:
         return f"the member {m.name} ({listed(m.node.peer_urls)}) was added, but has never started"
     if m.bare and m.data is Data.MISSING:
-        return f"{m.name} answers, but has lost its manifests and its data"
+        lost = "all files of kubeadm, as after `kubeadm reset`," if m.blank else "its manifests"
+        return f"{m.name} answers, but has lost {lost} and its data"
     states = {
         Data.MISSING: "has lost its data" + ": its database is empty" * (m.fault == EMPTIED),
         Data.DAMAGED: "has damaged data",

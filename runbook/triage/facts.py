@@ -93,6 +93,8 @@ class Member:
     has_room: bool = False
     """Whether its disk is known to have free space and free inodes."""
     room_to_defragment: bool = True
+    blank: bool = False
+    """Whether its host has kubeadm, but none of kubeadm's files. A repair can issue those."""
 
     @property
     def name(self) -> str:

@@ -22,6 +22,7 @@ from runbook.discovery.observations import Seen, host_of, target
 from runbook.model.plan import Node
 from runbook.model.step import SECOND_CHANCE, Command, Result, Target
 from runbook.supervisors.static_pods import crictl, etcd_pod
+from runbook.supervisors.static_pods.blank_host import IS_BLANK, places
 from runbook.triage import exits
 from runbook.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Member
 
@@ -47,6 +48,7 @@ def first_questions(n: Target, seen: Seen) -> dict[str, Command]:
         "inodes": ask("df", "--output=ipcent", paths.data_dir, paths.wal_dir or paths.data_dir),
         **_services(),
         **_health(n, seen, questions.QUICK),
+        **({} if seen.pod else {"blank": script(IS_BLANK, *places(n.node)), "kubeadm": ask("kubeadm", "version")}),
     }
 
 
@@ -124,6 +126,7 @@ def member(node: Node, seen: Seen, first: Answers, second: Answers, asked: tuple
         lost_addresses=() if own else tuple(_lost_addresses(seen)),
         dangers=tuple(etcd_pod.destroys(seen.pod)) if seen.pod else (),
         forces_new_cluster=bool(seen.pod and etcd_pod.forces_new_cluster(seen.pod)),
+        blank="blank" in answers and answers["blank"].ok and answers["kubeadm"].ok,
         config_file=(seen.pod and seen.pod.config_file) or "",
     )
     return _with_certificates(replace(m, exits=tuple(_exits(m, first, answers))), answers, asked)

@@ -7,7 +7,8 @@ from dataclasses import replace
 
 from runbook.discovery.draft import Draft, members_of
 from runbook.discovery.observations import Seen, host_of
-from runbook.model.plan import Node, Plan, default_client_urls
+from runbook.model.network_address import url_address
+from runbook.model.plan import Node, Plan, default_client_urls, usual_peer_url
 from runbook.planfile.locations import etcd_url
 from runbook.triage.facts import Cluster, Data, Listed, Member
 
@@ -16,13 +17,23 @@ def heard(plan: Plan, draft: Draft, seen: Sequence[Seen]) -> dict[Node, Seen]:
     """Return the nodes whose hosts answer, also those that have lost their etcd.yaml. The others still know these."""
     found = {node: s for node in plan.nodes for s in seen if s.pod and s.name == node.name}
     for s in (s for s in seen if not (s.pod or s.silent)):
-        for known in members_of(seen, draft.source):
-            there = s.called & {host_of(url) for url in known.peer_urls}
-            if there and known.name and known.name not in {node.name for node in (*found, *plan.nodes)}:
-                node = _node(plan, known.name, known.peer_urls, known.client_urls)
+        members = ((known.name, known.peer_urls, known.client_urls) for known in members_of(seen, draft.source))
+        for name, peer_urls, client_urls in (
+            *members,
+            *((name, (url,), ()) for name, url in _registered(seen).items()),
+        ):
+            there = s.called & {host_of(url) for url in peer_urls}
+            if there and name and name not in {node.name for node in (*found, *plan.nodes)}:
+                node = _node(plan, name, peer_urls, client_urls)
                 found[replace(node, host=s.place.host, ssh=s.place.ssh, paths=draft.paths)] = s
                 break
     return found
+
+
+def _registered(seen: Sequence[Seen]) -> dict[str, str]:
+    """Return kubeadm's peer URL for each control-plane Node. `kubeadm reset` removes the member, but leaves its Node."""
+    nodes = (node for s in seen for node in s.nodes if node.control_plane and url_address(node.internal))
+    return {node.name: usual_peer_url(node.internal) for node in nodes}
 
 
 def completed(cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[Seen], live: Sequence[Listed]) -> Cluster:
@@ -37,7 +48,9 @@ def completed(cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[Seen], 
         if entry := _entry(m, roster):
             matched.add(entry.id)
             members.append(_listed(m, entry, seen, cluster, certain))
-        elif not (roster and (m.bare or (m.silent and certain))):  # a former member must not be brought back
+        elif (m.blank and m.name in _registered(seen)) or not (
+            roster and (m.bare or (m.silent and certain))
+        ):  # it was reset, but nobody has deleted its Node
             members.append(m)
     for entry in (entry for entry in roster if entry.id not in matched and entry.peer_urls):
         node = _node(plan, entry.name or f"{entry.id:x}", entry.peer_urls)

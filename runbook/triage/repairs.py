@@ -37,7 +37,7 @@ def _obstacles(m: Member) -> Iterator[str]:
         yield f"bring {m.name} ({m.node.host}) back: {advice}"
     if m.full:
         yield f"free space on the disk of {paths.data_dir} on {m.name}; delete none of etcd's files"
-    if missing := [f"{pod}.yaml" for pod in m.no_manifest if pod != ETCD or m.bare]:
+    if missing := [f"{pod}.yaml" for pod in m.no_manifest if (pod != ETCD or m.bare) and not m.blank]:
         yield f"move {listed(missing)} back to {paths.manifests} on {m.name}"
     if dangers := m.dangers[m.forces_new_cluster :]:
         yield f"correct {m.config_file or 'etcd.yaml'} on {m.name}: {'; '.join(dangers)}"
@@ -83,7 +83,7 @@ def _replace(c: Cluster) -> Work:
     if not c.sound:
         return Work(by_hand=[NO_LOGIN])
     failed, in_list = to_replace(c), {entry.id for entry in c.roster}
-    gone = [m for m in failed if m.silent or m.bare]
+    gone = [m for m in failed if m.silent or (m.bare and not m.blank)]
     back = [m for m in failed if m not in gone]
     if obstacles := [work for m in back for work in _obstacles(m)]:
         return Work(by_hand=obstacles)
@@ -120,7 +120,7 @@ def after_investigation(c: Cluster) -> Work:
 
 def _new_host(m: Member) -> str:
     if m.bare or not m.started:
-        return f"to make {m.node.host} a control plane again, run `kubeadm reset` there, and then {JOIN}"
+        return f"to make {m.node.host} a control plane again, run `kubeadm reset` there, and then triage or {JOIN}"
     return f"delete the node {m.name}, and add a new host with {JOIN}"
 
 

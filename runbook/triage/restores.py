@@ -74,8 +74,8 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[Seen]) ->
     steps, name = list(way.steps), shlex.quote(str(file))
     steps.append(NextStep(preview_command(made.draft, there, name), "shows what is lost; changes nothing"))
     steps.append(NextStep(run_command(made.draft, there, name)))
-    if left_out:
-        steps.append(by_hand("delete the lost nodes, and add new hosts with `kubeadm join --control-plane`"))
-    if gone:
-        steps.append(by_hand(f"run `kubeadm reset` on {listed(sorted(gone))}, and then `kubeadm join --control-plane`"))
+    if unfit := gone - {m.node.host for m in cluster.members if m.blank}:
+        steps.append(by_hand(f"run `kubeadm reset` on {listed(sorted(unfit))}, which cannot join as it is"))
+    if left_out or gone:
+        steps.append(by_hand("to grow the cluster again, run the repair plan that the result of the restore names"))
     return replace(way, steps=tuple(steps))

@@ -25,7 +25,7 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
 from runbook.model.step import Binding, Command, Result, Target
-from runbook.supervisors.static_pods import etcd_pod, manifest_files, pod_manifest
+from runbook.supervisors.static_pods import blank_host, etcd_pod, manifest_files, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 from runbook.supervisors.static_pods.repair_scripts import EDITED, SOURCE_OF
 
@@ -64,13 +64,16 @@ class RepairFiles(Check, id="RepairFiles"):
         paths, (of_etcd, pki, _) = n.node.paths, repair_files.certificate_places(n.node)
         words = (paths.manifests, repair_files.moved_manifest(n.plan, n.name), repair_files.wal(n.node), paths.wal_dir)
         needed = (paths.etcd_ca, paths.etcd_cert, f"{of_etcd}/peer.crt", f"{pki}/apiserver-etcd-client.crt")
-        return [script(LACKS, *words, *needed)]
+        return [script(LACKS, *words, *needed), script(blank_host.IS_BLANK, *blank_host.places(n.node))]
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """An etcd without a log must never be started as it is: the first node would serve an empty cluster."""
-        for node, (result,) in heard(answers, plan.nodes):
+        for node, (result, blank) in heard(answers, plan.nodes):
             lacks: dict[str, list[str]] = {}
+            issued = ("manifest", "certificate") if blank.ok and _joins(plan, node.name) else ()
             for kind, _, what in (line.partition(" ") for line in result.out.splitlines()):
+                if kind in issued:
+                    continue
                 if (kind, what) != ("program", "crictl") or "crictl" not in tools.uploaded(plan, bound):
                     lacks.setdefault(kind, []).append(what)
             found = [self.blocks(node.name, saw, do) for saw, do in _in_the_way(node, _verbs(plan, node.name), lacks)]
@@ -88,7 +91,7 @@ def _in_the_way(node: Node, verbs: set[Verb], lacks: dict[str, list[str]]) -> It
         if verbs == {Verb.REMOVE}:
             do = "to remove only the member, take the node out of spec.nodes"
         elif joins:
-            do += "; after `kubeadm reset`, use `kubeadm join --control-plane`"
+            do += "; if they are lost, run `kubeadm reset` there, and the repair issues all files again"
         yield f"{node.paths.manifests} lacks {listed(files)}", do
     if "log" in lacks and Verb.RESTART in verbs and not joins:
         saw = f"{repair_files.wal(node)} has no write-ahead log, so etcd might start an empty cluster"

@@ -18,6 +18,7 @@ from runbook.cluster.clients import kubectl
 from runbook.cluster.tools import with_crictl
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding
+from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.runs.local_checks import WITHHELD, digest
@@ -70,6 +71,8 @@ class _FromApi(OnCluster):
 
 
 NODES = "/api/v1/nodes"
+OUTSIDE = "outside"
+"""In a finding's data: the address of each control plane that the restore has left out, by the name of its Node."""
 HEARTBEATS = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
 
@@ -122,7 +125,8 @@ class NodesReady(OnCluster, id="NodesReady"):
             saw = f"control planes outside the plan have not reported Ready since the restore: {listed(gone)}"
             delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", plan.nodes[0].paths.kubeconfig))
             do = f"if {listed(gone)} will not be back: {delete}; then join new ones: kubeadm join --control-plane"
-            yield self.warns("", saw, do, LATER)
+            places = {n.name: n.internal for n in nodes if n.name in gone and url_address(n.internal)}
+            yield self.warns("", saw, do, {**LATER, OUTSIDE: places})
 
     def _nodes(self, plan: Plan, answers: Answers) -> tuple[dict[kubernetes.KubeNode, str], str]:
         """Return why each node is not ready, "" if it is; or the error texts if there is no list. Raises ParseError."""

@@ -241,4 +241,5 @@ def _upload(u: Upload, plan: Plan) -> dict[str, Any]:
         "node": u.source_node,
         "mode": u.mode,
         "timeout": u.timeout,
+        **({"printed_by": _command(u.printed_by)} if u.printed_by else {}),
     }

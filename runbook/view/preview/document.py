@@ -151,7 +151,8 @@ def _actions(actions: tuple[Action, ...] | tuple[Command, ...], scripts: Scripts
     uploads: list[dict[str, Any]] = []
     for action in actions:
         if isinstance(action, Upload):
-            uploads.append(_upload(action, len(commands)))
+            printed = {"printed_by": scripts.argv(action.printed_by)} if action.printed_by else {}
+            uploads.append(_upload(action, len(commands)) | printed)
         else:
             commands.append(scripts.argv(action))
     return {"commands": commands, "uploads": uploads}

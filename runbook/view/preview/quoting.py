@@ -64,6 +64,9 @@ def upload_source(upload: Upload) -> str:
 
 def action_line(action: Action, scripts: Scripts) -> str:
     """Return one action as one line."""
+    if isinstance(action, Upload) and action.printed_by:
+        printed = f"{action.source}, as {action.source_node} prints them with {scripts.line(action.printed_by)}"
+        return f"upload {printed} → {quote(action.dest)} (mode {action.mode:04o})"
     if isinstance(action, Upload):
         sum_, mode = action.sha256 or "unknown", f"{action.mode:04o}"
         return f"upload {upload_source(action)} → {quote(action.dest)} (sha256 {sum_}, mode {mode})"

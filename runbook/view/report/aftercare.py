@@ -18,6 +18,7 @@ from runbook.cluster import tools
 from runbook.model.finding import LATER, reference
 from runbook.model.generation import tag
 from runbook.model.step import Binding, Effect
+from runbook.runs.directory import Run, state_path
 from runbook.snapshots.changes import some
 from runbook.view.preview.follow_up import Found, follow_up, sentence
 from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, lost
@@ -42,7 +43,7 @@ def to_do(past: Replay, plan: Plan | None) -> list[dict[str, str]]:
         return []
     bound = tools.as_journalled(Binding(past.run, absent=tuple(past.absent), back=past.back), past.header)
     always = follow_up(plan, bound, _found(past)) if plan else []
-    return [*_revoke_again(past), *always, *_from_checks(past)]
+    return [*_revoke_again(past), *always, *_grow(past), *_from_checks(past)]
 
 
 def _revoke_again(past: Replay) -> list[dict[str, str]]:
@@ -56,6 +57,13 @@ def _revoke_again(past: Replay) -> list[dict[str, str]]:
     else:
         why += "every account, binding and Secret is as it was in the restored data"
     return [{"why": why, "on": "", "command": "", "when": ""}]
+
+
+def _grow(past: Replay) -> Iterator[dict[str, str]]:
+    if (file := Run(state_path() / "runs" / past.run).growing_path).exists():
+        why = "grow the cluster again: this plan adds them as members, also after `kubeadm reset`"
+        when = "after `runbook finish`, once the hosts of the other control planes answer"
+        yield {"why": why, "on": "", "command": f"runbook run {quote(str(file))}", "when": when}
 
 
 def _found(past: Replay) -> Found:

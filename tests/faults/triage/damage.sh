@@ -30,7 +30,7 @@ case $1 in
   upgrade-backup)
     mkdir -p /etc/kubernetes/tmp/kubeadm-backup-etcd-1/etcd
     cp -a /var/lib/etcd/member /etc/kubernetes/tmp/kubeadm-backup-etcd-1/etcd ;;
-  reset) end 'kube-.*'; rm -rf /etc/kubernetes/manifests/* /etc/kubernetes/pki/* /etc/kubernetes/*.conf /var/lib/etcd/* ;;
+  reset) kubeadm reset --force ;;
   wrong-value)
     grep -a -b -o GOODVALUE /var/lib/etcd/member/snap/db | cut -d : -f 1 | while read -r at; do
       printf EVIL | dd of=/var/lib/etcd/member/snap/db bs=1 seek="$at" conv=notrunc

@@ -137,7 +137,7 @@ def test_a_control_plane_was_reset(up: Up) -> None:
     assert found["recommended"] == "replace-member"
     assert {m["name"]: m["data"] for m in found["members"]} == {"m1": "missing", "m2": "intact", "m3": "intact"}
     desk.follow(found["ways"]["replace-member"])
-    assert len(desk.etcdctl("m2", "member", "list").splitlines()) == 2
+    desk.assert_whole()
     assert desk.triage()["recommended"] == "nothing"
 
 

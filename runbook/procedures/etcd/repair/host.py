@@ -76,15 +76,20 @@ def kubelet_renewed(n: Target) -> str:
     return in_run(n, "kubelet-renewed")
 
 
+def kubelet_started(n: Target) -> str:
+    """Return the file that exists if this run has found the kubelet stopped."""
+    return in_run(n, "kubelet-started")
+
+
 def services(n: Target, *names: str) -> Command:
     """Start the kubelet, or restart it if one of these components does not run."""
-    words = (kubelet_renewed(n), in_run(n, "kubelet-started"), *names)
+    words = (kubelet_renewed(n), kubelet_started(n), *names)
     return with_crictl(n, script(repair_scripts.SERVICES, *words, timeout=n.plan.timeouts.command))
 
 
 def stop_kubelet(n: Target) -> Command:
     """Stop the kubelet if :func:`services` has found it stopped."""
-    return script(repair_scripts.STOP_KUBELET, in_run(n, "kubelet-started"), timeout=n.plan.timeouts.command)
+    return script(repair_scripts.STOP_KUBELET, kubelet_started(n), timeout=n.plan.timeouts.command)
 
 
 def with_data(n: Target, command: Command, *, otherwise: str = "fail") -> Command:

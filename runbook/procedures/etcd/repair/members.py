@@ -16,7 +16,7 @@ from runbook.model import repair_order
 from runbook.model.repair import Verb
 from runbook.model.step import Action, Command, Probe, Scope, Target, probe
 from runbook.procedures.etcd import cluster
-from runbook.procedures.etcd.repair import etcd, host, scripts
+from runbook.procedures.etcd.repair import etcd, host, issuing, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.repair.host import CLIENTS
 from runbook.supervisors.static_pods import pods
@@ -194,7 +194,7 @@ class StartLearner(RepairStep, id="StartLearner"):
     doing = "runbook was starting etcd"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [host.runtime(n), pods.start(n, "etcd"), host.services(n)]
+        return [host.runtime(n), pods.start(n, "etcd"), issuing.configure_kubelet(n), host.services(n)]
 
     def done(self, n: Target) -> Probe:
         up = pods.runs(n, "etcd") & pods.listens(n, pods.client_port(n)) & etcd.has_leader(n)
@@ -231,7 +231,7 @@ class StartClients(RepairStep, id="StartClients"):
     doing = "runbook was starting the API server"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [pods.start(n, *CLIENTS), host.forget_retired(n), self.mark(n)]
+        return [pods.start(n, *CLIENTS), host.forget_retired(n), issuing.register(n), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
         up = self.marked(n) & pods.runs(n, *CLIENTS) & pods.api_listens(n) & cluster.api_ready(n)

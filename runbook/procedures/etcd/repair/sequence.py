@@ -12,7 +12,7 @@ from runbook.model.procedure import Procedure
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Repair, Verb
 from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Target, Upload
 from runbook.procedures.etcd import data, host
-from runbook.procedures.etcd.repair import alarms, check_lists, etcd, members, services
+from runbook.procedures.etcd.repair import alarms, check_lists, etcd, issuing, members, services
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.repair.host import retire
 from runbook.procedures.etcd.steps.prepare import CheckEverything, LockHosts
@@ -83,9 +83,13 @@ def _serves(n: Target) -> Probe:
 
 def _steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:
     """Neighbouring entries with the same verb are one group. A snapshot precedes the first step without an undo."""
-    saved = False
+    saved = issued = False
     for verb, group in groupby(enumerate(repairs), lambda entry: entry[1].verb):
         entries = list(group)
+        if verb in (*LEAVING, *JOINING) and not issued:
+            issued = True
+            for at in repair_order.newcomers(repairs).values():
+                yield _until_promoted(issuing.IssueFiles, at, repairs[at])
         if verb in (*LEAVING, Verb.CLEAR_ALARM) and not saved:
             saved = True
             yield members.TakeSnapshot(*entries[0])

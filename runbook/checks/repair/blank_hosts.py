@@ -1,0 +1,103 @@
+"""Check that a newcomer without kubeadm's files can get them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from runbook.base.text import listed, printable
+from runbook.base.untrusted import ParseError
+from runbook.checks.base import REPAIR, Answers, Check, heard
+from runbook.checks.commands import ask, script
+from runbook.checks.static_pods import manifests
+from runbook.cluster import clients
+from runbook.model import repair_order
+from runbook.model.finding import Finding
+from runbook.model.network_address import url_address
+from runbook.model.plan import Node, Plan
+from runbook.model.repair import Verb
+from runbook.model.step import Binding, Command, Result, Target
+from runbook.supervisors.static_pods import blank_host, pod_manifest
+
+BY_HAND = "remove the member if etcd still lists it, and use `kubeadm join --control-plane`"
+
+
+class BlankHosts(Check):
+    """A newcomer without kubeadm's files can get them from a serving member."""
+
+    advice = "Install kubeadm on the host, or join it with `kubeadm join --control-plane`."
+    group, order = REPAIR, 26
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if a node joins."""
+        return bool(repair_order.newcomers(plan.repair))
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The donor shows what it would give to each newcomer. A newcomer says whether it needs that."""
+        newcomers, places = repair_order.newcomers(n.plan.repair), blank_host.places(n.node)
+        if n.name == blank_host.donor(n.plan, n.bound.absent):
+            kubectl = clients.kubectl_words(n, 10)
+            each = (blank_host.adapting(n.plan, n.node, at) for at in newcomers.values())
+            return [script(blank_host.DONOR_LACKS, *places, *words, *kubectl) for words in each]
+        if n.name in newcomers:
+            return [script(blank_host.IS_BLANK, *places), ask("kubeadm", "version"), ask("ip", "-o", "addr")]
+        return ()
+
+    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        """The keys of the CAs leave their host, so the responder is told before the question."""
+        asked = {node.name: results for node, results in heard(answers, plan.nodes)}
+        donor = blank_host.donor(plan, bound.absent)
+        for index, name in enumerate(repair_order.newcomers(plan.repair)):
+            if name == donor or not {name, donor} <= asked.keys():
+                continue
+            blank, kubeadm, addresses = asked[name]
+            if not blank.ok:
+                yield self.ok(name, "the host needs no files from another one")
+                continue
+            node, given = plan.node(name), asked[donor][index]
+            faults = [*_of_newcomer(node, kubeadm, addresses)] or [*_of_donor(plan, donor, node, given)]
+            yield from (self.blocks(name, f"the host has none of kubeadm's files, and {saw}", do) for saw, do in faults)
+            if not faults:
+                more = "".join(f", {printable(file)}" for file in _parts(given)[1].splitlines())
+                saw = f"the host has none of kubeadm's files: it gets the CAs with their keys{more} and the manifests"
+                yield self.warns(name, f"{saw} from {donor}", "kubeadm issues the rest; a rollback removes them again")
+
+
+def _parts(result: Result) -> list[str]:
+    return [part.strip("\n") for part in result.out.split("\n#runbook\n")]
+
+
+def _of_newcomer(node: Node, kubeadm: Result, addresses: Result) -> Iterator[tuple[str, str]]:
+    if not kubeadm.ok:
+        yield (
+            f"kubeadm does not run there: {kubeadm.tail(1)}",
+            "install kubeadm and the kubelet in the cluster's version",
+        )
+    wanted = url_address(blank_host.address(node))
+    if wanted is None:
+        yield "kubeadm needs an IP address", "write the host's address into peerURLs"
+    elif addresses.ok and wanted not in (url_address(word.partition("/")[0]) for word in addresses.out.split()):
+        yield f"it does not have the address {wanted}", "correct peerURLs, or the host's network"
+
+
+def _of_donor(plan: Plan, donor: str, node: Node, given: Result) -> Iterator[tuple[str, str]]:
+    if len(parts := _parts(given)) != 5:
+        yield f"{donor} does not show its own: {given.tail(1)}", "check that host"
+        return
+    mended = any(repair.target == donor and repair.verb in (Verb.RESTART, Verb.RENEW) for repair in plan.repair)
+    if lacks := [line for line in parts[0].splitlines() if line.startswith("/") or not mended]:
+        yield f"{donor} lacks {printable(listed(lacks))}", f"list another member first in spec.nodes, or {BY_HAND}"
+        return
+    try:
+        etcd, api = pod_manifest.manifest(parts[2]), pod_manifest.manifest(parts[3])
+    except ParseError as error:
+        yield f"the manifests of {donor} cannot be copied: {error}", BY_HAND
+        return
+    unfit = (
+        ["its etcd has a configuration file"] if etcd.config_file else [*manifests.differences(node, etcd, alone=False)]
+    )
+    if etcd.flag("initial-cluster-state") != "existing" and not etcd.config_file:
+        unfit.append("its etcd.yaml cannot be edited")
+    if api.flag("advertise-address") not in ("", blank_host.address(node)):
+        unfit.append("its API server has another address than its etcd")
+    if unfit:
+        yield f"those of {donor} do not fit: {'; '.join(unfit)}", f"correct the plan, or {BY_HAND}"

@@ -1,0 +1,82 @@
+"""After a restore on the survivors, write the repair plan that adds the other control planes again."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from runbook.base.errors import RunbookError
+from runbook.checks.verify.workloads import OUTSIDE
+from runbook.model.plan import Plan, usual_peer_url
+from runbook.model.repair import Verb
+from runbook.planfile import load as planfile
+from runbook.planfile.builder import local
+from runbook.planfile.schema import REPAIR, path_of
+from runbook.planfile.writer import MODELINE, Noted, document
+from runbook.planfile.yaml_tree import Scalar, as_text, parse
+from runbook.runs.directory import Run, private
+from runbook.runs.run_state import Replay
+from runbook.view.report import aftercare
+from runbook.view.report.newest_findings import newest
+
+KEPT = ("ssh", "tools", "paths", "timeouts")
+LOCAL_PATHS = ("identityFile", "knownHostsFile", "upload")
+
+
+def write_plan(run: Run, past: Replay, plan: Plan) -> None:
+    """Write nothing if no control plane is missing, or the plan would be invalid. A plan that exists may be edited.
+
+    With ``new-directory``, the members have no common data directory that a newcomer could be given.
+    """
+    found = (line.get("data") for line in (newest(past.lines) if aftercare.restored(past) else ()))
+    outside = next((data[OUTSIDE] for data in found if isinstance(data, dict) and data.get(OUTSIDE)), None)
+    if not isinstance(outside, dict) or plan.strategy != "swap" or run.growing_path.exists():
+        return
+    file, base = run.plan_path, past.header["plan_base"]
+    if past.settings_base:
+        file, base = run.settings_path, past.settings_base
+    try:
+        text = render(file.read_bytes(), Path(base), outside).encode()
+        planfile.read(text, run.growing_path, repairs=True)
+        with open(part := f"{run.growing_path}.part", "wb", opener=private) as out:
+            out.write(text)
+        os.replace(part, run.growing_path)
+    except (OSError, RunbookError):
+        return  # the result still names the control planes that are missing
+
+
+def render(restore: bytes, base: Path, outside: Mapping[str, str]) -> str:
+    """Return the plan that adds these Nodes, by name and address, to the nodes of a restore plan."""
+    old = _absolute(as_text(parse(restore)[0]), base)
+    spec = old["spec"]
+    login = {key: spec["nodes"][0][key] for key in ("ssh", "paths") if key in spec["nodes"][0]}
+    new = [{"name": name, "host": at, "peerURLs": [usual_peer_url(at)], **login} for name, at in outside.items()]
+    head = [
+        f"{MODELINE}{path_of(REPAIR).as_uri()}",
+        "Adds the control planes that the restore has left out. Names and addresses are those of their Nodes. "
+        "Remove a host that will not be back, both from `repair` and from `nodes`.",
+    ]
+    return document(
+        {
+            "apiVersion": Noted("runbook/v1", head),
+            "kind": REPAIR,
+            "metadata": old["metadata"],
+            "spec": {
+                "repair": [{str(Verb.ADD): name} for name in outside],
+                "nodes": [*spec["nodes"], *new],
+                **{key: spec[key] for key in KEPT if key in spec},
+            },
+        }
+    )
+
+
+def _absolute(value: Any, base: Path, key: str = "") -> Any:
+    """The new plan is in another directory, so its paths on this machine must not be relative."""
+    if isinstance(value, dict):
+        return {name: _absolute(item, base, name) for name, item in value.items()}
+    if isinstance(value, list):
+        return [_absolute(item, base) for item in value]
+    text = value.text if isinstance(value, Scalar) else value
+    return str(local(text, base)) if key in LOCAL_PATHS and text and not text.startswith("~") else value

@@ -1,0 +1,51 @@
+"""A blank host has none of kubeadm's files, as after `kubeadm reset`. It gets them from a serving member, the donor."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from runbook.base.shell import Script, load
+from runbook.cluster import repair_files
+from runbook.model import repair_order
+from runbook.model.network_address import host_and_port
+from runbook.model.plan import Node, Plan
+from runbook.model.repair import JOINING, LEAVING
+from runbook.supervisors.static_pods.repair_scripts import EDITED
+
+
+def _script(name: str, functions: str = "") -> Script:
+    return Script(f"repair.{name}", functions + load(__file__, name))
+
+
+_FUNCTIONS, _TAKE_BACK = EDITED + load(__file__, "blank_host"), load(__file__, "take_back")
+
+CONFIGURE_KUBELET = _script("CONFIGURE_KUBELET")
+DONOR_LACKS = _script("DONOR_LACKS", _FUNCTIONS)
+HAS_FILES = _script("HAS_FILES", _FUNCTIONS)
+IS_BLANK = Script("repair.IS_BLANK", f"{_FUNCTIONS}is_blank\n")
+ISSUE_FILES = _script("ISSUE_FILES", _FUNCTIONS + _TAKE_BACK)
+PACK_FILES = _script("PACK_FILES", _FUNCTIONS)
+REGISTER = _script("REGISTER")
+UNISSUE = _script("UNISSUE", _TAKE_BACK)
+
+
+def places(node: Node) -> tuple[str, ...]:
+    """Return the first arguments of each script that has the functions of blank_host.sh."""
+    return node.paths.manifests, *repair_files.certificate_places(node)
+
+
+def address(node: Node) -> str:
+    """Return the host of the node's peer URL. kubeadm uses one address for etcd and the API server."""
+    return (host_and_port(node.peer_urls[0], 0) or ("", 0))[0]
+
+
+def donor(plan: Plan, absent: Collection[str]) -> str:
+    """Return the witness of the first change of the member list, because the files are issued before that."""
+    first = next(at for at, repair in enumerate(plan.repair) if repair.verb in (*LEAVING, *JOINING))
+    return repair_order.witness_of(plan, first, absent)
+
+
+def adapting(plan: Plan, giver: Node, at: int) -> tuple[str, ...]:
+    """Return what turns the donor's manifests into those of this repair's newcomer; see ``adapted``."""
+    node = plan.node(plan.repair[at].target)
+    return address(giver), address(node), node.name, repair_files.joining(plan, at)

@@ -1,0 +1,49 @@
+# Functions for a host that has lost kubeadm's files, and for the member that it gets them from. Each script begins with
+# the arguments: manifest directory, and the three directories of renewable.sh. Read-only.
+# shellcheck disable=SC2034 # the script that follows reads the variables
+
+manifests=$1 of_etcd=$2 pki=$3 configs=$4
+shift 4
+PODS='etcd.yaml kube-apiserver.yaml kube-controller-manager.yaml kube-scheduler.yaml'
+# What all control planes share. Without sa.key, kubeadm would silently make another one.
+shared_files() {
+  printf '%s\n' "$pki/ca.crt" "$pki/ca.key" "$pki/front-proxy-ca.crt" "$pki/front-proxy-ca.key" "$of_etcd/ca.crt" \
+    "$of_etcd/ca.key" "$pki/sa.key" "$pki/sa.pub"
+}
+issued_files() {
+  for stem in "$pki/apiserver" "$pki/apiserver-etcd-client" "$pki/apiserver-kubelet-client" "$pki/front-proxy-client" \
+    "$of_etcd/server" "$of_etcd/peer" "$of_etcd/healthcheck-client"; do
+    printf '%s\n' "$stem.crt" "$stem.key"
+  done
+  printf '%s\n' "$configs/admin.conf" "$configs/kubelet.conf" "$configs/controller-manager.conf" "$configs/scheduler.conf"
+}
+# kubeadm would keep a certificate for another address, so a host is blank only without any of these files.
+is_blank() {
+  for pod in $PODS; do
+    [ ! -e "$manifests/$pod" ] && [ ! -e "$manifests/.$pod.removed" ] || return 1
+  done
+  { shared_files; issued_files; } | while IFS= read -r file; do [ ! -e "$file" ] || exit 1; done
+}
+# Prints the other small files that the manifests name, such as an EncryptionConfiguration.
+mounted_files() {
+  for pod in $PODS; do
+    sed -n "/log-path=\|log-file=/d; s|^ *- [\"']*--[a-z-]*=\(/[^\"']*\).*|\1|p; s|^ *path: *\(/.*\)|\1|p" "$manifests/$pod"
+  done | sort -u | while IFS= read -r file; do
+    case $file in *.log) continue ;; esac
+    [ -f "$file" ] && [ "$(wc -c < "$file")" -le 1000000 ] || continue
+    { shared_files; issued_files; } | grep -qxF -- "$file" || printf '%s\n' "$file"
+  done
+}
+# Arguments: a manifest's name, this host's address, the newcomer's address, its name, the members that it joins. Prints
+# the manifest for the newcomer. A copy keeps the edits by hand, which kubeadm's own manifests would lack.
+adapted() {
+  if [ "$1" = etcd.yaml ]; then edited "$manifests/$1" manifest "$5"; else cat -- "$manifests/$1"; fi |
+    sed -e "/--initial-cluster=\|--etcd-servers=.*,/!s/\b$(printf %s "$2" | sed 's/\./\\./g')\b/$3/g" \
+      -e "s/^\( *- [\"']*--name=\)[^\"']*/\1$4/"
+}
+# Arguments: a ConfigMap in kube-system, its key, then kubectl with its flags. Prints nothing if it does not exist.
+config_map() {
+  name=$1 key=$2
+  shift 2
+  "$@" get configmap "$name" -n kube-system --ignore-not-found -o "jsonpath={.data.$key}"
+}

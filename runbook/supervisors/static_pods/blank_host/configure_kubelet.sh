@@ -1,0 +1,10 @@
+# Arguments: the directory of issue_files.sh, the file that says that the kubelet was found stopped. If the host was
+# blank, kubeadm writes the kubelet's settings, and starts it.
+
+set -eu
+[ -e "$1/done" ] && [ ! -e "$1/kubelet" ] && grep -qx /var/lib/kubelet/config.yaml "$1/created" || exit 0
+touch -- "$2"
+sync -d -- "${2%/*}"
+kubeadm init phase kubelet-start --config "$1/kubeadm.yaml"
+sync
+touch -- "$1/kubelet"

@@ -1,0 +1,19 @@
+# Runs on the donor; the arguments are those of pack_files.sh. Prints what the donor lacks, the other files that it would
+# give, and the newcomer's etcd.yaml and kube-apiserver.yaml. A line `#runbook` ends each of the four.
+# shellcheck disable=SC2154 # blank_host.sh sets the variables
+
+own=$1 address=$2 node=$3 members=$4
+shift 4
+end() { printf '\n#runbook\n'; }
+{ shared_files; for pod in $PODS; do printf '%s\n' "$manifests/$pod"; done; } | while IFS= read -r file; do
+  [ -s "$file" ] || printf '%s\n' "$file"
+done
+config_map kubeadm-config ClusterConfiguration "$@" 2> /dev/null | grep -q '^apiVersion:' ||
+  echo "an API server that has the ClusterConfiguration in the ConfigMap kubeadm-config"
+end
+mounted_files 2> /dev/null
+end
+for pod in etcd.yaml kube-apiserver.yaml; do
+  adapted "$pod" "$own" "$address" "$node" "$members" 2> /dev/null
+  end
+done

@@ -1,0 +1,4 @@
+# See blank_host.sh. Further argument: the directory of issue_files.sh. Read-only.
+
+[ ! -e "$1/done" ] || exit 0
+[ ! -d "$1" ] && ! is_blank || { echo "the host lacks kubeadm's files"; exit 1; }

@@ -1,0 +1,43 @@
+# Runs on a blank host; see blank_host.sh. Further arguments: the output of pack_files.sh, a directory for this step.
+# Puts the donor's files in place, and lets kubeadm issue the certificates and kubeconfigs. The manifests stay hidden, as
+# after a removal, so nothing starts. kubeadm cannot continue what it has half written, so each try begins afresh.
+# shellcheck disable=SC2154 # blank_host.sh sets the variables
+
+set -eu
+pack=$1 work=$2
+[ -d "$work" ] || is_blank || { rm -f -- "$pack"; exit 0; }
+mkdir -p -m 700 -- "$work"
+take_back "$work"
+target() { if [ "$1" = manifest ]; then printf '%s\n' "$manifests/.$2.removed"; else printf '%s\n' "$2"; fi; }
+{
+  issued_files
+  while read -r kind _ data path; do
+    [ "$kind" != config ] || continue
+    target "$kind" "$path"
+    [ "$kind" = manifest ] || [ ! -e "$path" ] || [ ":$(base64 -w 0 < "$path")" = "$data" ] ||
+      { echo "$path differs from the file on the serving member; move it away" >&2; exit 1; }
+  done < "$pack"
+  printf '/var/lib/kubelet/%s\n' config.yaml instance-config.yaml kubeadm-flags.env pki
+} > "$work/wanted"
+while IFS= read -r file; do
+  [ -e "$file" ] || printf '%s\n' "$file"
+done < "$work/wanted" > "$work/created.part"
+sync -d -- "$work/created.part"
+mv -T -- "$work/created.part" "$work/created"
+sync -d -- "$work" "${work%/*}"
+while read -r kind mode data path; do
+  if [ "$kind" = config ]; then file=$work/$path; else file=$(target "$kind" "$path"); fi
+  [ "$kind" = config ] || [ ! -e "$file" ] || continue
+  (umask 022 && mkdir -p -- "${file%/*}")
+  (umask 077 && printf %s "${data#:}" | base64 -d > "$file.part")
+  chmod "$mode" -- "$file.part"
+  mv -T -- "$file.part" "$file"
+done < "$pack"
+kubeadm init phase certs all --config "$work/kubeadm.yaml"
+for name in admin kubelet controller-manager scheduler; do
+  kubeadm init phase kubeconfig "$name" --config "$work/kubeadm.yaml"
+done
+sync
+touch -- "$work/done"
+sync -d -- "$work"
+rm -f -- "$pack"

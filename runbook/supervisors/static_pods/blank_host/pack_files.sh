@@ -1,0 +1,35 @@
+# Runs on the donor; see blank_host.sh. Further arguments: those of `adapted` without the manifest, then kubectl with its
+# flags. Prints a line for each file that the newcomer needs: kind, mode, content in base64, path. Read-only.
+# shellcheck disable=SC2154 # blank_host.sh sets the variables
+
+set -eu
+own=$1 address=$2 node=$3 members=$4
+shift 4
+line() { printf '%s %s :%s %s\n' "$1" "$2" "$(base64 -w 0)" "$3"; }
+cluster=$(config_map kubeadm-config ClusterConfiguration "$@")
+kubelet=$(config_map kubelet-config kubelet "$@")
+version=$(printf '%s\n' "$cluster" | sed -n 's/^apiVersion: *//p')
+[ -n "$version" ] || { echo "the ConfigMap kubeadm-config has no ClusterConfiguration" >&2; exit 1; }
+socket=$(cat /var/lib/kubelet/kubeadm-flags.env /var/lib/kubelet/instance-config.yaml 2> /dev/null |
+  sed -n 's|.*ndpoint[=:] *"*\(unix://[^ "]*\).*|\1|p' | head -n 1)
+port=$(sed -n 's/^ *- .*--secure-port=\([0-9]*\).*/\1/p' "$manifests/kube-apiserver.yaml")
+line config 600 kubeadm.yaml << CONFIG
+apiVersion: $version
+kind: InitConfiguration
+localAPIEndpoint: {advertiseAddress: "$address", bindPort: ${port:-6443}}
+nodeRegistration:
+  name: "$node"
+  criSocket: "$socket"
+---
+$cluster${kubelet:+
+---
+$kubelet}
+CONFIG
+{ shared_files; mounted_files; } | while IFS= read -r file; do
+  line file "$(stat -L -c %a -- "$file")" "$file" < "$file"
+done
+for pod in $PODS; do
+  text=$(adapted "$pod" "$own" "$address" "$node" "$members")
+  [ -n "$text" ]
+  printf '%s\n' "$text" | line manifest 600 "$pod"
+done
