@@ -19,14 +19,15 @@ from pathlib import Path
 
 from runbook.base.waits import WAITS
 
-GATED = ("step", "state")
+GATED, COMMANDS = ("step", "state"), "knock-before-commands"
 
 
 class Gate:
     """The program puts a file into a directory, and waits until the file is gone."""
 
-    def __init__(self) -> None:
-        self.knock = Path(tempfile.mkdtemp(prefix="gate-")) / "knock"
+    def __init__(self, *, commands: bool = False) -> None:
+        """``commands``: the program also waits before each command."""
+        self.knock = Path(tempfile.mkdtemp(prefix="gate-")) / (COMMANDS if commands else "knock")
 
     def holds(self, condition: Callable[[], object]) -> bool:
         """Whether it holds. If not, a program that was waiting before the question goes on."""
@@ -57,7 +58,7 @@ def _wait_at(knock: Path) -> None:
     append, parent = Journal.append, os.getppid()
 
     def wait_and_append(journal: Journal, event: str, *args, **options):
-        if event in GATED:
+        if event in GATED or (event, knock.name) == ("begin", COMMANDS):
             with contextlib.suppress(FileNotFoundError):
                 knock.touch()
             while knock.exists() and os.getppid() == parent:

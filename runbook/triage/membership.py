@@ -31,7 +31,7 @@ def heard(plan: Plan, draft: Draft, seen: Sequence[Seen]) -> dict[Node, Seen]:
 
 
 def _registered(seen: Sequence[Seen]) -> dict[str, str]:
-    """Return kubeadm's peer URL for each control-plane Node. `kubeadm reset` removes the member, but leaves its Node."""
+    """Return kubeadm's peer URL for each control-plane Node. `kubeadm reset` removes the member, but not the Node."""
     nodes = (node for s in seen for node in s.nodes if node.control_plane and url_address(node.internal))
     return {node.name: usual_peer_url(node.internal) for node in nodes}
 
@@ -45,12 +45,11 @@ def completed(cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[Seen], 
     certain = bool(live) or logs + voters // 2 + 1 > voters > 0
     members, matched = [], set()
     for m in (*cluster.members, *_unheard(cluster, plan, draft, seen, bool(roster))):
+        was_reset = m.blank and m.name in _registered(seen)  # nobody has deleted its Node, so it is still wanted
         if entry := _entry(m, roster):
             matched.add(entry.id)
             members.append(_listed(m, entry, seen, cluster, certain))
-        elif (m.blank and m.name in _registered(seen)) or not (
-            roster and (m.bare or (m.silent and certain))
-        ):  # it was reset, but nobody has deleted its Node
+        elif was_reset or not (roster and (m.bare or (m.silent and certain))):  # a former member must stay away
             members.append(m)
     for entry in (entry for entry in roster if entry.id not in matched and entry.peer_urls):
         node = _node(plan, entry.name or f"{entry.id:x}", entry.peer_urls)

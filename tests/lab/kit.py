@@ -11,6 +11,7 @@ import itertools
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import time
@@ -64,6 +65,7 @@ class Desk:
     lab: Lab
     home: Path
     run_id: str = ""
+    stops_between_commands = False  # for `kill_at`; otherwise a run only waits between the moves of its steps
     _gate = None  # of the command that is being started
 
     @property
@@ -101,7 +103,7 @@ class Desk:
     @contextlib.contextmanager
     def gated(self, *args: str | Path) -> Iterator[tuple[subprocess.Popen[str], launcher.Gate]]:
         """Start a command that waits for the test before each move of a step; it is killed if the block leaves it."""
-        gate = self._gate = launcher.Gate()
+        gate = self._gate = launcher.Gate(commands=self.stops_between_commands)
         try:
             process = self.popen(*args)
         finally:
@@ -128,6 +130,10 @@ class Desk:
         """The newest run's journal, as far as it is written."""
         found = sorted((self.home / "state/runs").glob("*/journal.jsonl"), key=lambda p: p.stat().st_mtime)
         return list(_journal(found[-1], found[-1].read_bytes())) if found else []
+
+    def forget_runs(self) -> None:
+        """Remove the finished runs, so that `lines` has nothing until the next run starts."""
+        shutil.rmtree(self.home / "state/runs", ignore_errors=True)
 
     def blocker(self, check: str, fact: str) -> Line:
         """The finding of this check that names the fact and blocked the newest run; fails where there is none."""

@@ -16,6 +16,9 @@ from runbook.lab.fill import etcd_of
 from tests.faults.triage.damage import NAMESPACE
 from tests.faults.triage.kit import Responder
 
+MANIFESTS = "/etc/kubernetes/manifests"
+LEFT = f"find /var/lib/etcd {MANIFESTS} /var/lib -maxdepth 1 -name '.lab-*' -o -name '*-runbook*' -o -name '.*.yaml*'"
+
 
 def plan(desk: Responder, *repair: dict[str, Any], nodes: str = "", **spec: Any) -> Path:
     """Write a plan as a person would. ``nodes`` has the names, if not all."""
@@ -26,7 +29,7 @@ def plan(desk: Responder, *repair: dict[str, Any], nodes: str = "", **spec: Any)
         "nodes": [{"name": h.name, "host": h.ip, "peerURLs": [f"https://{h.ip}:2380"]} for h in hosts],
         "ssh": {"identityFile": str(lab.identity), "knownHostsFile": str(lab.known_hosts), "connectTimeout": "5s"},
     }
-    if wal := lab.spec["wal_dir"]:
+    if wal := lab.spec.get("wal_dir"):
         spec["paths"] = {"walDir": wal}
     file = desk.home / f"repair-{len(list(desk.home.glob('repair-*.yaml')))}.yaml"
     whole = {"apiVersion": "runbook/v1", "kind": "EtcdRepair", "metadata": {"name": "lab"}, "spec": spec}

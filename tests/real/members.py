@@ -12,6 +12,7 @@ from runbook.lab.errors import LabError
 from runbook.lab.guest.jsonhttp import Client
 from runbook.lab.health import etcd_context
 from runbook.lab.layout import Host
+from runbook.procedures.kubeadm.repair.scripts import RENEW
 from tests.real.api import Json
 from tests.real.judge import eventually
 
@@ -71,6 +72,20 @@ def created(lab: Lab) -> dict[str, int]:
 def kill(lab: Lab, host: Host, damage: str = "") -> None:
     """Do the damage, SIGKILL this host's etcd, and let the kubelet start it again."""
     lab.exec(host.name, ["sh", "-ec", f"{damage}\n{KILL}"], check=True)
+
+
+def reset(lab: Lab, host: Host, *, leaves: bool = True) -> None:
+    """Type `kubeadm reset`. Unless the member ``leaves``, it stays in etcd's list, as if its disk had been replaced."""
+    skip = [] if leaves else ["--skip-phases=remove-etcd-member"]
+    lab.exec(host.name, ["kubeadm", "reset", "--force", *skip], timeout=600, check=True)
+    lab.exec(host.name, ["sh", "-c", WIPE], check=True)
+
+
+def expire(lab: Lab, host: Host) -> None:
+    """Sign kubeadm's certificates again, valid until yesterday. Open connections outlast that, so the pods end."""
+    places = ("/etc/kubernetes/pki/etcd", "/etc/kubernetes/pki", "/etc/kubernetes", "/root/valid", "/root/kubelet")
+    lab.exec(host.name, ["sh", "-c", RENEW.replace("-days 365", "-days -1"), "expire", *places], check=True)
+    lab.exec(host.name, ["sh", "-c", KILL.replace("^etcd$", "^(etcd|kube-apiserver)$")], check=True)
 
 
 @contextlib.contextmanager

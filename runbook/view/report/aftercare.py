@@ -62,7 +62,7 @@ def _revoke_again(past: Replay) -> list[dict[str, str]]:
 def _grow(past: Replay) -> Iterator[dict[str, str]]:
     if (file := Run(state_path() / "runs" / past.run).growing_path).exists():
         why = "grow the cluster again: this plan adds them as members, also after `kubeadm reset`"
-        when = "after `runbook finish`, once the hosts of the other control planes answer"
+        when = "once the hosts of the other control planes answer"
         yield {"why": why, "on": "", "command": f"runbook run {quote(str(file))}", "when": when}
 
 

@@ -1,0 +1,75 @@
+"""Replacing a member of the real cluster, against `kubeadm reset` and `join`: `python -m tests.bench.realrepair`.
+
+The cluster has to be up (`make real-up`), and this machine idle. Each time is from the first command until that has
+returned, and the host's API server is ready. Who goes first alternates. Exits with 1 if runbook takes longer.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import io
+import secrets
+import sys
+import tempfile
+import time
+from pathlib import Path
+from statistics import median
+
+from runbook.lab import Lab
+from tests.lab.repairkit import plan
+from tests.real import members
+from tests.real.cluster import is_serving, join_config, kubeadm, not_ready
+from tests.real.desk import RealDesk
+from tests.real.judge import eventually
+from tests.real.lab import NAME
+
+
+def with_runbook(desk: RealDesk) -> float:
+    file, begun = plan(desk, {"replace": desk.lab.nodes[2].name}), time.monotonic()
+    desk.runbook("run", file, "--yes")
+    took = until_serving(desk.lab, begun)
+    desk.runbook("finish", "--yes")
+    return took
+
+
+def with_kubeadm(desk: RealDesk) -> float:
+    lab, first, host = desk.lab, desk.lab.nodes[0], desk.lab.nodes[2]
+    key, token, begun = secrets.token_hex(32), f"{secrets.token_hex(3)}.{secrets.token_hex(8)}", time.monotonic()
+    members.reset(lab, host)
+    version = f"kind: ClusterConfiguration\nkubernetesVersion: {lab.spec['kubernetes']}\n"
+    api = "apiVersion: kubeadm.k8s.io/v1beta4\n"
+    config = f"{api}kind: InitConfiguration\ncertificateKey: '{key}'\n---\n{api}{version}"
+    upload = "cat > /root/upload.yaml; kubeadm init phase upload-certs --upload-certs --config /root/upload.yaml"
+    lab.exec(first.name, ["sh", "-ec", f"umask 077; {upload}; kubeadm token create {token}"], config, check=True)
+    kubeadm(lab, host, "join", join_config(host, token, key))
+    return until_serving(lab, begun)
+
+
+def until_serving(lab: Lab, begun: float) -> float:
+    eventually("the API server is ready", lambda: "" if is_serving(lab, lab.nodes[2]) else "not yet")
+    return time.monotonic() - begun
+
+
+def main(argv: list[str]) -> int:
+    """Measure; print each figure, then the ratio."""
+    parser = argparse.ArgumentParser(prog="python -m tests.bench.realrepair", description=__doc__)
+    parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
+    rounds, lab = parser.parse_args(argv).rounds, Lab(NAME)
+    if not lab.is_up:
+        raise SystemExit("the real cluster is not up: `make real-up` boots it")
+    seen: dict[object, list[float]] = {with_runbook: [], with_kubeadm: []}
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as home:
+        for number in range(rounds):
+            for way in (with_runbook, with_kubeadm)[:: -1 if number % 2 else 1]:
+                eventually("all nodes are Ready", lambda: not_ready(lab))
+                with contextlib.redirect_stdout(io.StringIO()):
+                    seen[way].append(way(RealDesk(lab, Path(home))))
+                print(f"{way.__name__}: {seen[way][-1]:.1f} s", flush=True)
+    ratio = median(seen[with_runbook]) / median(seen[with_kubeadm])
+    print(f"runbook takes {ratio:.2f} of kubeadm's time")
+    return int(ratio > 1)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,136 @@
+"""The crash sweep of the repairs, on real members: killed between any two commands, then resumed or rolled back.
+
+A client writes all the time through m1. After each kill, m1 must still have a quorum.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from runbook.runs.journal import Line
+from tests.faults.triage.damage import do, takes_writes
+from tests.faults.triage.kit import Responder
+from tests.lab.repairkit import LEFT, furnished, members, on, plan, writing
+from tests.waits import set_waits
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
+FILES = "cd /etc/kubernetes; find . -type f ! -name 'etcd.yaml' -exec cksum {} + | sort"
+Moment = tuple[str, ...]
+
+
+def removed(desk: Responder) -> None:
+    desk.runbook("run", plan(desk, {"remove": "m3"}), "--yes")
+    desk.runbook("finish", "--yes")
+
+
+@dataclass(frozen=True)
+class Case:
+    """``mends`` makes the cluster whole again from wherever a rollback has left it."""
+
+    entry: dict[str, str]
+    breaks: Callable[[Responder], object] = id
+    mends: str = "replace"
+
+
+CASES = {
+    "replace": Case({"replace": "m3"}),
+    "remove": Case({"remove": "m3"}),
+    "add": Case({"add": "m3"}, removed),
+    "reset": Case({"replace": "m3"}, lambda desk: do(desk, "reset m3")),
+    "restart": Case({"restart": "m3"}, lambda desk: do(desk, "stop m3", "force-new-cluster m3"), "restart"),
+    "renew": Case({"renewCertificates": "m3"}, mends=""),
+    "alarm": Case({"clearAlarm": "NOSPACE"}, lambda desk: do(desk, "space_alarm m1"), ""),
+}
+
+
+@pytest.fixture
+def desk(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Responder:
+    set_waits(monkeypatch, kubelet_relist=2)
+    found = furnished(Responder(fresh_lab(), tmp_path))
+    found.stops_between_commands = True
+    return found
+
+
+def moment(line: Line) -> Moment:
+    """A command of a repair's own steps has ended, or such a step is done. A repeated command is the same moment."""
+    if "-" not in line.get("step", ""):
+        return ()
+    if line["event"] == "end" and ".do." in line["key"]:
+        return line["step"], line["host"], line["key"].rpartition(".")[2]
+    return (line["step"],) if (line["event"], line.get("to")) == ("step", "DONE") else ()
+
+
+def killed_at_a_new_moment(desk: Responder, words: tuple[str | Path, ...], seen: set[Moment], after: int = 0) -> Moment:
+    """Return the moment, or () if there was no new one, and the run is killed before its verification."""
+
+    def is_new(line: Line) -> bool:
+        return moment(line) not in {(), *seen} or line.get("step") == "VerifyRepair"
+
+    found = moment(desk.kill_at(words, is_new, after=after))
+    seen.add(found)
+    print("killed after", found)
+    assert desk.get("m1", "era") == "kept"  # a linearizable read needs the quorum
+    return found
+
+
+def assert_clean(desk: Responder) -> None:
+    desk.runbook("finish", "--yes")
+    assert [on(desk, host, LEFT) for host in ("m1", "m2")] == ["", ""]
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_resumed_after_each_command(desk: Responder, name: str) -> None:
+    case, seen = CASES[name], set[Moment]()
+    with writing(desk, "m1") as writes:
+        case.breaks(desk)
+        words, after = ("run", plan(desk, case.entry), "--yes"), 0
+        desk.forget_runs()
+        while killed_at_a_new_moment(desk, words, seen, after):
+            words, after = ("resume",), len(desk.lines())
+        desk.runbook("resume")
+    assert len(seen) > 5
+    if name == "remove":
+        assert set(members(desk)) == {"m1", "m2"}
+    else:
+        desk.assert_whole()
+        assert not any(member.get("isLearner") for member in members(desk).values())
+    assert not writes.missing(desk, "m2" if name == "remove" else "m3")
+    assert_clean(desk)
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize("name", CASES)
+def test_rolled_back_after_each_command(desk: Responder, name: str) -> None:
+    """Without ``--give-up``, members and files are as before. With it, the next repair makes the cluster whole."""
+    case, seen, whole = CASES[name], set[Moment](), True
+    with writing(desk, "m1") as writes:
+        for number in itertools.count():
+            if whole:
+                case.breaks(desk)
+            before = members(desk), on(desk, "m3", FILES)
+            desk.forget_runs()
+            found = killed_at_a_new_moment(desk, ("run", plan(desk, case.entry), "--yes"), seen)
+            undone = desk.runbook("rollback", "--output", "json", code=None)
+            if undone.returncode:
+                assert '"no-undo"' in undone.stdout + undone.stderr, (found, undone)
+                desk.runbook("rollback", "--give-up")
+            else:
+                assert (members(desk), on(desk, "m3", FILES)) == before, found
+            assert not any(member.get("isLearner") for member in members(desk).values())
+            assert_clean(desk)
+            whole = bool(undone.returncode) or name == "restart" or not found
+            if whole and case.mends:
+                desk.runbook("run", plan(desk, {case.mends: "m3"}), "--yes")
+                desk.runbook("finish", "--yes")
+            if not found:
+                assert number > 5
+                break
+        desk.etcdctl("m1", "alarm", "disarm")
+        takes_writes(desk, "m3")
+    desk.assert_whole()
+    assert not writes.missing(desk, "m3")

@@ -1,0 +1,126 @@
+"""The scripts that give a blank host its files, in a real shell. kubectl and kubeadm are stand-ins."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+from runbook.lab.layout import Host
+from runbook.lab.manifests import manifests
+from runbook.lab.pki import ClusterPki
+from runbook.supervisors.static_pods import blank_host, pod_manifest
+
+MEMBERS = "m1=https://10.0.1.1:2380,m3=https://10.0.1.12:2380"
+KUBECTL = 'case $* in *kubeadm-config*) printf "apiVersion: kubeadm.k8s.io/v1beta4\\nkind: ClusterConfiguration" ;; esac'
+KUBEADM = '#!/bin/sh\necho half > "$TOP/pki/apiserver.key"; exit "$FAILS"\n'
+
+
+class Hosts:
+    """Both hosts have the same paths, so the donor's files go once it has packed them."""
+
+    def __init__(self, home: Path, donor_ip: str = "10.0.1.1") -> None:
+        self.home, self.top, self.donor = home, home / "kubernetes", Host("m1", "cp1", donor_ip, False)
+        self.places = (self.top / "manifests", self.top / "pki/etcd", self.top / "pki", self.top)
+        self.encryption, self.pack, self.work = home / "encryption.yaml", home / "pack", home / "issued"
+        pods = manifests(self.donor, [self.donor])
+        more = (f"encryption-provider-config={self.encryption}", f"audit-log-path={home}/audit", "oidc=https://10.0.1.100")
+        flags = "".join(f"    - --{flag}\n" for flag in more)
+        pods["kube-apiserver.yaml"] = pods["kube-apiserver.yaml"].replace("    - --secure", f"{flags}    - --secure")
+        files = ClusterPki().control_plane(self.donor) | {f"manifests/{k}": v.encode() for k, v in pods.items()}
+        for name, content in (files | {"../encryption.yaml": b"key", "../audit": b"log"}).items():
+            (self.top / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.top / name).write_bytes(content)
+            (self.top / name).chmod(0o600)
+        (home / "kubeadm").write_text(KUBEADM)
+        (home / "kubeadm").chmod(0o755)
+
+    def sh(self, script: str, *words: object, fails: int = 0) -> subprocess.CompletedProcess[str]:
+        """The kubelet's directory is below the test's own, and nothing is synced."""
+        text = f"sync() {{ :; }}\n{script}".replace("/var/lib/kubelet", f"{self.home}/kubelet")
+        env = os.environ | {"PATH": f"{self.home}:{os.environ['PATH']}", "TOP": str(self.top), "FAILS": str(fails)}
+        argv = ["sh", "-c", text, "runbook", *map(str, words)]
+        return subprocess.run(argv, env=env, capture_output=True, text=True, check=False)
+
+    def packed(self, address: str = "10.0.1.12") -> subprocess.CompletedProcess[str]:
+        words = (self.donor.ip, address, "m3", MEMBERS, "sh", "-c", KUBECTL, "kubectl")
+        done = self.sh(blank_host.PACK_FILES, *self.places, *words)
+        self.pack.write_text(done.stdout)
+        return done
+
+    def files(self) -> dict[str, bytes]:
+        found = (*self.top.rglob("*"), self.encryption)
+        return {str(file.relative_to(self.home)): file.read_bytes() for file in found if file.is_file()}
+
+    def reset(self) -> None:
+        for name in self.files():
+            (self.home / name).unlink()
+
+    def issue(self, fails: int = 0) -> int:
+        return self.sh(blank_host.ISSUE_FILES, *self.places, self.pack, self.work, fails=fails).returncode
+
+    def has_files(self) -> bool:
+        return self.sh(blank_host.HAS_FILES, *self.places, self.work).returncode == 0
+
+
+@pytest.fixture
+def hosts(tmp_path: Path) -> Hosts:
+    return Hosts(tmp_path)
+
+
+def test_a_blank_host_gets_the_shared_files_and_hidden_manifests_for_its_own_address(hosts: Hosts) -> None:
+    before = hosts.files()
+    assert hosts.packed().returncode == 0
+    assert f"{hosts.home}/audit" not in hosts.pack.read_text()
+    hosts.reset()
+    assert (hosts.has_files(), hosts.issue(), hosts.has_files(), hosts.pack.exists()) == (False, 0, True, False)
+    after = hosts.files()
+    shared = [f"{stem}.{kind}" for stem in ("ca", "etcd/ca", "front-proxy-ca") for kind in ("crt", "key")]
+    same = {"encryption.yaml", *(f"kubernetes/pki/{name}" for name in (*shared, "sa.key", "sa.pub"))}
+    assert {name for name in after if after[name] == before.get(name)} == same
+    assert (hosts.top / "pki/ca.key").stat().st_mode & 0o777 == 0o600
+    assert not list(hosts.places[0].glob("[!.]*"))
+    etcd, api = (
+        pod_manifest.manifest((hosts.places[0] / f".{name}.yaml.removed").read_text())
+        for name in ("etcd", "kube-apiserver")
+    )
+    flags = ("name", "listen-peer-urls", "initial-cluster", "initial-cluster-state")
+    assert list(map(etcd.flag, flags)) == ["m3", "https://10.0.1.12:2380", MEMBERS, "existing"]
+    assert (api.flag("advertise-address"), api.flag("oidc")) == ("10.0.1.12", "https://10.0.1.100")
+    init, cluster = yaml.safe_load_all((hosts.work / "kubeadm.yaml").read_text())
+    assert init["apiVersion"] == cluster["apiVersion"]
+    assert (init["localAPIEndpoint"]["advertiseAddress"], init["nodeRegistration"]["name"]) == ("10.0.1.12", "m3")
+
+
+def test_a_host_with_its_files_is_not_touched(hosts: Hosts) -> None:
+    before = hosts.files()
+    hosts.packed()
+    assert (hosts.has_files(), hosts.issue()) == (True, 0)
+    assert hosts.sh(blank_host.UNISSUE, hosts.pack, hosts.work, hosts.home / "saved").returncode == 0
+    assert hosts.files() == before
+
+
+def test_the_undo_removes_what_a_failed_kubeadm_has_left_and_spares_what_was_there(hosts: Hosts) -> None:
+    hosts.packed()
+    hosts.reset()
+    hosts.encryption.write_text("key")
+    assert (hosts.issue(fails=1), hosts.issue(fails=1), hosts.has_files()) == (1, 1, False)
+    assert hosts.sh(blank_host.UNISSUE, hosts.pack, hosts.work, hosts.home / "saved").returncode == 0
+    assert hosts.files() == {"encryption.yaml": b"key"}
+
+
+def test_another_encryption_key_on_the_host_is_neither_used_nor_overwritten(hosts: Hosts) -> None:
+    hosts.packed()
+    hosts.reset()
+    hosts.encryption.write_text("older key")
+    assert hosts.issue() == 1
+    assert hosts.files() == {"encryption.yaml": b"older key"}
+
+
+@pytest.mark.parametrize("missing", ["pki/sa.key", "pki/etcd/ca.key", "manifests/kube-scheduler.yaml"])
+def test_a_donor_that_lacks_a_file_gives_nothing(hosts: Hosts, missing: str) -> None:
+    (hosts.top / missing).unlink()
+    assert hosts.packed().returncode != 0
