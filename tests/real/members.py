@@ -12,7 +12,7 @@ from runbook.lab.errors import LabError
 from runbook.lab.guest.jsonhttp import Client
 from runbook.lab.health import etcd_context
 from runbook.lab.layout import Host
-from runbook.procedures.kubeadm.repair.scripts import RENEW
+from runbook.procedures.etcd.repair.scripts import RENEW
 from tests.real.api import Json
 from tests.real.judge import eventually
 

@@ -15,7 +15,9 @@ from runbook.lab.pki import ClusterPki
 from runbook.supervisors.static_pods import blank_host, pod_manifest
 
 MEMBERS = "m1=https://10.0.1.1:2380,m3=https://10.0.1.12:2380"
-KUBECTL = 'case $* in *kubeadm-config*) printf "apiVersion: kubeadm.k8s.io/v1beta4\\nkind: ClusterConfiguration" ;; esac'
+KUBECTL = (
+    'case $* in *kubeadm-config*) printf "apiVersion: kubeadm.k8s.io/v1beta4\\nkind: ClusterConfiguration" ;; esac'
+)
 KUBEADM = '#!/bin/sh\necho half > "$TOP/pki/apiserver.key"; exit "$FAILS"\n'
 
 
@@ -27,7 +29,11 @@ class Hosts:
         self.places = (self.top / "manifests", self.top / "pki/etcd", self.top / "pki", self.top)
         self.encryption, self.pack, self.work = home / "encryption.yaml", home / "pack", home / "issued"
         pods = manifests(self.donor, [self.donor])
-        more = (f"encryption-provider-config={self.encryption}", f"audit-log-path={home}/audit", "oidc=https://10.0.1.100")
+        more = (
+            f"encryption-provider-config={self.encryption}",
+            f"audit-log-path={home}/audit",
+            "oidc=https://10.0.1.100",
+        )
         flags = "".join(f"    - --{flag}\n" for flag in more)
         pods["kube-apiserver.yaml"] = pods["kube-apiserver.yaml"].replace("    - --secure", f"{flags}    - --secure")
         files = ClusterPki().control_plane(self.donor) | {f"manifests/{k}": v.encode() for k, v in pods.items()}
