@@ -1,4 +1,7 @@
 # See blank_host.sh. Further argument: the directory of issue_files.sh. Read-only.
 
 [ ! -e "$1/done" ] || exit 0
-[ ! -d "$1" ] && ! is_blank || { echo "the host lacks kubeadm's files"; exit 1; }
+if [ -d "$1" ] || is_blank; then
+  echo "the host lacks kubeadm's files"
+  exit 1
+fi

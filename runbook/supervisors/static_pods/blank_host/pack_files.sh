@@ -5,7 +5,7 @@
 set -eu
 own=$1 address=$2 node=$3 members=$4
 shift 4
-line() { printf '%s %s :%s %s\n' "$1" "$2" "$(base64 -w 0)" "$3"; }
+line() { printf '%s 600 :%s %s\n' "$1" "$(base64 -w 0)" "$2"; }
 cluster=$(config_map kubeadm-config ClusterConfiguration "$@")
 kubelet=$(config_map kubelet-config kubelet "$@")
 version=$(printf '%s\n' "$cluster" | sed -n 's/^apiVersion: *//p')
@@ -13,7 +13,7 @@ version=$(printf '%s\n' "$cluster" | sed -n 's/^apiVersion: *//p')
 socket=$(cat /var/lib/kubelet/kubeadm-flags.env /var/lib/kubelet/instance-config.yaml 2> /dev/null |
   sed -n 's|.*ndpoint[=:] *"*\(unix://[^ "]*\).*|\1|p' | head -n 1)
 port=$(sed -n 's/^ *- .*--secure-port=\([0-9]*\).*/\1/p' "$manifests/kube-apiserver.yaml")
-line config 600 kubeadm.yaml << CONFIG
+line config kubeadm.yaml << CONFIG
 apiVersion: $version
 kind: InitConfiguration
 localAPIEndpoint: {advertiseAddress: "$address", bindPort: ${port:-6443}}
@@ -26,10 +26,12 @@ $cluster${kubelet:+
 $kubelet}
 CONFIG
 { shared_files; mounted_files; } | while IFS= read -r file; do
-  line file "$(stat -L -c %a -- "$file")" "$file" < "$file"
+  mode=$(stat -L -c %a -- "$file") content=$(base64 -w 0 < "$file")
+  [ -n "$mode" ]
+  printf 'file %s :%s %s\n' "$mode" "$content" "$file"
 done
 for pod in $PODS; do
   text=$(adapted "$pod" "$own" "$address" "$node" "$members")
   [ -n "$text" ]
-  printf '%s\n' "$text" | line manifest 600 "$pod"
+  printf '%s\n' "$text" | line manifest "$pod"
 done
