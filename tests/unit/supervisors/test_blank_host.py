@@ -17,8 +17,6 @@ from runbook.supervisors.static_pods import blank_host, pod_manifest
 MEMBERS = "m1=https://10.0.1.1:2380,m3=https://10.0.1.12:2380"
 CLUSTER = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration"
 KUBECTL = f'case $* in *kubeadm-config*) echo "{CLUSTER}" ;; esac'
-    'case $* in *kubeadm-config*) printf "apiVersion: kubeadm.k8s.io/v1beta4\\nkind: ClusterConfiguration" ;; esac'
-)
 KUBEADM = '#!/bin/sh\necho half > "$TOP/pki/apiserver.key"; exit "$FAILS"\n'
 
 
