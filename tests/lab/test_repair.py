@@ -206,6 +206,7 @@ def test_a_host_that_was_reset_gets_its_files_and_the_edits_of_the_serving_membe
     flag, policy = "--audit-policy-file", "/etc/kubernetes/pki/audit.yaml"
     add_flag = f"sed -i 's|^\\( *- \\)--secure-port=.*|&\\n\\1{flag}={policy}|' {MANIFESTS}/kube-apiserver.yaml"
     on(desk, "m1", f"echo 'kind: Policy' > {policy}; {add_flag}")
+    eventually("the API server has the flag", lambda: flag in on(desk, "m1", "cat /proc/[0-9]*/cmdline; :"), every=1)
     desk.lab.wait_healthy(120)
     desk.etcdctl("m1", "member", "remove", f"{members(desk)['m3']['ID']:x}")  # as the real reset does
     do(desk, "reset m3")

@@ -8,8 +8,11 @@ end() { printf '\n#runbook\n'; }
 { shared_files; for pod in $PODS; do printf '%s\n' "$manifests/$pod"; done; } | while IFS= read -r file; do
   [ -s "$file" ] || printf '%s\n' "$file"
 done
-config_map kubeadm-config ClusterConfiguration "$@" 2> /dev/null | grep -q '^apiVersion:' ||
-  echo "an API server that has the ClusterConfiguration in the ConfigMap kubeadm-config"
+if ! said=$(config_map kubeadm-config ClusterConfiguration "$@" 2>&1); then
+  printf 'an API server that answers (%s)\n' "$(printf '%s\n' "$said" | tail -n 1)"
+elif ! printf '%s\n' "$said" | grep -q '^apiVersion:'; then
+  echo "the ClusterConfiguration in the ConfigMap kubeadm-config"
+fi
 end
 mounted_files 2> /dev/null
 end
