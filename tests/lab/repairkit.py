@@ -47,6 +47,11 @@ def on(desk: Responder, host: str, script: str) -> str:
     return desk.lab.exec(host, ["sh", "-c", script], check=True).stdout
 
 
+def finish(desk: Responder) -> None:
+    desk.runbook("finish", "--yes")
+    assert [on(desk, node.name, LEFT) for node in desk.lab.nodes] == ["", "", ""]
+
+
 def furnished(desk: Responder) -> Responder:
     """Write what `Responder.assert_whole` looks for."""
     desk.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import json
 from pathlib import Path
 
@@ -12,7 +11,7 @@ from runbook.lab import Lab
 from tests.faults.triage.damage import do, takes_writes
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import eventually
-from tests.lab.repairkit import LEFT, MANIFESTS, furnished, members, on, plan, writing
+from tests.lab.repairkit import MANIFESTS, finish, furnished, members, on, plan, writing
 
 pytestmark = pytest.mark.lab
 END_DATES = """
@@ -25,11 +24,6 @@ for f in *.conf; do echo "$f $(grep certificate-data "$f" | cksum)"; done
 @pytest.fixture
 def desk(lab: Lab, tmp_path: Path) -> Responder:
     return furnished(Responder(lab, tmp_path))
-
-
-def finish(desk: Responder) -> None:
-    desk.runbook("finish", "--yes")
-    assert [on(desk, node.name, LEFT) for node in desk.lab.nodes] == ["", "", ""]
 
 
 def at(step: str, to: str = "ACTING"):
@@ -198,42 +192,5 @@ def test_a_repair_can_be_given_up_without_a_quorum(desk: Responder) -> None:
     desk.runbook("rollback")
     desk.runbook("finish", "--yes")
     desk.runbook("run", plan(desk, {"replace": "m3"}), "--yes")
-    desk.assert_whole()
-    finish(desk)
-
-
-def test_a_host_that_was_reset_gets_its_files_and_the_edits_of_the_serving_member(desk: Responder) -> None:
-    flag, policy = "--audit-policy-file", "/etc/kubernetes/pki/audit.yaml"
-    add_flag = f"sed -i 's|^\\( *- \\)--secure-port=.*|&\\n\\1{flag}={policy}|' {MANIFESTS}/kube-apiserver.yaml"
-    on(desk, "m1", f"echo 'kind: Policy' > {policy}; {add_flag}")
-    eventually("the API server has the flag", lambda: flag in on(desk, "m1", "cat /proc/[0-9]*/cmdline; :"), every=1)
-    desk.lab.wait_healthy(120)
-    desk.etcdctl("m1", "member", "remove", f"{members(desk)['m3']['ID']:x}")  # as the real reset does
-    do(desk, "reset m3")
-    way = desk.triage()["ways"]["replace-member"]
-    desk.runbook("run", way["plan"], "--yes", "--verbose", "--log-file", desk.home / "log")
-    desk.assert_whole()
-    assert on(desk, "m3", f"grep -c -e {flag} {MANIFESTS}/kube-apiserver.yaml; cat {policy}") == "1\nkind: Policy\n"
-    assert on(desk, "m3", "stat -c %a /etc/kubernetes/pki/ca.key /etc/kubernetes/pki/sa.key") == "600\n600\n"
-    assert on(desk, "m3", f"grep -l 10.0.1.10 {MANIFESTS}/*") == f"{MANIFESTS}/etcd.yaml\n", "only as its peer"
-    key = on(desk, "m1", "cat /etc/kubernetes/pki/ca.key")
-    parts = (key.splitlines()[1], base64.b64encode(key.encode()).decode()[48:100])
-    here = b"".join(file.read_bytes() for file in desk.home.rglob("*") if file.is_file()).decode(errors="replace")
-    there = on(desk, "m3", "find /var/lib/etcd-runbook -type f -exec cat {} +")
-    assert not [part for part in parts if part in here or part in there]
-    assert desk.triage()["recommended"] == "nothing"
-    finish(desk)
-
-
-def test_the_result_of_a_restore_on_the_survivor_names_the_plan_that_grows_the_cluster(desk: Responder) -> None:
-    do(desk, "reset m1", "crash m3")
-    found = desk.triage()
-    assert found["recommended"] == "survivor"
-    desk.follow(found["ways"]["survivor"])
-    assert set(members(desk, "m2")) == {"m2"}
-    (grow,) = (todo["command"] for todo in desk.status()["follow_up"] if todo["command"].startswith("runbook run "))
-    desk.runbook("finish", "--yes")
-    desk.lab.boot("m3")
-    desk.paste(grow)
     desk.assert_whole()
     finish(desk)
