@@ -6,11 +6,11 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError
-from runbook.checks.base import REPAIR, Answers, Check, heard
 from runbook.checks.commands import ask, script
 from runbook.checks.static_pods import manifests
 from runbook.cluster import clients
 from runbook.model import repair_order
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan
@@ -21,11 +21,10 @@ from runbook.supervisors.static_pods import blank_host, pod_manifest
 BY_HAND = "remove the member if etcd still lists it, and use `kubeadm join --control-plane`"
 
 
-class BlankHosts(Check):
+class BlankHosts(Check, id="BlankHosts"):
     """A newcomer without kubeadm's files can get them from a serving member."""
 
     advice = "Install kubeadm on the host, or join it with `kubeadm join --control-plane`."
-    group, order = REPAIR, 26
 
     def applies(self, plan: Plan) -> bool:
         """Only if a node joins."""

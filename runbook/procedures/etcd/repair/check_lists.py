@@ -6,6 +6,7 @@ from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, 
 from runbook.checks.preflight.host_locks import Locks
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
+from runbook.checks.repair.blank_hosts import BlankHosts
 from runbook.checks.repair.hosts import Renewal, RepairFiles, RepairRoom, RepairSettings
 from runbook.checks.repair.outcome import Repaired
 from runbook.checks.repair.quorum import Quorum, SameData
@@ -20,6 +21,7 @@ REPAIR = CheckList(
         Clocks(),
         PeerNames(),
         RepairFiles(),
+        BlankHosts(),
         RepairSettings(),
         Quorum(),
         SameData(),

@@ -23,7 +23,7 @@ def _work(n: Target) -> str:
     return in_run(n, "issued")
 
 
-class IssueFiles(RepairStep):
+class IssueFiles(RepairStep, id="IssueFiles"):
     """Copy the CAs and the manifests from a serving member, and let kubeadm issue the certificates."""
 
     label, changes_short, undo_short = "Issue the files of {it}, if it has none", "kubeadm's files", "remove them again"
