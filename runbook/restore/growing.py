@@ -32,7 +32,7 @@ def write_plan(run: Run, past: Replay, plan: Plan) -> None:
     """
     found = (line.get("data") for line in (newest(past.lines) if aftercare.restored(past) else ()))
     outside = next((data[OUTSIDE] for data in found if isinstance(data, dict) and data.get(OUTSIDE)), None)
-    if not isinstance(outside, dict) or plan.strategy != "swap" or run.growing_path.exists():
+    if not isinstance(outside, dict) or plan.restore.strategy != "swap" or run.growing_path.exists():
         return
     file, base = run.plan_path, past.header["plan_base"]
     if past.settings_base:
