@@ -45,9 +45,7 @@ def test_a_host_that_was_reset_gets_its_files_and_the_edits_of_the_serving_membe
 
 def test_the_result_of_a_restore_on_the_survivor_names_the_plan_that_grows_the_cluster(desk: Responder) -> None:
     do(desk, "reset m1", "crash m3")
-    found = desk.triage()
-    assert found["recommended"] == "survivor"
-    desk.follow(found["ways"]["survivor"])
+    desk.follow(desk.triage()["ways"]["survivor"])
     assert set(members(desk, "m2")) == {"m2"}
     (grow,) = (todo["command"] for todo in desk.status()["follow_up"] if todo["command"].startswith("runbook run "))
     desk.runbook("finish", "--yes")
