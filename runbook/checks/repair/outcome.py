@@ -26,6 +26,7 @@ class Repaired(Check, id="Repaired"):
     """Etcd, the API server and the controllers work on each repaired host, and its node is Ready.
 
     If a plan only renews a host's certificates, an etcd that does not serve there has another fault, and only warns.
+    The same holds for a control plane that does not work while etcd has an alarm.
     """
 
     advice = "Type `runbook triage`, which names what is left."
@@ -61,7 +62,9 @@ class Repaired(Check, id="Repaired"):
             elif node.name not in only_renewed and (own.is_learner or ours - {own.cluster_id}):
                 yield self.blocks(node.name, "etcd here is no voter of the repaired cluster", TRIAGE)
             elif more and (amiss := list(_amiss(plan, node, *more))):
-                yield self.blocks(node.name, "; ".join(amiss), TRIAGE)
+                # While an alarm refuses all writes, no controller keeps its lease and no node becomes Ready.
+                waits = any("alarm:" in error for error in own.errors)
+                yield (self.warns if waits else self.blocks)(node.name, "; ".join((*amiss, *own.errors)), TRIAGE)
             elif own.errors:
                 yield self.warns(node.name, f"etcd reports {'; '.join(own.errors)}", TRIAGE)
             else:
