@@ -95,6 +95,8 @@ def _order(c: Cluster, point: Way) -> list[Kind]:
     if can_go_back:
         order.insert(0 if _window_closes(c) else len(order), Kind.POINT)
     order += [Kind.INVESTIGATE, Kind.REPLACE]
+    if point.source:  # any other restore begins a new log, and so makes the deletion final
+        order.append(Kind.POINT)
     if c.salvage and c.salvage.revision < (c.replay.revision if c.replay else c.snapshot.revision or 0):
         order.append(Kind.SNAPSHOT)
     order += [Kind.SURVIVOR, *([Kind.POINT, Kind.SNAPSHOT] if c.deletions else [])]
@@ -311,6 +313,8 @@ def _window_closes(c: Cluster) -> bool:
 def _base(c: Cluster, deletion: Deletion) -> str:
     """Return the source that reaches the moment before a deletion; "" if none is known."""
     taken = c.snapshot.revision
+    if c.salvage and c.salvage.has_log:
+        return c.salvage.url if c.compacted < deletion.revision else ""
     if taken and c.logged - 1 <= taken < deletion.revision:
         return c.snapshot.url  # the next compaction does not close this window
     if c.survivor and not c.disputed and c.compacted < deletion.revision:

@@ -76,7 +76,7 @@ def examine(plan: Plan, draft: Draft, seen: Sequence[Seen], since: float, tell: 
             cluster = _with_etcds_view(_with_etcds_hashes(cluster, hosts, nodes, hosts_of), views)
             tell("data that was set aside")
             found = {name: a["set aside"] for name, a in answers.items()}
-            return other_data.search(cluster, nodes, disks, found)
+            return other_data.search(cluster, nodes, disks, found, since)
 
 
 def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, Answers]:

@@ -176,6 +176,8 @@ class Salvage:
     revision: int
     what: str
     loses: str
+    has_log: bool = False
+    """Whether it has a log of its own. The cluster's deletions are then those in that log."""
 
 
 @dataclass(frozen=True)

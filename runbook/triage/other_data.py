@@ -23,6 +23,7 @@ from runbook.snapshots.recovery.election import Standing, elect, started_empty
 from runbook.snapshots.recovery.history import events
 from runbook.snapshots.recovery.sources import from_snapshot
 from runbook.triage.decision import with_option
+from runbook.triage.deletions import deletions
 from runbook.triage.facts import Cluster, Data, Salvage, SetAside
 from runbook.triage.member_data import NO_LOG_LOSES
 
@@ -37,7 +38,7 @@ def question(n: Target) -> Command:
 
 
 def search(
-    cluster: Cluster, nodes: Sequence[Target], disks: Sequence[HostDisk], found: Mapping[str, Result]
+    cluster: Cluster, nodes: Sequence[Target], disks: Sequence[HostDisk], found: Mapping[str, Result], since: float
 ) -> Cluster:
     """Add the other data, if a restore may be needed. ``found`` has the answers to :func:`question`. Raises OSError."""
     if cluster.viable and (cluster.quorum or cluster.survivor) and not cluster.unconfigured:
@@ -49,11 +50,13 @@ def search(
             for path in found[n.name].out.splitlines()
             if path.startswith("/") and path.isprintable() and ".." not in path.split("/")
         }
-        cluster = _with_set_aside(cluster, places, disks)
+        cluster = _with_set_aside(cluster, places, disks, since)
     return cluster if cluster.survivor else replace(cluster, replay=_replay(cluster, disks))
 
 
-def _with_set_aside(cluster: Cluster, places: Mapping[HostDisk, SetAside], disks: Sequence[Disk]) -> Cluster:
+def _with_set_aside(
+    cluster: Cluster, places: Mapping[HostDisk, SetAside], disks: Sequence[Disk], since: float
+) -> Cluster:
     in_parallel(list(places), Disk.read_position)
     judged = {}
     for number, disk in enumerate(sorted(places, key=lambda disk: -disk.revision)):
@@ -72,7 +75,10 @@ def _with_set_aside(cluster: Cluster, places: Mapping[HostDisk, SetAside], disks
             elect([disk.candidate() for disk in alike])
             url = f"member://{FRESHEST}?dir={quote(data.directory)}"
     loses = "every change since that data was set aside" if best.log else NO_LOG_LOSES.format(data.revision)
-    return replace(cluster, salvage=Salvage(url, data.revision, what, loses))
+    if best.log:
+        logged, deleted = deletions(events(best), since)
+        cluster = replace(cluster, compacted=best.compacted, logged=logged, deletions=deleted)
+    return replace(cluster, salvage=Salvage(url, data.revision, what, loses, bool(best.log)))
 
 
 def _unusable(cluster: Cluster, disk: Disk) -> str:
