@@ -40,12 +40,13 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[Seen]) ->
         return replace(way, steps=(by_hand(first),))
     silent = [m for m in cluster.members if m.silent and m.started]
     given = {s.place.host for s in seen if s.silent}
-    left_out = [m for m in silent if 2 * len(silent) >= len(cluster.members) or m.node.host not in given]
+    gone = {m.node.host for m in cluster.members if m.bare or (not m.started and m.absent)}
+    # A run can only do without a minority of the plan's nodes.
+    left_out = [m for m in silent if 2 * len(silent) >= len(cluster.members) - len(gone) or m.node.host not in given]
     if running := [m for m in left_out if m.serves]:
         return replace(way, steps=(by_hand(f"a restore needs a login on {names(running)}: run triage with all hosts"),))
     awaited = set() if left_out else {m.node.host for m in silent}
     kept = {word: s for word, s in zip(asked.hosts, seen, strict=True) if not s.silent or s.place.host in awaited}
-    gone = {m.node.host for m in cluster.members if m.bare or (not m.started and m.absent)}
     kept = {word: s for word, s in kept.items() if s.pod or not (s.api or s.place.host in gone)}
     file = (out or Path()) / f"{way.id}.yaml"
     file = free_name(file) if os.path.lexists(file) else file

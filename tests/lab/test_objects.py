@@ -24,6 +24,8 @@ from runbook.snapshots.objects.decoding import Json, decode, table
 from tests import kubernetes_types
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
+from tests.real.building import program
+from tests.real.releases import DEFAULT
 from tests.support.members import Member, cluster
 from tests.support.objects import answer, leaves, typed
 
@@ -180,6 +182,7 @@ def test_a_lost_namespace_is_applied_again(api: Api, tmp_path: Path) -> None:
     assert answer("diff", before, after, "-n", "shop", *keys)["removed"] == ["pods/shop/web-1"]
 
 
+CONTROLLERS = program(DEFAULT, "kube-controller-manager")
 STORAGE = "accessModes: [ReadWriteOnce], storageClassName: ''"
 WITH_A_VOLUME = f"""---
 {{apiVersion: v1, kind: PersistentVolume, metadata: {{name: data}},
@@ -190,12 +193,12 @@ WITH_A_VOLUME = f"""---
 """
 
 
-@pytest.mark.skipif(not shutil.which("kube-controller-manager"), reason="needs kube-controller-manager")
+@pytest.mark.skipif(not CONTROLLERS.exists(), reason="needs kube-controller-manager: python -m tests.real build")
 def test_a_deleted_namespace_with_real_controllers(api: Api) -> None:
     controllers = "namespace,serviceaccount,root-ca-cert-publisher,endpoint,endpointslice,persistentvolume-binder"
     flags = ("--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false", "--root-ca-file=ca.crt")
     api.member.box.serve(
-        "controllers", ["kube-controller-manager", *flags, f"--controllers={controllers},pvc-protection"], lambda: True
+        "controllers", [str(CONTROLLERS), *flags, f"--controllers={controllers},pvc-protection"], lambda: True
     )
 
     def get(name: str, path: str) -> str:
