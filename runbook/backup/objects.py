@@ -16,7 +16,8 @@ from runbook.model.plan import Plan
 from runbook.model.snapshot_url import SEALED
 from runbook.model.step import Binding, Target
 from runbook.planfile import load as planfile
-from runbook.snapshots import scratch
+from runbook.runs.directory import state_dir
+from runbook.snapshots import scratch, zipped
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.integrity import inspect_file
 from runbook.snapshots.format.trailer import NotASnapshot
@@ -58,12 +59,14 @@ def index_of(name: str, file: IO[bytes], source: Source, wanted: Wanted, keys: S
 
 
 def _snapshot(source: Source, held: contextlib.ExitStack) -> tuple[str, Path]:
-    name, path = source.word, Path(source.word)
+    name = source.word
     if "://" in name or name.endswith(SEALED):
-        reference = verify.reference_of(source)
+        reference = verify.reference_of(source, unzips=True)
         store = source.store(reference.place_url)
         found = verify.select(store, reference, source.cluster, source.tell)
         name, path = found.name, held.enter_context(verify.opened(store, found, source.identities, source.tell))
+    else:
+        path = held.enter_context(zipped.plain(Path(name), name, state_dir))
     if not inspect_file(path, allow_missing_trailer=True, shown=name).has_trailer:
         source.tell(f"warning: {name} has no checksum at its end, so damage may go unnoticed")
     return name, path

@@ -1,12 +1,13 @@
 """Verification for ``verify``, ``push`` and ``fetch``: read a whole snapshot and compare it with its sidecar.
 
-A plain local file is read in place. A stored or encrypted snapshot is first streamed into an unnamed temporary file
-(``scratch``), because reading its content needs random access.
+A plain local file is read in place. A stored, encrypted or zipped snapshot is first streamed into an unnamed temporary
+file (``scratch``), because reading its content needs random access.
 """
 
 from __future__ import annotations
 
 import contextlib
+import stat
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
@@ -22,15 +23,17 @@ from runbook.base.text import plural, size
 from runbook.model.snapshot_url import SEALED, Reference, about, parse_reference
 from runbook.planfile.locations import store_url
 from runbook.runs.directory import state_dir
-from runbook.snapshots import choice_warnings, selection, upload
+from runbook.snapshots import choice_warnings, selection, server_token, upload, zipped
 from runbook.snapshots.download import Coming, bring
 from runbook.snapshots.format import reader
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import Changed, Content
 from runbook.snapshots.format.integrity import SnapshotDamaged, SnapshotFacts, inspect_file
 from runbook.snapshots.format.trailer import NotASnapshot
+from runbook.snapshots.recovery import rebuild
 from runbook.snapshots.scratch import held
 from runbook.snapshots.sealing import Locked, Unsealable
+from runbook.snapshots.server_token import Token
 from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar
 from runbook.snapshots.stores.base import Store, StoreTrouble
 
@@ -39,13 +42,17 @@ PIECE = 1 << 20
 
 @dataclass(frozen=True)
 class Proof:
-    """A snapshot that was read completely and is intact. ``compared``: whether it matches a sidecar."""
+    """A snapshot that was read completely and is intact. ``compared``: whether it matches a sidecar.
+
+    ``token_fits`` is False if no token was given.
+    """
 
     name: str
     facts: SnapshotFacts
     content: Content
     compared: bool
     warnings: tuple[str, ...] = ()
+    token_fits: bool = False
 
     def document(self) -> dict[str, Any]:
         """The result for ``--output json``."""
@@ -59,14 +66,15 @@ class Proof:
             "kinds": dict(self.content.kinds),
             "sidecar": self.compared,
             "warnings": list(self.warnings),
-        }
+        } | ({"token_fits": True} if self.token_fits else {})
 
     def text(self) -> str:
         """The result as text."""
         agrees = "matches its sidecar file" if self.compared else "no sidecar file to compare with"
+        token = "\nthe token fits: it decrypts the snapshot's bootstrap data" if self.token_fits else ""
         return (
             f"{self.name}: intact: {size(self.facts.size)}, revision {self.facts.revision}, "
-            f"{plural(self.content.keys, 'key')}; {agrees}\nsha256 {self.facts.sha256}"
+            f"{plural(self.content.keys, 'key')}; {agrees}\nsha256 {self.facts.sha256}{token}"
         )
 
 
@@ -107,30 +115,50 @@ def _agrees(name: str, facts: SnapshotFacts, content: Content, sidecar: Sidecar)
     )
 
 
-def verify(source: Source, tell: Tell) -> Proof:
-    """Verify a local file or a stored snapshot. For a stored one, record the result in its sidecar.
+def verify(source: Source, tell: Tell, token: Token | None = None) -> Proof:
+    """Verify a local file or a stored snapshot, and that a token fits it. A stored one's sidecar gets the result.
 
     A damaged snapshot loses its verified mark. Then ``?latest=verified`` does not select it, and ``prune`` does not
     keep it in place of a good one.
     """
     word = source.word
     if "://" not in word and not word.endswith(SEALED):
-        path = Path(word)
         with naming(word, source.listing()):
-            return prove(path, str(path), _sidecar_of(path))
-    reference = reference_of(source)
+            return _local(Path(word), token)
+    reference = reference_of(source, unzips=True)
     with naming(word, source.listing()):
         store = source.store(reference.place_url)
         found = select(store, reference, source.cluster, tell)
         try:
             with opened(store, found, source.identities, tell) as path:
-                proof = prove(path, found.name, found.sidecar)
+                proof = _with_token(prove(path, found.name, found.sidecar), path, token)
         except (NotASnapshot, Unsealable, SnapshotDamaged) as error:
             if not isinstance(error, Locked) and getattr(error, "reason", "trailer") in _DAMAGE:
                 _noted(store, found, "", f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}: {error}".splitlines()[0], tell)
             raise
     _noted(store, found, upload.rfc3339(datetime.now(UTC)), "", tell)
     return proof
+
+
+def _local(given: Path, token: Token | None) -> Proof:
+    with zipped.plain(given, str(given), state_dir) as path:
+        proof = prove(path, str(given), _sidecar_of(given))
+        if path != given:  # the zip's mode counts, and not that of the copy
+            facts = replace(proof.facts, world_readable=bool(given.stat().st_mode & stat.S_IROTH))
+            proof = replace(proof, facts=facts, warnings=(*facts.warnings(), *proof.warnings))
+        return _with_token(proof, path, token)
+
+
+def _with_token(proof: Proof, path: Path, token: Token | None) -> Proof:
+    """Raises Refused unless the token fits the verified snapshot at ``path``."""
+    if token is None:
+        return proof
+    with path.open("rb") as file:
+        try:
+            warnings = server_token.check(token, proof.name, rebuild.opened(file))
+        except NotBolt as error:
+            raise NotASnapshot(f"{proof.name}: it {error}") from error
+    return replace(proof, token_fits=True, warnings=(*proof.warnings, *warnings))
 
 
 def select(store: Store, reference: Reference, cluster: str, tell: Tell) -> selection.Found:
@@ -176,12 +204,12 @@ def _sidecar_of(path: Path) -> Sidecar | None:
     return sidecar
 
 
-def reference_of(source: Source) -> Reference:
-    """Parse the typed path or URL. Raises UsageError if it does not name a snapshot."""
+def reference_of(source: Source, *, unzips: bool = False) -> Reference:
+    """Parse the typed path or URL, as ``parse_reference`` does. Raises UsageError if it does not name a snapshot."""
     word = source.word
     url = word if "://" in word else f"file://{quote(str(Path(word).absolute()))}"
     try:
-        reference = parse_reference(url)
+        reference = parse_reference(url, unzips=unzips)
         if fault := store_url(reference.place_url):
             raise ValueError(fault)
     except ValueError as error:
@@ -197,11 +225,12 @@ def reference_of(source: Source) -> Reference:
 
 @contextlib.contextmanager
 def opened(store: Store, found: selection.Found, identities: Sequence[Any], tell: Tell) -> Iterator[Path]:
-    """Fetch a stored snapshot into a temporary plain file. Raises StoreTrouble, Unsealable, OSError."""
+    """Fetch a stored snapshot into a temporary plain file. Raises StoreTrouble, Unsealable, Refused, OSError."""
     tell(f"fetching {found.name} from {store.url}: {size(found.size)}")
     with held(found.plain_size, state_dir) as (file, path):
         bring(store, found, identities, file, str(path.parent), Coming(found.name, found.size))
-        yield path
+        with contextlib.nullcontext(path) if found.sidecar else zipped.plain(path, found.name, state_dir) as plain:
+            yield plain
 
 
 @contextlib.contextmanager

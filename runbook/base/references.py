@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from runbook.base.drill_references import DRILL
+from runbook.base.k3s_references import K3S
 from runbook.base.object_references import OBJECTS
 from runbook.base.recovery_references import RECOVERY
 from runbook.base.usage_references import USAGE
@@ -12,6 +13,7 @@ from runbook.base.usage_references import USAGE
 ERRORS: Mapping[str, tuple[str, str]] = {
     **USAGE,
     **DRILL,
+    **K3S,
     **OBJECTS,
     **RECOVERY,
     "absent-node-behind": (

@@ -11,7 +11,7 @@ from runbook.base.redaction.typed import masked
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Place
 from runbook.model.recovery_url import parse_recovery, with_fixed_times
-from runbook.model.snapshot_url import SEALED, parse_reference
+from runbook.model.snapshot_url import SEALED, ZIP, parse_reference
 from runbook.planfile.drill import NO_HOSTS
 from runbook.planfile.load import load_drill
 from runbook.planfile.locations import store_url
@@ -33,14 +33,14 @@ def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
         try:
             if (how := parse_recovery(word)) and how.from_store:
                 return Drill(Place(store_of(word.partition("?")[0])), follow=True, until=how.until)
-            reference = parse_reference(word)
+            reference = parse_reference(word, unzips=True)
         except ValueError as error:
             raise _invalid(word, str(error)) from error
         if ahead := reference.ahead(datetime.now(UTC)):
             tell(f"warning: {ahead}")
         return Drill(Place(store_of(reference.place_url)), snapshot=reference.name, at=reference.at)
     path = Path(word)
-    if path.name.endswith((".db", *SEALED)) and not path.exists():
+    if path.name.endswith((".db", ZIP, *SEALED)) and not path.exists():
         raise UsageError(f"there is no file {path}", reference="file-unreadable")
     if path.suffix in (".yaml", ".yml", ".json") or not path.exists():
         drill, warnings = load_drill(path)
@@ -76,7 +76,7 @@ def written(source: str, out: Path | None, etcd: Path | None) -> str:
     """Return the text of a plan for a store, or for the store of a snapshot. Raises UsageError."""
     url = store_of(source.partition("?")[0])
     parent, _, last = url.rpartition("/")
-    one = bool(cluster_of(last)) or last.endswith(".db")
+    one = bool(cluster_of(last)) or last.endswith((".db", ZIP))
     values = {
         "schema": path_of(DRILL).as_uri(),
         "file": out or "drill.yaml",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import secrets
 from dataclasses import dataclass
@@ -16,7 +17,7 @@ from runbook.cluster.identity import described
 from runbook.drill.record import Record
 from runbook.model.drill_plan import Drill
 from runbook.model.snapshot_url import Reference
-from runbook.snapshots import catalogue, scratch
+from runbook.snapshots import catalogue, scratch, zipped
 from runbook.snapshots.download import Coming, bring
 from runbook.snapshots.followed import restoring
 from runbook.snapshots.format import content
@@ -63,10 +64,12 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
         return _followed(drill, store, keys, directory, record)
     with record.phase("select"):
         found, newest = _chosen(drill, store, record)
-    scratch.require_room(str(directory.parent), 2 * found.plain_size + scratch.RESERVE)  # file, data directory, WAL
     path = directory / "snapshot.db"
-    with record.phase("fetch"), open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-        _fetch(store, found, keys, file)
+    with record.phase("fetch"):
+        with _new(path, found.plain_size) as file:
+            _fetch(store, found, keys, file)
+        if not found.sidecar and zipped.is_zip(path):
+            _unzip(path, found.name, record)
     with record.phase("verify"):
         verified = _verified(drill, path, found, record)
     # A file without a sidecar has only the time of its last copy, which says nothing about its data.
@@ -83,6 +86,23 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
         record.snapshot["taken"] = rfc3339(taken)
         record.rpo = max(0, round((record.began - (newest or taken)).total_seconds()))
     return verified
+
+
+def _new(path: Path, octets: int) -> IO[bytes]:
+    """Create a private file for a snapshot, if there is also room for its data directory and WAL. Raises OSError."""
+    scratch.require_room(str(path.parents[1]), 2 * octets + scratch.RESERVE)
+    return open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
+
+
+def _unzip(path: Path, name: str, record: Record) -> None:
+    """Replace a zip with the snapshot in it."""
+    with zipped.opened(path, name) as inside:
+        with path.open("rb") as stored:
+            record.snapshot["stored_sha256"] = hashlib.file_digest(stored, "sha256").hexdigest()
+        path.unlink()
+        with _new(path, inside.size) as file:
+            inside.unpack(file)
+        record.snapshot["bytes"] = inside.size
 
 
 def _fetch(store: Store, found: Found, keys: list[Any], file: IO[bytes]) -> None:

@@ -25,6 +25,8 @@ OBJECTS = tuple(scheme for scheme in SCHEMES if scheme not in ("file", "host"))
 """Stores that are not a directory on this machine or on a node of the plan."""
 SEALED = (".db.zst", ".db.age", ".db.zst.age")
 """File name endings of compressed or encrypted snapshots."""
+ZIP = ".zip"
+"""The ending of a snapshot that k3s or RKE2 has compressed."""
 CHOICES = "?latest=verified or ?at=TIME"
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._=+@:-]*")
 _PACKED = re.compile(r"\.(gz|tgz|zip|bz2|xz|zst|lz4|7z|tar|age|gpg)\Z")
@@ -78,8 +80,10 @@ def is_store(text: str) -> bool:
     return scheme in SCHEMES and bool(rest) and not ("/" in rest and _FILE.search(rest.rpartition("/")[2]))
 
 
-def parse_reference(text: str) -> Reference:
+def parse_reference(text: str, *, unzips: bool = False) -> Reference:
     """Parse the store and the snapshot from a URL. The store's own URL is not validated here.
+
+    ``unzips``: the caller can read a snapshot in a zip.
 
     Raises:
         ValueError: the message continues a sentence after the URL.
@@ -104,7 +108,7 @@ def parse_reference(text: str) -> Reference:
         raise ValueError("has a snapshot name with characters other than letters, digits, . _ = + @ : -")
     if place.endswith(("/", ":")):
         raise ValueError("has no bucket or directory before the snapshot's name")
-    if not name.endswith(SEALED) and (packed := _PACKED.search(name)):
+    if not name.endswith((*SEALED, ZIP) if unzips else SEALED) and (packed := _PACKED.search(name)):
         do = "download it with the store's own tool, unpack it, and use the unpacked file"
         raise ValueError(f"names a packed file ({packed[0]}); {do}")
     return Reference(place, name)

@@ -161,6 +161,7 @@ FORMS = (
     Form("URL credential", ("://",), _LOGIN, _login),
     Form("URL credential", ("://",), r"((?<=[a-zA-Z0-9])://)[\w.~%-]{20,}(?=@)"),
     Form("URL credential", ("sig", "x-amz"), _SIGNED),
+    Form("server token", ("k10",), r"""(\bK10)[0-9a-f]{64}::[^\s"']+"""),
     Form("bootstrap token", (".",), r"()(?<![\w.])[a-z0-9]{6}\.[a-z0-9]{16}(?![\w.])"),
     Form("cloud key", ("akia", "asia", "abia", "acca"), r"()\b(?:AKIA|ASIA|ABIA|ACCA)[0-9A-Z]{16}\b"),
     Form(

@@ -7,25 +7,47 @@ from pathlib import Path
 import click
 
 from runbook.backup.verify import verify as work
+from runbook.base.errors import RunbookError
+from runbook.cli.explained import explain
 from runbook.cli.log_options import logged
 from runbook.cli.snapshot.options import ENDPOINT, FROM_PLAN, IDENTITY, OUTPUT, REGION
 from runbook.cli.snapshot.output import show, snapshot_of, tell
+from runbook.snapshots import server_token
 
 
 @click.command(epilog="Example: runbook snapshot verify /srv/backups/etcd.db")
 @click.argument("what", metavar="FILE|URL")
+@click.option(
+    "--token-file",
+    type=click.Path(path_type=Path),
+    help="File with a server token of k3s or RKE2. Checks offline that the token fits the snapshot.",
+)
 @IDENTITY
 @FROM_PLAN
 @ENDPOINT
 @REGION
 @OUTPUT
 @logged
-def verify(what: str, identity_file: Path | None, plan: Path | None, endpoint: str, region: str, output: str) -> None:
+def verify(
+    what: str,
+    token_file: Path | None,
+    identity_file: Path | None,
+    plan: Path | None,
+    endpoint: str,
+    region: str,
+    output: str,
+) -> None:
     """Read a whole snapshot and check it: checksum, database, keys, sidecar. Exit code 3: damaged.
 
-    URL is STORE/NAME or STORE?latest=verified.
+    URL is STORE/NAME or STORE?latest=verified. The snapshot may be in a zip, as k3s and RKE2 write it.
     """
-    proof = work(snapshot_of(what, plan, identity_file, endpoint, region), tell)
+    source = snapshot_of(what, plan, identity_file, endpoint, region)
+    try:
+        proof = work(source, tell, server_token.read(token_file) if token_file else None)
+    except RunbookError as error:
+        if not error.true and not error.next:
+            explain(error, "runbook snapshot verify --help")
+        raise
     for text in proof.warnings:
         tell(f"warning: {text}")
     show(proof.document(), proof.text(), output)

@@ -72,13 +72,17 @@ def kind(magic: bytes, first: bytes, tar: bytes, *, text: str | None) -> Kind | 
     """
     if magic == MAGIC.to_bytes(4, "little"):
         return None
-    name = next((name for start, name in PACKED.items() if first.startswith(start)), "tar" if tar == TAR else "")
-    if name:
+    if name := packing(first) or ("tar" if tar == TAR else ""):
         return Kind("packed", f"this is a {name} file", f"Unpack it ({name}), and use the unpacked file.", name)
     if text is not None:
         start = f" that begins with {text!r}" if text else ""
         return Kind("text", f"this is a text file{start}", "Use the path of the snapshot file itself.")
     return NOT_BOLT
+
+
+def packing(first: bytes) -> str:
+    """Return the format of a packed file by its first eight bytes; "" for any other file."""
+    return next((name for start, name in PACKED.items() if first.startswith(start)), "")
 
 
 def is_text(head: bytes) -> bool:

@@ -22,6 +22,7 @@ from runbook.drill.metrics import METRICS
 from runbook.drill.sandbox import PREFIX, sandbox
 from runbook.lab.guest.jsonhttp import Client
 from tests.lab.conftest import eventually
+from tests.support import k3s
 from tests.support.drills import DATA, Drills, source
 from tests.support.series import EVERY
 from tests.support.snapshot_file import snapshot
@@ -261,3 +262,16 @@ def test_init_writes_a_plan_that_passes(drills: Drills) -> None:
     drills.put()
     drills.type("init", "--kind", "drill", "--snapshot", drills.shelf.path, "-o", drills.home / "new.yaml")
     assert ".drill.json" in drills.type("drill", drills.home / "new.yaml")
+
+
+def test_a_zip_of_k3s_is_restored(drills: Drills) -> None:
+    file = drills.home / k3s.ZIP.name
+    file.write_bytes(k3s.ZIP.read_bytes())
+    result = drills.run(file.as_uri())["drill"]
+    assert result["passedTests"] == ["intact", "hash", "counts"]
+    assert [result["snapshot"][name] for name in ("sha256", "stored_sha256", "bytes")] == [
+        *(hashlib.sha256(data).hexdigest() for data in (k3s.PLAIN, k3s.ZIP.read_bytes())),
+        len(k3s.PLAIN),
+    ]
+    file.write_bytes(k3s.BAD["larger than declared"][1]())
+    assert drills.run(file, code=3)["reference"] == "zip-too-large"
