@@ -14,7 +14,7 @@ from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, whole
 from runbook.checks.commands import script
 from runbook.checks.preflight import host_locks
-from runbook.cluster import clients, distributions, etcd, tools
+from runbook.cluster import clients, distributions, etcd, k3s_server, tools
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK
@@ -30,7 +30,7 @@ LIMIT = 100
 DIRECTORIES = ("/opt/backup", "/opt/backups", "/var/backups", "/var/lib/etcd-backup", "/backup", "/srv/backup")
 """The usual directories for snapshots on a host."""
 
-LOOK = load(__file__, "questions", "questions.LOOK")
+LOOK = k3s_server.before(load(__file__, "questions", "questions.LOOK"))
 MANIFESTS = "== manifests\n"
 """The line in the output of :data:`LOOK` after which the manifests follow."""
 

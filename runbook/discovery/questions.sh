@@ -31,7 +31,7 @@ if [ -r "$conf" ]; then
   path=${path:-$(sed -n "s/^\([^#]*[ {,\"']\)*staticPodPath[\"']*:[ \"']*\([^ \"',#}]*\).*/\2/p" "$conf" | tail -n 1)}
   [ -n "$path" ] || say no-static-pods "$conf"
 fi
-case $path in /*) dir=${path%/} ;; esac
+case $path in /*) of_rke2 "$path" || dir=${path%/} ;; esac
 say manifests "$dir"
 for f in /etc/kubernetes/admin.conf /etc/kubernetes/super-admin.conf /root/.kube/config; do
   [ -r "$f" ] || continue

@@ -6,8 +6,9 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from runbook.base.errors import HostLocked, NextStep, Refused
 from runbook.base.text import listed
+from runbook.checks import k3s_restore
 from runbook.checks.commands import ssh_command
-from runbook.cluster import distributions
+from runbook.cluster import distributions, k3s_server
 from runbook.discovery import draft as drafting
 from runbook.discovery import settings
 from runbook.discovery.draft import UNLISTED, Draft, Source, StoredNodes, no_control_plane
@@ -92,6 +93,7 @@ def _refuse(seen: Sequence[Seen]) -> None:
     _unreadable(heard)
     headless = [s for s in heard if s.api and not s.pod]
     if headless or not any(s.pod for s in heard):
+        _k3s(seen)
         _nothing(heard, headless)
     _unreachable([s for s in heard if s.pod])
     names: dict[str, str] = {}
@@ -151,6 +153,24 @@ def _unreachable(members: Sequence[Seen]) -> None:
             means="after a restore, the members must reach each other at these addresses",
             next=(NextStep(edit, "on each of these hosts, set the host's own address; then run runbook init again"),),
         )
+
+
+def _k3s(seen: Sequence[Seen]) -> None:
+    """Refuse the servers of k3s or RKE2, with the vendor's order for a restore."""
+    servers = [(s.place, it) for s in seen if (it := k3s_server.parsed(s.looked.many.get(k3s_server.WORD, ())))]
+    if not servers or any(s.pod or s.api or s.holder for s in seen):
+        return
+    order = k3s_restore.order(servers, [s.word for s in seen if s.silent])
+    names = listed(dict.fromkeys(k3s_server.NAMES[server.kind] for _, server in servers))
+    verify = NextStep("runbook snapshot verify FILE --token-file TOKEN", "then follow the numbered steps above")
+    raise Refused(
+        f"this is {names}, not a kubeadm control plane: runbook does not restore {listed(n.name for n, _ in servers)}",
+        reference="distribution-unsupported",
+        true=TRUE,
+        means=order.warning,
+        next=(verify if order.tasks else "use that distribution's own restore procedure",),
+        by_hand=order.lines(),
+    )
 
 
 def _nothing(heard: Sequence[Seen], headless: Sequence[Seen]) -> None:

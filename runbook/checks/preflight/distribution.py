@@ -6,10 +6,11 @@ import base64
 from collections.abc import Collection, Iterator, Sequence
 
 from runbook.base.text import listed
+from runbook.checks import k3s_restore
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.preflight.node_names import places_of
 from runbook.checks.scripts import shell
-from runbook.cluster import distributions
+from runbook.cluster import distributions, k3s_server
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
@@ -17,7 +18,7 @@ from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
 from runbook.supervisors.static_pods import pod_manifest
 
-LOOK = shell("signs_of_distributions", "distribution.LOOK")
+LOOK = k3s_server.before(shell("signs_of_distributions", "distribution.LOOK"))
 
 
 def ask(manifests: str) -> Command:
@@ -61,6 +62,11 @@ def _own_etcd(lines: Sequence[str], members: Collection[str]) -> bool:
     return bool(hosts & {"localhost", "::1", *members}) or any(host.startswith("127.") for host in hosts)
 
 
+def _k3s_server(text: str) -> k3s_server.Server | None:
+    lines = (line.partition(" ") for line in text.splitlines())
+    return k3s_server.parsed(value for word, _, value in lines if word == k3s_server.WORD)
+
+
 class Distribution(Check, id="Distribution"):
     """The hosts are kubeadm control planes with their own etcd."""
 
@@ -73,9 +79,13 @@ class Distribution(Check, id="Distribution"):
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Other distributions are named, with their own restore command."""
         members = {place for node in plan.nodes for place in places_of(node)}
-        for node, (result,) in heard(answers, plan.nodes):
-            wrong = refusal(result.out, members)
-            if wrong:
+        results = [(node, result, refusal(result.out, members)) for node, (result,) in heard(answers, plan.nodes)]
+        servers = [(node, it) for node, result, wrong in results if wrong and (it := _k3s_server(result.out))]
+        silent = [node.name for node in plan.nodes if all(node is not one for one, *_ in results)]
+        for node, result, wrong in results:
+            if wrong and any(node is one for one, _ in servers):
+                yield self.blocks(node.name, wrong[0], k3s_restore.order(servers, silent).line())
+            elif wrong:
                 yield self.blocks(node.name, *wrong)
             elif not result.ok:
                 yield self.blocks(

@@ -3,7 +3,7 @@
 
 dir=$1
 shift
-[ -e "$dir/etcd.yaml" ] && echo "pod etcd"
+[ -e "$dir/etcd.yaml" ] && ! of_rke2 "$dir" && echo "pod etcd"
 [ -e "$dir/kube-apiserver.yaml" ] && echo "pod kube-apiserver"
 [ -e "$dir/etcd.yaml" ] || { [ -r "$dir/kube-apiserver.yaml" ] &&
   echo "api $(head -c 1048576 -- "$dir/kube-apiserver.yaml" | base64 -w 0)"; }

@@ -1,0 +1,132 @@
+"""The vendor's order for a restore of k3s or RKE2, with the names of one cluster. runbook only prints it.
+
+Source: the vendors' manuals, and k3s's ``pkg/cli/server/server.go``, ``pkg/cluster/bootstrap.go`` and
+``pkg/etcd/etcd.go``. One command differs from the manuals: the other servers' ``db`` is moved, not deleted.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import textwrap
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from runbook.base.text import listed
+from runbook.checks.commands import ssh_command
+from runbook.cluster.k3s_server import NAMES, Server
+from runbook.model.plan import Node
+
+Host = tuple[Node, Server]
+_STORES = {"sqlite": "SQLite", "external": "an external database"}
+
+
+@dataclass(frozen=True)
+class Task:
+    """One numbered part of the order: what to know, and the commands, each with its host."""
+
+    note: str
+    commands: tuple[tuple[Node, tuple[str, ...]], ...] = ()
+
+
+@dataclass(frozen=True)
+class Order:
+    """``warning`` is what must not be missed. There are no ``tasks`` for a cluster without its own etcd."""
+
+    warning: str
+    tasks: tuple[Task, ...] = ()
+
+    def lines(self) -> list[str]:
+        """Return comments, and commands to type on this machine."""
+        lines = []
+        for number, task in enumerate(self.tasks, 1):
+            marks = {"initial_indent": f"# {number}. ", "subsequent_indent": "#    "}
+            lines += textwrap.wrap(task.note, 76, **marks, break_long_words=False, break_on_hyphens=False)
+            lines += [ssh_command(node, *words) for node, words in task.commands]
+        return lines
+
+    def line(self) -> str:
+        """Return the order as one line, for a finding."""
+        parts = [f"{self.warning}."]
+        for number, task in enumerate(self.tasks, 1):
+            hosts: dict[tuple[str, ...], list[str]] = {}
+            for node, words in task.commands:
+                hosts.setdefault(words, []).append(node.name)
+            typed = [f"On {listed(names)}: `{' '.join(words)}`" for words, names in hosts.items()]
+            parts.append(" ".join([f"({number}) {task.note}", *typed]))
+        return " ".join(parts)
+
+
+def order(servers: Sequence[Host], silent: Sequence[str] = ()) -> Order:
+    """Return the order for at least one server. ``silent`` names the hosts that did not answer."""
+    # A reset is refused on a server that joins another, so the one that founded the cluster is the easiest.
+    first = min(servers, key=lambda host: (host[1].store != "etcd", host[1].joins, not host[1].newest))
+    node, server = first
+    if other := next((_STORES[s.store] for _, s in servers if s.store in _STORES and server.store != "etcd"), ""):
+        do = f"restore that database from its own backup, with the token in {server.path('token')}"
+        return Order(f"this {NAMES[server.kind]} keeps its data in {other}, so it has no etcd snapshots: {do}")
+    others = [host for host in servers if host is not first]
+    also = f"; {listed(silent)} did not answer" if silent else ""
+    stop = f"Stop every server. One that is missing here needs the same steps as the other servers{also}."
+    tasks = [
+        _choose(first, others),
+        _each(stop, servers, lambda s: ("systemctl", "stop", s.unit)),
+        _reset(first),
+        _each(f"Start {node.name}, and wait until it is ready.", [first], _start),
+    ]
+    db = server.path("db")
+    if others or silent:
+        tasks += [_set_aside(others, db), _join(others, node.name)]
+    warning = (
+        f"deleting {db}, as the vendor's manual says for the other servers, also deletes the local snapshots in it"
+    )
+    return Order(f"{warning}: move it instead", tuple(tasks))
+
+
+def _each(note: str, hosts: Sequence[Host], words: Callable[[Server], tuple[str, ...]]) -> Task:
+    return Task(note, tuple((node, words(server)) for node, server in hosts))
+
+
+def _start(server: Server) -> tuple[str, ...]:
+    return ("systemctl", "start", server.unit)
+
+
+def _choose(first: Host, others: Sequence[Host]) -> Task:
+    node, server = first
+    having = [host for host in (first, *others) if host[1].newest]
+    where = (
+        f"The newest on {node.name} is {server.newest}." if server.newest else f"{node.name} has none: copy one there."
+    )
+    note = (
+        f"Choose a SNAPSHOT. {where} Give copies of it and of {server.path('token')} to "
+        "`runbook snapshot verify FILE --token-file TOKEN`: the restore checks them only after it has moved the data."
+    )
+    return _each(note, having, lambda s: ("ls", "-lt", s.snapshots))
+
+
+def _reset(first: Host) -> Task:
+    node, server = first
+    note = f"Restore on {node.name}. If its unit has options, add them."
+    if server.joins:
+        note += (
+            " Remove its setting `server` (or --server, or …_URL) meanwhile: the reset refuses to run with it."
+        )
+    if server.newest.endswith(".zip"):
+        note += " Unpack a zip first: some releases cannot restore one."
+    note += " Continue only if it says that the membership has been reset."
+    path = posixpath.join(server.snapshots, "SNAPSHOT")
+    words = (server.program, "server", "--cluster-reset", f"--cluster-reset-restore-path={path}", "--etcd-s3=false")
+    own = () if server.data_dir == f"/var/lib/rancher/{server.kind}" else (f"--data-dir={server.data_dir}",)
+    return Task(note, ((node, (*words, *own)),))
+
+
+def _set_aside(others: Sequence[Host], db: str) -> Task:
+    note = f"On the other servers with etcd, move {db} away. Deleting it also deletes the local snapshots in it."
+    members = [host for host in others if host[1].store == "etcd"]
+    return _each(note, members, lambda s: ("mv", "-T", s.path("db"), s.path("db.before-restore")))
+
+
+def _join(others: Sequence[Host], first: str) -> Task:
+    note = f"Start the other servers, one at a time. Their setting `server` must lead to {first}."
+    if founders := [node.name for node, server in others if not server.joins]:
+        note += f" It was not found on {listed(founders)}: add it first, or a new, empty cluster starts there."
+    return _each(note, others, _start)

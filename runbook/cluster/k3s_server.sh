@@ -1,0 +1,49 @@
+# The beginning of other scripts. For k3s and RKE2, if this host is one of their servers, prints lines
+# "rancher PROGRAM WORD VALUE". Their settings hold tokens and passwords, so only paths are printed.
+
+# Succeeds for the directory in which RKE2 has static pods, among them an etcd.yaml.
+of_rke2() { case ${1%/} in */agent/pod-manifests) [ -d /etc/rancher/rke2 ] ;; *) false ;; esac; }
+(
+  export LC_ALL=C
+  # Name, short option, variable. The unit's options override the files of settings, and those the environment.
+  setting() {
+    {
+      for f in "/etc/default/$unit" "/etc/sysconfig/$unit" "/etc/systemd/system/$unit.service.env" \
+        "/usr/local/lib/systemd/system/$unit.env"; do
+        sed -n "s/^${prefix}_$3=//p" "$f"
+        echo
+      done
+      for f in "/etc/rancher/$program/config.yaml" "/etc/rancher/$program/config.yaml.d"/*; do
+        # YAML, or the JSON that Rancher writes
+        case $f in *.yaml | *.yml) sed -n -e "s/^[\"']\{0,1\}$1[\"']\{0,1\}: *//p" -e "s/^  *\"$1\": *//p" "$f" ;; esac
+        echo
+      done
+      printf '%s\n' "$started" | tr ' =' '[\n*]' | sed -n -e "/^--$1\$/{n;p;}" -e "/^$2\$/{n;p;}"
+    } 2> /dev/null | grep . | tail -n 1 | sed -e 's/[[:space:]]#.*//' -e 's/[,[:space:]]*$//' | tr -d "\"'"
+  }
+  tell() { [ -z "$2" ] || printf 'rancher %s %s %s\n' "$program" "$1" "$2"; }
+  for program in k3s rke2; do
+    [ -d "/etc/rancher/$program" ] || [ -d "/var/lib/rancher/$program" ] || continue
+    if [ "$program" = k3s ]; then unit=k3s prefix=K3S; else unit=rke2-server prefix=RKE2; fi
+    started=$(timeout 3 systemctl show --property=ExecStart "$unit" 2> /dev/null)
+    data=$(setting data-dir -d DATA_DIR)
+    data=${data:-/var/lib/rancher/$program}
+    [ -e "$data/server/token" ] || [ -d "$data/server/tls" ] || [ -d "$data/server/db" ] || continue
+    tell unit "$unit"
+    tell data-dir "$data"
+    tell program "$(printf '%s\n' "$started" | sed -n "s|.*{ path=\(/[^ ]*/$program\) .*|\1|p" | tail -n 1)"
+    tell joins "$(setting server -s URL | sed 's/..*/yes/')"
+    if [ -d "$data/server/db/etcd/member" ]; then
+      tell store etcd
+    elif [ -n "$(setting datastore-endpoint --datastore-endpoint DATASTORE_ENDPOINT)" ]; then
+      tell store external
+    elif [ -e "$data/server/db/state.db" ]; then
+      tell store sqlite
+    fi
+    kept=$(setting etcd-snapshot-dir --etcd-snapshot-dir ETCD_SNAPSHOT_DIR)
+    kept=${kept:-$data/server/db/snapshots}
+    tell snapshots "$kept"
+    # shellcheck disable=SC2012 # only ls sorts by time everywhere
+    tell newest "$(ls -t -- "$kept" 2> /dev/null | head -n 1)"
+  done
+)
