@@ -39,8 +39,8 @@ class Order:
         """Return comments, and commands to type on this machine."""
         lines = []
         for number, task in enumerate(self.tasks, 1):
-            marks = {"initial_indent": f"# {number}. ", "subsequent_indent": "#    "}
-            lines += textwrap.wrap(task.note, 76, **marks, break_long_words=False, break_on_hyphens=False)
+            head, *rest = textwrap.wrap(task.note, 71, break_long_words=False, break_on_hyphens=False)
+            lines += [f"# {number}. {head}", *(f"#    {line}" for line in rest)]
             lines += [ssh_command(node, *words) for node, words in task.commands]
         return lines
 
