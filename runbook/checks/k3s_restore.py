@@ -107,9 +107,7 @@ def _reset(first: Host) -> Task:
     node, server = first
     note = f"Restore on {node.name}. If its unit has options, add them."
     if server.joins:
-        note += (
-            " Remove its setting `server` (or --server, or …_URL) meanwhile: the reset refuses to run with it."
-        )
+        note += " Remove its setting `server` (or --server, or …_URL) meanwhile: the reset refuses to run with it."
     if server.newest.endswith(".zip"):
         note += " Unpack a zip first: some releases cannot restore one."
     note += " Continue only if it says that the membership has been reset."
