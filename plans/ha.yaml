@@ -69,6 +69,9 @@ spec:
     connectTimeout: 10s
     transport: auto             # auto (Fabric, and your ssh for what Paramiko cannot do) | fabric | openssh
 
+  etcd: {runsAs: static-pod, unit: ""}              # systemd, with etcd's unit, is refused by this version
+  controlPlane: {runsAs: static-pod, hosts: []}     # so are API servers on hosts of their own
+
   tools:
     etcd: ""                    # the server for a rollback; "": a copy of the running one, made during preparation
     etcdctl: etcdctl            # on the hosts: a name on PATH or an absolute path; else from etcd's image

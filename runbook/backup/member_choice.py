@@ -5,7 +5,6 @@ All hosts are asked in parallel, and every unusable one is reported. Nothing is 
 
 from __future__ import annotations
 
-import base64
 import re
 import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -16,22 +15,21 @@ from runbook.backup.capture import TIDY, directory
 from runbook.backup.etcd_tools import offered
 from runbook.base import untrusted
 from runbook.base.errors import HostLocked, NextStep, Refused
-from runbook.base.shell import load
 from runbook.base.text import plural
 from runbook.checks.commands import script, ssh_command
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight import certificates, client_access, etcd_tools, host_locks, workspace
 from runbook.cluster import certificates as x509
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd, tools
 from runbook.cluster.etcd import EndpointStatus
+from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig
 from runbook.model import host_lock
 from runbook.model.backup_plan import Backup
 from runbook.model.plan import Node
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.transport import LOCK, Hosts
-from runbook.supervisors.static_pods import pod_manifest
 
-FACTS = load(__file__, "member_facts", "member_choice.FACTS")
 HEALTHY = 12.0
 """Seconds within which a usable member reports its status."""
 SKEW = 60.0
@@ -47,7 +45,7 @@ class Chosen:
     kubernetes: str
     fingerprints: Mapping[str, str]
     warnings: tuple[str, ...] = ()
-    prefix: str = pod_manifest.ETCD_PREFIX
+    prefix: str = ETCD_PREFIX
     """The API server's ``--etcd-prefix``."""
     tools: Mapping[str, str] = field(default_factory=dict)
     """The paths of etcdctl and etcdutl on the host, which may be in etcd's image."""
@@ -102,7 +100,7 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
     if best.now and abs(skew := (best.now - now).total_seconds()) > SKEW:
         how = f"{abs(skew):.0f} s {'ahead of' if skew > 0 else 'behind'}"
         warns.append(f"the clock of {best.target.name} is {how} this machine's clock")
-    prefix = next((h.prefix for h in (best, *heard) if h.prefix), pod_manifest.ETCD_PREFIX)
+    prefix = next((h.prefix for h in (best, *heard) if h.prefix), ETCD_PREFIX)
     return Chosen(best.target, best.status, best.kubernetes, best.fingerprints, tuple(warns), prefix, best.tools)
 
 
@@ -110,11 +108,11 @@ def described(
     backup: Backup, n: Target, ask: Callable[[Sequence[Command]], Sequence[Result]]
 ) -> tuple[str, dict[str, str]]:
     """Return one host's Kubernetes version and CA fingerprints, as far as known. Raises HostLocked during a restore."""
-    lock, facts, certs = ask(_questions(n)[:3])
+    lock, config, certs = ask(_questions(n)[:3])
     _free(backup, n, lock)
     found = _Heard(n)
     _certificates(found, certs)
-    return _kubernetes(_api_server(facts.out.rpartition("api ")[2].strip())), found.fingerprints
+    return _kubernetes(config_of(n.plan, n.node, config).api), found.fingerprints
 
 
 def require_unlocked(backup: Backup, n: Target, ask: Callable[[Sequence[Command]], Sequence[Result]]) -> None:
@@ -136,7 +134,7 @@ def _questions(n: Target) -> Sequence[Command]:
     paths = n.node.paths
     return [
         script(host_locks.READ, LOCK, paths.workspace),
-        script(FACTS, paths.manifests),
+        read_config(n),
         script(certificates.READ, *_files(n.node)),
         kube.etcdctl(n, "endpoint", "status", "-w", "json", timeout=wait, early=True),
         kube.etcdctl(n, "endpoint", "health", timeout=wait, early=True),
@@ -180,12 +178,11 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
     if silent:
         found.why, found.do = silent.tail(), ssh_command(target.node, "true")
         return found
-    _, facts, certs, status, health, tls, _, place, *inventory = results
-    lines = facts.out.splitlines()
+    _, config, certs, status, health, tls, _, place, *inventory = results
     uploads = offered(target.plan)
     found.tools = {name: it.path for name, it in tools.found(inventory[-1]).items() if it.path}
     missing = [name for name in tools.ETCD_TOOLS if name not in (*found.tools, *uploads)]
-    api = _api_server(next((line.removeprefix("api ") for line in lines if line.startswith("api ")), ""))
+    api = config_of(target.plan, target.node, config).api
     found.kubernetes, found.prefix = _kubernetes(api), api.etcd_prefix if api else ""
     path = target.node.paths.workspace
     loose = workspace.open_places(place, path)
@@ -208,15 +205,7 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
     return found
 
 
-def _api_server(text: str) -> pod_manifest.StaticPod | None:
-    """Parse the API server's manifest, given in base64."""
-    try:
-        return pod_manifest.manifest(base64.b64decode(text, validate=True).decode())
-    except ValueError:  # invalid base64, UTF-8 or manifest
-        return None
-
-
-def _kubernetes(api: pod_manifest.StaticPod | None) -> str:
+def _kubernetes(api: ApiServerConfig | None) -> str:
     """Return the Kubernetes version from the API server's image, "" if unknown."""
     return version[1] if api and (version := re.search(r":(v\d+\.\d+\.\d+[\w.-]*)(@.*)?$", api.image)) else ""
 

@@ -24,6 +24,18 @@ PublicKey: TypeAlias = "Ed25519PublicKey"
 _MAGIC, _VERSION, _ALGORITHM = b"SSHSIG", (1).to_bytes(4, "big"), b"ssh-ed25519"
 
 
+def new_key(comment: str) -> tuple[bytes, bytes]:
+    """Create an ed25519 key pair in OpenSSH's format: the private key, and the public key as one line."""
+    from cryptography.hazmat.primitives import serialization
+    from cryptography.hazmat.primitives.asymmetric import ed25519
+
+    key = ed25519.Ed25519PrivateKey.generate()
+    form = serialization.PrivateFormat.OpenSSH
+    private = key.private_bytes(serialization.Encoding.PEM, form, serialization.NoEncryption())
+    public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
+    return private, public + b" " + comment.encode() + b"\n"
+
+
 def sign(data: bytes, key: Key, namespace: str) -> bytes:
     """Return what `ssh-keygen -Y sign` writes."""
     return _file(key.public_key().public_bytes_raw(), key.sign(message(data, namespace)), namespace)

@@ -36,7 +36,7 @@ def kubectl(n: Target, *args: str, timeout: float = 10.0, early: bool = False) -
     It retries forbidden requests briefly, see :data:`ONCE_ALLOWED`. ``early``: the cluster may be dead, and an API
     server that has no etcd is not waited for.
     """
-    ports = dict.fromkeys(str(client_port(node)) for node in (n.node, *n.plan.nodes))
+    ports = dict.fromkeys(str(client_port(node)) for node in (n.node, *n.plan.members))
     first = ("sh", "-c", WITHOUT_ETCD, "runbook", " ".join(ports)) if early else ()
 
     def within(seconds: float) -> tuple[str, ...]:
@@ -79,7 +79,7 @@ def peer_port(node: Node) -> int:
 
 def of_quorum(n: Target, question: Command) -> Command:
     """Return an early kubectl or etcdctl question that needs a quorum, so that it does not wait for a lone member."""
-    ports = dict.fromkeys(str(port(node)) for node in (n.node, *n.plan.nodes) for port in (client_port, peer_port))
+    ports = dict.fromkeys(str(port(node)) for node in (n.node, *n.plan.members) for port in (client_port, peer_port))
     option = "--request-timeout=1s" if WITHOUT_ETCD in question.argv else "--command-timeout=500ms"
     status = etcdctl(n, "endpoint", "status", "-w", "fields", timeout=LEADER, early=True).argv
     first = ("sh", "-c", WITHOUT_LEADER, "runbook", " ".join(ports), option, str(len(status)), *status)
@@ -97,7 +97,7 @@ def etcdctl(n: Target, *args: str, timeout: float = 10.0, early: bool = False, e
     does not use up the time of the others. ``early``: run without the run's tools, and do not wait for a member whose
     port is closed.
     """
-    calls = 1 + sum(len(node.client_urls) for node in n.plan.nodes) if everyone or "--cluster" in args else 1
+    calls = 1 + sum(len(node.client_urls) for node in n.plan.members) if everyone or "--cluster" in args else 1
     by_name = everyone and bool(n.bound.absent or n.bound.joining)
     asked = n.present if by_name else (n.node,)
     endpoints = ",".join(url for node in asked for url in node.client_urls[:1])  # etcdctl would ask each URL separately

@@ -7,10 +7,6 @@ from collections.abc import Callable
 from runbook.model import data_places
 from runbook.model.step import Command, Probe, Result, Target, probe
 
-COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
-STATIC_PODS = tuple(f"{name}.yaml" for name in COMPONENTS)
-"""kubeadm's static pods: manifest and container are named after the component."""
-
 
 def script(text: str, *words: str, timeout: float, changes: bool = True, optional: bool = False) -> Command:
     """A command that runs a constant shell script with positional arguments."""

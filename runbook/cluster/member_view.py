@@ -40,8 +40,8 @@ def total(judge: Judge, n: Target) -> Callable[[Result], str | Reason]:
 
 def planned(n: Target) -> tuple[int, dict[int, Node]]:
     """Return the cluster id and the members by id, as etcd computes both from the plan and the token."""
-    ids = etcd.member_ids({node.name: node.peer_urls for node in n.plan.nodes}, n.token)
-    return etcd.cluster_id(ids.values()), {ids[node.name]: node for node in n.plan.nodes}
+    ids = etcd.member_ids({node.name: node.peer_urls for node in n.plan.members}, n.token)
+    return etcd.cluster_id(ids.values()), {ids[node.name]: node for node in n.plan.members}
 
 
 def present(n: Target) -> tuple[int, dict[int, Node]]:

@@ -5,9 +5,11 @@ from __future__ import annotations
 import posixpath
 
 from runbook.base.shell import load
+from runbook.cluster.commands import in_run
 from runbook.model import repair_order
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, Repair
+from runbook.model.step import Target
 
 CERTIFICATES = load(__file__, "renewable")
 
@@ -40,3 +42,13 @@ def certificate_places(node: Node) -> tuple[str, str, str]:
     """Return the directories of etcd's certificates, of Kubernetes', and of the kubeconfigs, as kubeadm nests them."""
     of_etcd = posixpath.dirname(node.paths.etcd_ca)
     return of_etcd, posixpath.dirname(of_etcd), posixpath.dirname(posixpath.dirname(of_etcd))
+
+
+def kubelet_renewed(n: Target) -> str:
+    """Return the file that exists while the kubelet has not read its new certificate."""
+    return in_run(n, "kubelet-renewed")
+
+
+def kubelet_started(n: Target) -> str:
+    """Return the file that exists if this run has found the kubelet stopped."""
+    return in_run(n, "kubelet-started")

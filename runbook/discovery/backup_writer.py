@@ -17,7 +17,7 @@ STORE = "file:///var/backups/etcd"
 
 def render(draft: Draft, seen: Sequence[Seen], version: str, at: datetime, name: str) -> str:
     """Return the plan's text. ``version`` is the program's, ``name`` that of the file, quoted for a shell."""
-    images = {s.pod.main.image for s in seen if s.pod}
+    images = {s.member.image for s in seen if s.member}
     spec = {
         "store": {
             "url": Noted(

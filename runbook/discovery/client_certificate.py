@@ -11,9 +11,9 @@ from runbook.checks.commands import script
 from runbook.checks.preflight import certificates
 from runbook.checks.preflight.client_access import Tried, handshakes, objection, pairs, verdicts
 from runbook.cluster import certificates as x509
+from runbook.cluster.host_config import ApiServerConfig, MemberConfig
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
-from runbook.supervisors.static_pods import pod_manifest
 
 Pair = tuple[str, str]
 """A certificate and its key, by their paths on the host."""
@@ -30,13 +30,11 @@ class Choice:
     why: str = ""
 
 
-def candidates(paths: Paths, api: pod_manifest.StaticPod | None) -> list[Pair]:
+def candidates(paths: Paths, api: ApiServerConfig | None) -> list[Pair]:
     """Return etcd's own pair, then the client pairs of kubeadm and of the API server."""
     found = pairs(paths)
-    inside = [api.flag(flag) for flag in ("etcd-certfile", "etcd-keyfile")] if api else []
-    outside = [api.on_host(path) for path in inside if path] if api else []
-    if len(outside) == 2 and outside[0] and outside[1]:
-        found.append((outside[0], outside[1]))
+    if api and all(own := (api.file("etcd-certfile"), api.file("etcd-keyfile"))):
+        found.append(own)
     return list(dict.fromkeys(found))
 
 
@@ -45,24 +43,24 @@ def questions(n: Target, tried: Sequence[Pair]) -> list[Command]:
     return [handshakes(n, tried), script(certificates.READ, n.node.paths.etcd_ca, *(p for pair in tried for p in pair))]
 
 
-def choose(tried: Sequence[Pair], ca: str, pod: pod_manifest.StaticPod | None, tls: Result, files: Result) -> Choice:
+def choose(tried: Sequence[Pair], ca: str, member: MemberConfig | None, tls: Result, files: Result) -> Choice:
     """Choose by the handshakes of a running etcd; for a dead one, by its manifest and the certificates."""
     answers = verdicts(tls)
     try:
         seen = certificates.seen(files.out)
     except untrusted.ParseError:
         seen = None
-    why = _why(tried[0], ca, pod, seen) if seen else ""
+    why = _why(tried[0], ca, member, seen) if seen else ""
     good = next((pair for pair in tried for t in answers if t == Tried("accepted", pair[0], t.why)), None)
     refused = next((t.why for t in answers if t.verdict == "refused"), "")
     if good or refused:
         return Choice(good, why or refused) if good != tried[0] else Choice()
     if not why or seen is None:
         return Choice()
-    return Choice(next((pair for pair in tried[1:] if not _why(pair, ca, pod, seen)), None), why)
+    return Choice(next((pair for pair in tried[1:] if not _why(pair, ca, member, seen)), None), why)
 
 
-def _why(pair: Pair, ca: str, pod: pod_manifest.StaticPod | None, seen: certificates.Seen) -> str:
+def _why(pair: Pair, ca: str, member: MemberConfig | None, seen: certificates.Seen) -> str:
     """Return the objection to a pair, judged by the files alone."""
     if any(seen.texts.get(path) is None for path in pair):
         return "the certificate or its key is missing"
@@ -72,7 +70,7 @@ def _why(pair: Pair, ca: str, pod: pod_manifest.StaticPod | None, seen: certific
             return f"not signed by {ca}"
     except untrusted.ParseError as error:
         return str(error)
-    return _expired(certificate, seen.now) or objection(certificate, pod)
+    return _expired(certificate, seen.now) or objection(certificate, member)
 
 
 def _expired(certificate: x509.Certificate, now: datetime) -> str:

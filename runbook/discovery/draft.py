@@ -143,7 +143,7 @@ def members_of(seen: Sequence[Seen], source: Source) -> list[Known]:
             by = f"known from {s.name}'s member list"
             by_id.setdefault(m.id, Known(m.name, m.peer_urls, m.client_urls, by, m.id in living, m.is_learner))
     found = list(by_id.values())
-    own = [Known(s.name, s.peer_urls) for s in seen if s.pod]
+    own = [Known(s.name, s.peer_urls) for s in seen if s.member]
     if found and all(_held(k, found) for k in own):
         return found
     for known in (*own, *_remembered(seen, source)):  # the lists may lack a member that started a new cluster alone
@@ -175,7 +175,7 @@ def add_nodes(draft: Draft, seen: Sequence[Seen], resolved: Mapping[str, Iterabl
     ``resolved``: the addresses of silent hosts, by host name.
     """
     for s in seen:
-        if s.pod:
+        if s.member:
             urls = s.client_urls or s.peer_urls
             own = replace(s.place, name=s.name, peer_urls=s.peer_urls, client_urls=urls, paths=s.paths)
             draft.nodes.append(replace(own, api_server=s.api_server))
@@ -336,7 +336,7 @@ def _api_like(other: Node, node: Node) -> ApiServer:
 
 def common(draft: Draft, seen: Sequence[Seen]) -> None:
     """Move the settings that most hosts share to spec.ssh and spec.paths; assume them for nodes that did not answer."""
-    heard = {s.name: s for s in seen if s.pod}
+    heard = {s.name: s for s in seen if s.member}
     draft.ssh = Counter(n.ssh for n in draft.nodes).most_common(1)[0][0]
     draft.paths = Counter(n.paths for n in draft.nodes if n.name in heard).most_common(1)[0][0]
     like = next(n for n in draft.nodes if n.name in heard)
@@ -361,7 +361,10 @@ def common(draft: Draft, seen: Sequence[Seen]) -> None:
                 "no admin.conf was found that root can read, but the checks after the restore need one",
                 s.name,
             )
-        for key, inside in (("dataDir", s.pod.data_dir if s.pod else ""), ("walDir", s.pod.wal_dir if s.pod else "")):
+        for key, inside in (
+            ("dataDir", s.member.data_dir if s.member else ""),
+            ("walDir", s.member.wal_dir if s.member else ""),
+        ):
             if inside is None:
                 text = f"etcd's {key} is not on a hostPath volume: its data is lost with the container"
                 draft.warn(key, text, s.name)

@@ -16,6 +16,7 @@ from runbook.checks.commands import script
 from runbook.checks.preflight import etcd_tools
 from runbook.checks.preflight.members import statuses
 from runbook.cluster import etcd, kubernetes, member_database
+from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig, MemberConfig
 from runbook.cluster.member_database import Written
 from runbook.discovery import client_certificate
 from runbook.discovery import questions as asks
@@ -28,7 +29,6 @@ from runbook.model.sequels import ask_whole
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.transport import Hosts
 from runbook.snapshots.format import file_kind
-from runbook.supervisors.static_pods import pod_manifest
 
 CERTIFICATES = {"etcd_ca": "trusted-ca-file", "etcd_cert": "cert-file", "etcd_key": "key-file"}
 """etcd's flag for each field of :class:`Paths`."""
@@ -111,27 +111,26 @@ class Seen:
         return frozenset(k for k in self.looked.many.get("host-key", ()) if k)
 
     @property
-    def pod(self) -> pod_manifest.StaticPod | None:
-        """Its etcd.yaml, from the manifests directory or from the place to which it was moved."""
-        file = self.looked.files.get("etcd.yaml")
-        pod = file.pod if file else self.looked.stray
-        return pod if pod and pod.main.program == "etcd" else None
+    def member(self) -> MemberConfig | None:
+        """The settings of its etcd, also if the manifest was moved to another directory."""
+        member = self.looked.config.member
+        return member if member and member.readable else None
 
     @property
-    def api(self) -> pod_manifest.StaticPod | None:
-        """Its kube-apiserver.yaml."""
-        file = self.looked.files.get("kube-apiserver.yaml")
-        return file.pod if file and file.pod and file.pod.main.program == "kube-apiserver" else None
+    def api(self) -> ApiServerConfig | None:
+        """The settings of its API server."""
+        api = self.looked.config.api
+        return api if api and api.readable else None
 
     @property
     def api_server(self) -> ApiServer:
         """Where its API server listens; kubeadm's default if the manifest does not say."""
-        return (self.api.api_server if self.api else None) or ApiServer()
+        return (self.api.listens if self.api else None) or ApiServer()
 
     @property
     def name(self) -> str:
-        """The member's name, "" if there is no member; etcd's own default is ``default``."""
-        return self.pod.flag("name", "default") if self.pod else ""
+        """The member's name, "" if there is no member."""
+        return self.member.name if self.member else ""
 
     @property
     def paths(self) -> Paths:
@@ -139,32 +138,28 @@ class Seen:
         usual, words = Paths(), self.looked.words
         paths = replace(usual, manifests=words.get("manifests", usual.manifests))
         paths = replace(paths, kubeconfig=words.get("kubeconfig", usual.kubeconfig))
-        if not self.pod:
+        if not self.member:
             return paths
-        certificates = {key: self._outside(flag) or getattr(usual, key) for key, flag in CERTIFICATES.items()}
+        certificates = {key: self.member.file(flag) or getattr(usual, key) for key, flag in CERTIFICATES.items()}
         certificates |= dict(zip(("etcd_cert", "etcd_key"), self.client.pair or (), strict=False))
         return replace(
-            paths, data_dir=self.pod.data_dir or usual.data_dir, wal_dir=self.pod.wal_dir or "", **certificates
+            paths, data_dir=self.member.data_dir or usual.data_dir, wal_dir=self.member.wal_dir or "", **certificates
         )
-
-    def _outside(self, flag: str) -> str | None:
-        inside = self.pod.flag(flag) if self.pod else ""
-        return self.pod.on_host(inside) if self.pod and inside else None
 
     @property
     def peer_urls(self) -> tuple[str, ...]:
-        """The peer URLs that its etcd.yaml advertises."""
-        return self.pod.urls("initial-advertise-peer-urls") if self.pod else ()
+        """The peer URLs that its member advertises."""
+        return self.member.peer_urls if self.member else ()
 
     @property
     def client_urls(self) -> tuple[str, ...]:
-        """The client URLs that its etcd.yaml advertises."""
-        return self.pod.urls("advertise-client-urls") if self.pod else ()
+        """The client URLs that its member advertises."""
+        return self.member.client_urls if self.member else ()
 
     @property
     def initial_cluster(self) -> dict[str, tuple[str, ...]]:
         """Name → peer URLs of the members when this one joined."""
-        return self.pod.initial_cluster if self.pod else {}
+        return self.member.initial_cluster if self.member else {}
 
     @property
     def etcd_servers(self) -> tuple[str, ...]:
@@ -190,7 +185,7 @@ class Seen:
     @property
     def prefix(self) -> str:
         """The prefix of Kubernetes' objects in etcd."""
-        return (self.api.flag("etcd-prefix", "/registry") if self.api else "/registry").rstrip("/")
+        return self.api.etcd_prefix if self.api else ETCD_PREFIX
 
 
 def host_of(url: str) -> str:
@@ -206,7 +201,7 @@ def survey(hosts: Hosts, places: Sequence[Node], snapshot: tuple[str, str] = (""
     got = ask_whole(hosts.ask, {p.name: asks.first() for p in places})
     seen = [first(p, got[p.name]) for p in places]
     targets = {s.word: target(s, len(places)) for s in seen}
-    wanted = {s.word: round_two(s, targets[s.word]) for s in seen if s.pod}
+    wanted = {s.word: round_two(s, targets[s.word]) for s in seen if s.member}
     got = hosts.ask(wanted) if wanted else {}
     seen = [second(s, got[s.word]) if s.word in got else s for s in seen]
     others = {s.word: target(s, len(places)) for s in seen if s.client.pair}
@@ -260,7 +255,7 @@ def second(seen: Seen, results: Sequence[Result]) -> Seen:
     if disk.unknown:
         return replace(seen, etcd_said=printable(disk.tail(1)), api_said=printable(disk.tail(1)))
     seen = _with_status(seen, status)
-    client = client_certificate.choose(_candidates(seen), seen.paths.etcd_ca, seen.pod, tls, files)
+    client = client_certificate.choose(_candidates(seen), seen.paths.etcd_ca, seen.member, tls, files)
     client = Choice() if seen.statuses else client
     seen = replace(seen, disk=asks.stats(asks.disk_paths(seen.paths), disk), client=client)
     seen = replace(seen, inventory=(missing, options, where))

@@ -13,6 +13,7 @@ from runbook.discovery.observations import NO_TOOL, Seen
 from runbook.discovery.settings import etcd_version
 from runbook.model.durations import format_duration
 from runbook.model.plan import ApiServer, Node, Worker
+from runbook.model.services import STATIC_POD
 from runbook.model.snapshot_url import is_reference
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.schema import RESTORE, path_of
@@ -42,6 +43,8 @@ def render(draft: Draft, seen: Sequence[Seen], version: str, at: datetime, again
             "their kubelets are restarted after the restore" if draft.workers else "",
         ),
         "ssh": ssh(draft),
+        "etcd": {"runsAs": STATIC_POD},
+        "controlPlane": {"runsAs": STATIC_POD},
         "tools": tools(draft),
         "paths": paths(draft),
         "restore": {"owner": Noted(draft.owner, notes("owner"))},
@@ -127,9 +130,9 @@ def _said(s: Seen) -> str:
     """Describe one host in a line."""
     if s.silent:
         return f"did not answer: {s.silent}"
-    if not s.pod:
+    if not s.member:
         return "no control plane"
-    tag = s.pod.version or "no tag"
+    tag = s.member.version or "no tag"
     how = "could not be asked" if s.etcd_said == NO_TOOL else "does not answer"
     etcd = f"etcd {etcd_version(s)} answers" if s.statuses else f"etcd {how} ({s.etcd_said})"
     api = "API server answers" if s.nodes else f"API server does not answer ({s.api_said})"

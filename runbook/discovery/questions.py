@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 
 from runbook.base.shell import load
 from runbook.base.text import printable
@@ -15,11 +16,12 @@ from runbook.base.untrusted import ParseError, whole
 from runbook.checks.commands import script
 from runbook.checks.preflight import host_locks
 from runbook.cluster import clients, distributions, etcd, k3s_server, tools
+from runbook.cluster.host_config import HostConfig
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK
 from runbook.snapshots.format import file_kind
-from runbook.supervisors.static_pods import manifest_files, pod_manifest
+from runbook.supervisors.static_pods import host_config, manifest_files, pod_manifest
 
 QUICK = 5.0
 """Seconds for one question: a running member or API server answers at once, and a dead one must not delay the rest."""
@@ -73,6 +75,11 @@ class Looked:
         """Values of ``tool`` and ``service``: ``tool etcdctl`` → its path."""
         rows = ((kind, v.partition(" ")) for kind in ("tool", "service") for v in self.many.get(kind, ()))
         return {f"{kind} {name}": value for kind, (name, _, value) in rows}
+
+    @cached_property
+    def config(self) -> HostConfig:
+        """The settings of the host's etcd and API server."""
+        return host_config.of_files(self.files, self.words.get("manifests", Paths().manifests), self.stray)
 
     @property
     def stray(self) -> pod_manifest.StaticPod | None:

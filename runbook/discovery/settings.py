@@ -25,8 +25,8 @@ KUBEADM_CERTS = "kube-system/kubeadm-certs"
 
 def owner(draft: Draft, seen: Sequence[Seen]) -> None:
     """Set the owner of the restored data: the old data's owner, or the one in the manifests if there is no old data."""
-    asked = {s.name: (s.pod.user, s.pod.group) for s in seen if s.pod}
-    disk = {s.name: s.disk.get(s.paths.data_dir) for s in seen if s.pod}
+    asked = {s.name: (s.member.user, s.member.group) for s in seen if s.member}
+    disk = {s.name: s.disk.get(s.paths.data_dir) for s in seen if s.member}
     for name, (user, group) in asked.items():
         on = disk[name]
         if on and user is not None and (user, group if group is not None else on.gid) != (on.uid, on.gid):
@@ -66,7 +66,7 @@ def bump(draft: Draft, seen: Sequence[Seen]) -> None:
 
 def tools(draft: Draft, seen: Sequence[Seen]) -> None:
     """Set the tools' paths if they are the same on all hosts, and warn of every program that a restore would lack."""
-    heard = [s for s in seen if s.pod]
+    heard = [s for s in seen if s.member]
     for tool in ETCD_TOOLS:
         paths = dict.fromkeys(path for s in heard if (path := s.tool(tool)))
         if len(paths) == 1 and all(s.tool(tool) for s in heard):
@@ -100,7 +100,7 @@ def _version(s: Seen) -> etcd_versions.Version | None:
 def etcd_version(s: Seen) -> str:
     """Return the version that the member reports, or else the image's tag."""
     living = next((e.version for e in s.statuses if e.version), "")
-    return living or (s.pod.version.partition("-")[0] if s.pod else "")
+    return living or (s.member.version.partition("-")[0] if s.member else "")
 
 
 def certificate(draft: Draft, seen: Sequence[Seen]) -> None:

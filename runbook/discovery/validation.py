@@ -20,7 +20,6 @@ from runbook.model.host_lock import described
 from runbook.model.network_address import loops_back
 from runbook.planfile.formats import plan_name
 from runbook.planfile.locations import etcd_url
-from runbook.supervisors.static_pods import etcd_pod
 from runbook.supervisors.static_pods.manifest_files import not_running
 from runbook.view.preview.quoting import grouped
 
@@ -43,7 +42,7 @@ def judge(
     """
     made = Draft(source=source, upload=upload)
     _refuse(seen)
-    given = [s for s in seen if not s.silent and not s.pod]
+    given = [s for s in seen if not s.silent and not s.member]
     for s in seen:
         if s.holder:
             made.warn("top", f"another run has locked {s.word}: {described(s.holder)}; {MEANS}")
@@ -75,7 +74,7 @@ def _refuse(seen: Sequence[Seen]) -> None:
         )
     # An API server may list every member. That is no external etcd, even if this host has lost its etcd.yaml.
     ours = {name for s in heard if s.api for name in s.called}
-    external = [s for s in heard if s.api and not s.pod and s.foreign and len(s.foreign) == len(s.etcd_servers)]
+    external = [s for s in heard if s.api and not s.member and s.foreign and len(s.foreign) == len(s.etcd_servers)]
     external = [s for s in external if not ours & {host_of(url) for url in s.foreign}]
     if external:
         servers = [f"{s.word}: kube-apiserver has --etcd-servers={','.join(s.etcd_servers)}" for s in external]
@@ -91,14 +90,14 @@ def _refuse(seen: Sequence[Seen]) -> None:
             ),
         )
     _unreadable(heard)
-    headless = [s for s in heard if s.api and not s.pod]
-    if headless or not any(s.pod for s in heard):
+    headless = [s for s in heard if s.api and not s.member]
+    if headless or not any(s.member for s in heard):
         _k3s(seen)
         _nothing(heard, headless)
-    _unreachable([s for s in heard if s.pod])
+    _unreachable([s for s in heard if s.member])
     names: dict[str, str] = {}
     for s in heard:
-        if s.pod and (other := names.setdefault(s.name, s.word)) != s.word:
+        if s.member and (other := names.setdefault(s.name, s.word)) != s.word:
             raise Refused(
                 f"{other} and {s.word} are two machines, but both etcd.yaml files have --name={s.name}",
                 reference="member-name-twice",
@@ -118,8 +117,8 @@ def _unreadable(heard: Sequence[Seen]) -> None:
     unclear: list[tuple[Seen, str]] = []
     for s in heard:
         file = s.looked.files.get("etcd.yaml")
-        if s.pod:
-            unclear += [(s, why) for why in etcd_pod.unknown(s.pod)]
+        if s.member:
+            unclear += [(s, why) for why in s.member.unclear]
         elif file and file.pod:
             unclear.append((s, not_running(file.pod, "etcd")))
     if unclear:
@@ -138,10 +137,10 @@ def _unreachable(members: Sequence[Seen]) -> None:
     wrong: list[tuple[Seen, str]] = []
     for s in members:
         for flag in ("advertise-client-urls", "initial-advertise-peer-urls"):
-            it = s.pod.settings.get(flag) if s.pod else None
+            it = s.member.settings.get(flag) if s.member else None
             # A single member need not be reachable for others, but no plan can hold "every address" (0.0.0.0).
             bad = loops_back if len(members) > 1 else etcd_url
-            if it and s.pod and any(bad(url) for url in s.pod.urls(flag)):
+            if it and s.member and any(bad(url) for url in s.member.urls(flag)):
                 wrong.append((s, f"{it.by} is {it.value}"))
     if wrong:
         edit = ssh_command(wrong[0][0].place, "vi", f"{wrong[0][0].paths.manifests}/etcd.yaml")
@@ -158,7 +157,7 @@ def _unreachable(members: Sequence[Seen]) -> None:
 def _k3s(seen: Sequence[Seen]) -> None:
     """Refuse the servers of k3s or RKE2, with the vendor's order for a restore."""
     servers = [(s.place, it) for s in seen if (it := k3s_server.parsed(s.looked.many.get(k3s_server.WORD, ())))]
-    if not servers or any(s.pod or s.api or s.holder for s in seen):
+    if not servers or any(s.member or s.api or s.holder for s in seen):
         return
     order = k3s_restore.order(servers, [s.word for s in seen if s.silent])
     names = listed(dict.fromkeys(k3s_server.NAMES[server.kind] for _, server in servers))
@@ -175,7 +174,7 @@ def _k3s(seen: Sequence[Seen]) -> None:
 
 def _nothing(heard: Sequence[Seen], headless: Sequence[Seen]) -> None:
     """Refuse control planes without an etcd.yaml, and report what they have instead."""
-    held = [s for s in heard if s.holder and not s.pod]
+    held = [s for s in heard if s.holder and not s.member]
     if held:
         who = "; ".join(f"another run has locked {s.word}: {described(s.holder)}" for s in held if s.holder)
         one = next((s for s in held if s.holder and s.holder.run), held[0])
@@ -249,10 +248,10 @@ def _clusters(made: Draft, seen: Sequence[Seen]) -> None:
 
 def _lists(made: Draft, seen: Sequence[Seen]) -> None:
     """Add notes on unanswered questions, and on URLs that differ between the cluster and etcd.yaml."""
-    asked = [s for s in seen if s.pod]
+    asked = [s for s in seen if s.member]
     members = {name for s in asked for name in s.called}
     for s in asked:
-        for text in etcd_pod.destroys(s.pod) if s.pod else ():
+        for text in s.member.dangers if s.member else ():
             made.warn(f"node {s.name}", f"etcd.yaml: {text}; `run` refuses that", s.name)
     if not any(s.members for s in asked):
         reasons = grouped((s.name, s.members_said or s.etcd_said or "not asked") for s in asked)

@@ -24,6 +24,7 @@ from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.fill import etcd_of
 from runbook.model.drill_plan import Drill
+from runbook.model.events import Event
 from runbook.model.plan import Cluster
 from runbook.model.step import Effect
 from runbook.planfile.load import load
@@ -100,7 +101,7 @@ def install(lab: Lab, host: str, path: str, text: str, mode: str = "600") -> Non
 def _kill_and_resume(box: Sandbox, plan: Path) -> None:
     """Kill `run` once the first host has the restored data in place."""
     env = {"RUNBOOK_STATE_DIR": str(box.directory / "state")}
-    swapped = {"event": "end", "step": for_plan(load(plan)).effects[Effect.REPLACES_DATA]}.items()
+    swapped = {"event": Event.END, "step": for_plan(load(plan)).effects[Effect.REPLACES_DATA]}.items()
     process = box.start("runbook", [*RUNBOOK, "run", plan, "--yes", "--output=json"], env)
     limit = time.monotonic() + RESTORE
     while not any(swapped <= event.items() for event in _events(box)):
@@ -131,7 +132,7 @@ def _failure(box: Sandbox) -> Refused:
 def _figures(file: Path) -> Json:
     """Return the outage and each step in seconds, and the head of the journal's chain."""
     past = replay(journal.read(file)[0])
-    changes = [line for line in past.lines if line["event"] == "step"]
+    changes = [line for line in past.lines if line["event"] == Event.STEP]
     began = {line["step"]: at(line) for line in reversed(changes)}
     return {
         "id": past.run,

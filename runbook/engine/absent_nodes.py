@@ -23,10 +23,11 @@ from runbook.guidance import next_steps
 from runbook.guidance.findings import in_the_way, reason
 from runbook.model.absent import most_absent
 from runbook.model.check import CheckStep
+from runbook.model.events import Event
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import HOST_LOCKED, Reason
-from runbook.model.states import FINISHED, Verdict, Views
+from runbook.model.states import FINISHED, StepState, Verdict, Views
 from runbook.model.step import Effect, Phase, Scope, Step, Target
 from runbook.procedures.replay import replay
 
@@ -39,7 +40,7 @@ def declare(plan: Plan, journal: Journal, names: Sequence[str]) -> None:
     past = replay(journal.lines)
     most_absent(plan, [*past.away, *names])
     if new := [name for name in dict.fromkeys(names) if name not in past.away]:
-        journal.append("absent", {"hosts": new})
+        journal.append(Event.ABSENT, {"hosts": new})
 
 
 class CatchUp:
@@ -80,10 +81,7 @@ class CatchUp:
         for current in self.steps:
             if current.state in FINISHED:
                 continue
-            if current.state != "PENDING":
-                current.resume()
-            while current.state in ("PENDING", "ACTING"):
-                current.proceed()
+            current.carry_out()
             if current.state not in FINISHED:
                 self._stopped(
                     f"{self.name} is back, but could not finish its pending step {current.step.title()!r}",
@@ -140,7 +138,7 @@ class CatchUp:
         mine = [f for f in found if f.host in ("", self.name) and f.severity is not Severity.OK]
         for f in mine:
             fields = {"check": f.check, "severity": f.severity, "saw": f.saw, "do": f.do, "joining": self.name}
-            self.live.journal.append("finding", fields, step=self.live.procedure.lock.id(), host=f.host)
+            self.live.journal.append(Event.FINDING, fields, step=self.live.procedure.lock.id(), host=f.host)
         if bad := in_the_way(mine):
             self._stopped(reason(what, bad), {})
 
@@ -150,22 +148,15 @@ class CatchUp:
     def undo(self) -> None:
         """Undo the steps that were started on the node. Raises Refused, HostLocked, Halted."""
         past = self.live.past
-        begun = [s for s in self.steps if s.state != "PENDING" and not past.leaves(s.step.until)]
-        if any(s.step.phase is Phase.OUTAGE and s.state != "UNDONE" for s in begun):
+        begun = [s for s in self.steps if s.state != StepState.PENDING and not past.leaves(s.step.until)]
+        if any(s.step.phase is Phase.OUTAGE and s.state != StepState.UNDONE for s in begun):
             changed_manifests.settle(self.live, self.executor, back=True)
             may_roll_back(self.live, self.executor.nodes)
         self.lock.not_anothers()
         self._not_over(self.lock.claim())
         self.lock.hold()
         for current in reversed(begun):
-            if current.state == "UNDONE":
-                continue
-            if current.state in ("UNDOING", "STUCK"):
-                current.resume()
-            else:
-                current.rollback()
-            current.proceed()
-            if current.state != "UNDONE":
+            if not current.take_back():
                 self._stopped(f"the step {current.step.title()!r} was not undone on {self.name}", current.views)
         self._settled()
 
@@ -175,7 +166,7 @@ class CatchUp:
             self._stopped(f"{self.name} cannot continue: {why}", {})
 
     def _settled(self) -> None:
-        self.live.journal.append("present", {}, host=self.name)
+        self.live.journal.append(Event.PRESENT, {}, host=self.name)
         self.live.copies.share()
 
     def _stopped(self, what: str, views: Views) -> None:
@@ -189,7 +180,7 @@ class CatchUp:
         )
 
 
-def _own(step: Step, states: dict[str, str]) -> str:
+def _own(step: Step, states: dict[str, StepState]) -> StepState:
     """A step's state on the absent node. A step that failed or got no answer may have been started there."""
-    state = states.get(step.id(), "PENDING")
-    return "PENDING" if state == "BLOCKED" else state
+    state = states.get(step.id(), StepState.PENDING)
+    return StepState.PENDING if state == StepState.BLOCKED else state

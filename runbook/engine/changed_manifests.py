@@ -22,13 +22,15 @@ from runbook.engine.live_run import LiveRun
 from runbook.guidance import next_steps, run_commands
 from runbook.model import data_places
 from runbook.model.check import Check
+from runbook.model.events import Event
 from runbook.model.finding import Severity
 from runbook.model.plan import Plan
-from runbook.model.states import FINISHED, Verdict, Views, complaint
+from runbook.model.states import FINISHED, StepState, Verdict, Views, complaint
 from runbook.model.step import Phase, Result, Target
 from runbook.model.transport import Hosts
 from runbook.procedures.registry import for_plan
 from runbook.runs.run_state import Replay
+from runbook.supervisors.registry import supervisor
 from runbook.supervisors.static_pods.manifest_files import read_all, read_elsewhere
 
 SHOWN = 40
@@ -86,7 +88,7 @@ def parsed(host: str, result: Result) -> list[Manifest]:
 
 def look(live: LiveRun, nodes: Sequence[Target]) -> dict[str, list[Manifest]]:
     """Return the manifests of each host that answers."""
-    answers = live.hosts.ask({n.name: [live.procedure.manifests(n)] for n in nodes}) if nodes else {}
+    answers = live.hosts.ask({n.name: [supervisor(n).read_config_and_copies()] for n in nodes}) if nodes else {}
     return {host: parsed(host, result) for host, (result,) in answers.items() if result.ok}
 
 
@@ -107,7 +109,7 @@ def named(plan: Plan, names: Sequence[str], typed: str) -> None:
 def concerns(steps: Sequence[StepRun]) -> bool:
     """Return True if manifests matter now: an outage step was tried, and not all of them are done."""
     outage = [s.state for s in steps if s.step.phase is Phase.OUTAGE]
-    return any(state != "PENDING" for state in outage) and not all(state in FINISHED for state in outage)
+    return any(state != StepState.PENDING for state in outage) and not all(state in FINISHED for state in outage)
 
 
 def settle(live: LiveRun, executor: Executor, *, back: bool) -> None:
@@ -158,7 +160,7 @@ def _objection(
     card = []
     for host in hosts:
         names = [m.name for m in changed if m.host == host]
-        card += [f"as root on {host}:", *live.procedure.manifest_repair_commands(nodes[host], names)]
+        card += [f"as root on {host}:", *supervisor(nodes[host]).restore_config_by_hand(names)]
     sentences = next_steps.describe(past, run)
     sentences["means"] = (
         f"the run cannot continue or roll back until these manifests are restored or accepted; {sentences['means']}"
@@ -187,7 +189,7 @@ def _accept(
             NextStep(f"{goes} --accept-manifest {n.name}", f"after correcting {names} on {n.name}"),
             NextStep(goes, 'after putting the saved copy back: see "By hand" below'),
         )
-        card = [f"as root on {n.name}:", *live.procedure.manifest_repair_commands(n, [m.name for m in changed])]
+        card = [f"as root on {n.name}:", *supervisor(n).restore_config_by_hand([m.name for m in changed])]
         raise Halted(
             f"{n.name}: the changed {names} cannot be accepted: {'; '.join(bad)}",
             reference="manifest-not-accepted",
@@ -197,8 +199,8 @@ def _accept(
     executor.claim([n.name], live.plan.timeouts.command)
     for m in changed:
         was, is_ = (hashlib.sha256(text or b"").hexdigest() for text in (m.saved, m.place))
-        live.journal.append("manifest", {"file": m.name, "was": was, "is": is_}, host=n.name)
-        todo = {n.name: [live.procedure.accept(n, m.name, is_)]}
+        live.journal.append(Event.MANIFEST, {"file": m.name, "was": was, "is": is_}, host=n.name)
+        todo = {n.name: [supervisor(n).accept_config(m.name, is_)]}
         result = executor.carry_out(live.procedure.lock, todo, "accept")[n.name]
         if not result.ok:
             sentences = live.situation()

@@ -10,6 +10,7 @@ from typing import Any
 from runbook.base.debug_log import logger
 from runbook.base.text import duration
 from runbook.engine.live_run import LiveRun
+from runbook.model.events import Event
 from runbook.model.step import Target
 from runbook.snapshots.format.reader import beside
 
@@ -40,7 +41,7 @@ class Counting:
         if not self._result:
             return
         if not self._result.done():
-            self._live.journal.append("counting", {})
+            self._live.journal.append(Event.COUNTING, {})
         try:
             fields = self._result.result(PATIENCE)
         except TimeoutError:
@@ -49,4 +50,4 @@ class Counting:
             logger().error("counting the loss failed", exc_info=True)
             fields = {"why": "runbook has a bug; details are in the run's debug.log", "failed": True}
         self._result = None
-        self._live.journal.append("loss", fields)
+        self._live.journal.append(Event.LOSS, fields)

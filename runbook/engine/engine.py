@@ -15,14 +15,14 @@ from runbook.engine.context import RunContext
 from runbook.engine.counting import Counting
 from runbook.engine.generations import Generations
 from runbook.engine.lifecycle import StepRun
-from runbook.engine.live_run import NOT_BEGUN, LiveRun
+from runbook.engine.live_run import LiveRun
 from runbook.engine.undoing import may_undo, undo
 from runbook.guidance import findings, next_steps
 from runbook.guidance.foreign_lock import by_another
 from runbook.model.check import CheckStep
 from runbook.model.finding import Severity
 from runbook.model.reason import CHECK, HOST_LOCKED, NEWER_WRITES, PREPARING_FAILED, Reason
-from runbook.model.states import FINISHED, Verdict, View, first_code
+from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict, View, first_code
 from runbook.model.step import Phase, Scope
 
 
@@ -70,10 +70,7 @@ class Engine(LiveRun):
                 self.generations.before(current)
             elif not isinstance(current.step, CheckStep):
                 self.bind()
-            if current.state != "PENDING":
-                current.resume()
-            while current.state in ("PENDING", "ACTING"):
-                current.proceed()
+            current.carry_out()
             if current.state not in FINISHED and current.step.on is Scope.WORKERS:
                 doubts.append(f"{current.step.title()}: {next_steps.objections(current.views)}")
             elif current.state not in FINISHED:
@@ -165,7 +162,7 @@ class Engine(LiveRun):
             self.generations.refused(why, self._reason(current, why))
         if current.step.phase is Phase.PREPARE and says_no:
             self._undo_preparing(why, self._reason(current, why))
-        if current.step.phase is Phase.VERIFY and current.state == "FAILED":
+        if current.step.phase is Phase.VERIFY and current.state == StepState.FAILED:
             self._doubt(why, self._reason(current, why), self.lock.release())
         self.run.go("stick" if self.back.number else "halt", why, first_code(current.views))
         outage = current.step.phase is Phase.OUTAGE
@@ -290,7 +287,7 @@ class Engine(LiveRun):
         journal.
         """
         past = self.past
-        served = any(s.step.phase.changes_cluster and s.state == "UNDONE" for s in self.steps)
+        served = any(s.step.phase.changes_cluster and s.state == StepState.UNDONE for s in self.steps)
         if not (served or past.closed or any(past.holds(name) for name in past.absent)):
             finishing.sweep(self)
 

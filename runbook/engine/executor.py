@@ -20,11 +20,12 @@ from runbook.guidance.findings import decisive, telling
 from runbook.guidance.host_facts import together
 from runbook.model.check import CheckList, CheckStep
 from runbook.model.command_lines import adoption
+from runbook.model.events import Event
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.reason import CHECK, IRREVERSIBLE, Reason
 from runbook.model.recorded_words import words
-from runbook.model.states import READY, Verdict, View, Views, cause, failure, output
+from runbook.model.states import READY, StepState, Verdict, View, Views, cause, failure, output
 from runbook.model.step import Action, Binding, Command, Irreversible, Phase, Probe, Result, Step, Target
 from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED
 from runbook.runs import host_records
@@ -73,13 +74,13 @@ class Executor:
         """The hosts on which a step acts."""
         return step.hosts(self.nodes, self.workers)
 
-    def observe(self, step: Step, state: str) -> Views:
+    def observe(self, step: Step, state: StepState) -> Views:
         """Return each host's current view; wait as long as the step's probes allow."""
         targets = self.targets(step)
-        if state == "UNDOING":
+        if state == StepState.UNDOING:
             views = ask_until(self.hosts, {n.name: step.undone(n) for n in targets}, self.clock, set(self.trouble))
             return {h: self.trouble[h] if h in self.unsettled else self._with_trouble(h, v) for h, v in views.items()}
-        if state == "PENDING":
+        if state == StepState.PENDING:
             return (
                 dict.fromkeys((n.name for n in targets), READY)
                 if isinstance(step, CheckStep)
@@ -133,7 +134,7 @@ class Executor:
             if f.severity is not Severity.OK or f.check in worth:
                 figures = {"data": f.data} if f.data else {}
                 found = {"check": f.check, "severity": f.severity, "saw": f.saw, "do": f.do, **figures}
-                self.journal.append("finding", found, step=step.id(), host=f.host)
+                self.journal.append(Event.FINDING, found, step=step.id(), host=f.host)
 
     def check_again(self, step: CheckStep, review: Review) -> None:
         """Repeat the step's checks, and let ``review`` add findings. Journal only the checks with another result."""
@@ -281,7 +282,9 @@ class Executor:
         if newer:
             said, run = "; ".join(together(newer.items())), self.bound.run
             back = adoption(Target(self.plan, self.bound, self.plan.node(next(iter(newer)))).place, run)
-            self.journal.append("superseded", {"said": said, "adopt": back})  # `status` must not suggest `resume` here
+            self.journal.append(
+                Event.SUPERSEDED, {"said": said, "adopt": back}
+            )  # `status` must not suggest `resume` here
             raise HostLocked(
                 f"another machine has taken this run over: {said}",
                 reference="run-taken-over",
@@ -347,7 +350,7 @@ class Executor:
         saw = {h: str(v) for h, v in views.items()}
         joining = {"joining": self.bound.joining} if self.bound.joining else {}
         said = {"from": source, "to": dest, "trigger": trigger, "saw": saw, **joining, **self._generation()}
-        self.journal.append("step", said, step=step.id())
+        self.journal.append(Event.STEP, said, step=step.id())
 
 
 class RecentAnswers:
@@ -403,7 +406,7 @@ class _Witness:
     def begins(self, host: str, key: str, action: Action) -> None:
         """Journal the action's start. If that fails, the action does not start."""
         said = {"key": key, "action": words(action), **self.generation}
-        self.journal.append("begin", said, step=self.step, host=host)
+        self.journal.append(Event.BEGIN, said, step=self.step, host=host)
 
     def ended(self, host: str, key: str, action: Action, result: Result) -> None:
         """Journal the exit code and the end of the output, if there was any; after a failure always."""
@@ -416,8 +419,8 @@ class _Witness:
         if not result.ok and isinstance(action, Command) and action.optional:
             last["optional"] = True
         fields = {"key": key, "code": result.code, **last, **self.generation}
-        self.journal.append("end", fields, step=self.step, host=host)
+        self.journal.append(Event.END, fields, step=self.step, host=host)
 
     def lost(self, host: str, key: str, why: str) -> None:
         """Journal that the host does not answer and is being reconnected; for the progress display."""
-        self.journal.append("lost", {"key": key, "said": why}, step=self.step, host=host)
+        self.journal.append(Event.LOST, {"key": key, "said": why}, step=self.step, host=host)

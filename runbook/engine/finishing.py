@@ -9,6 +9,7 @@ from runbook.engine.last_copy import require_serving
 from runbook.engine.live_run import LiveRun
 from runbook.guidance import next_steps
 from runbook.guidance.host_facts import together
+from runbook.model.events import Event
 from runbook.model.states import complaint
 from runbook.model.step import Result, Scope, Target
 from runbook.runs.run_state import Replay
@@ -25,7 +26,7 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
     # Claim first: if another engine has continued the run, a rollback must still be possible.
     settled = live.executor.claim(list(targets), live.plan.timeouts.restore) if targets else {}
     require_serving(live, past, targets, accept=accept)
-    live.journal.append("finishing")
+    live.journal.append(Event.FINISHING)
     results = _removed(live, past, targets, settled) if targets else {}
     left = {host: complaint(result) for host, result in results.items() if not result.ok}
     silent = [host for host in left if results[host].unknown]
@@ -40,7 +41,7 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
         )
     owing = [] if past.closed else [name for name in past.absent if past.holds(name)]
     without = dict.fromkeys(owing, "absent") | left
-    live.journal.append("closed", {"without": without} if without else {})
+    live.journal.append(Event.CLOSED, {"without": without} if without else {})
 
 
 def _to_sweep(live: LiveRun, past: Replay) -> dict[str, Target]:

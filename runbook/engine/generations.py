@@ -16,11 +16,11 @@ from typing import NoReturn
 from runbook.base.errors import Halted, HostLocked, NextStep, Refused
 from runbook.engine import changed_manifests
 from runbook.engine.lifecycle import StepRun
-from runbook.engine.live_run import NOT_BEGUN, LiveRun
+from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once
 from runbook.engine.undoing import undo
 from runbook.guidance import next_steps, run_commands
-from runbook.model.states import FINISHED, Verdict
+from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict
 from runbook.model.step import Effect, Step
 
 LEFT_ALONE = "the run is in the same state as before the rollback; the rollback's preparation was undone"
@@ -119,12 +119,12 @@ class Generations(ABC):
         """
         live = self.live
         before = live.past.earlier[-1].steps
-        if not any(s.step.phase == "outage" and s.state == "UNDONE" for s in live.steps):
+        if not any(s.step.phase == "outage" and s.state == StepState.UNDONE for s in live.steps):
             return
         for step in (
             s.step
             for s in live.steps
-            if Effect.REFRESHES in s.step.effects and before.get(s.step.id(), "PENDING") == "DONE"
+            if Effect.REFRESHES in s.step.effects and before.get(s.step.id(), StepState.PENDING) == StepState.DONE
         ):
             live.executor.carry_out(step, {n.name: list(step.do(n)) for n in live.executor.targets(step)}, "again")
         step = live.procedure.step(live.procedure.effects[Effect.STARTS_CONTROLLERS])

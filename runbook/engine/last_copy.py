@@ -12,13 +12,12 @@ from runbook.engine import changed_manifests
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once, ask_until
 from runbook.guidance import next_steps, run_commands
+from runbook.model.events import Event
 from runbook.model.plan import Node
-from runbook.model.states import Verdict, View
+from runbook.model.states import NOT_BEGUN, Verdict, View
 from runbook.model.step import Effect, Target
 from runbook.runs.run_state import Replay
-
-NOT_BEGUN = ("PENDING", "BLOCKED")
-EVENT = "serving"
+from runbook.supervisors.registry import supervisor
 
 
 def require_serving(live: LiveRun, past: Replay, targets: Mapping[str, Target], *, accept: bool) -> None:
@@ -35,7 +34,7 @@ def require_serving(live: LiveRun, past: Replay, targets: Mapping[str, Target], 
     saw = {host: str(v) for host, v in views.items()}
     bad = {host: view for host, view in views.items() if view.verdict is not Verdict.YES}
     known = {} if bad and not accept else dict(_consented(past))
-    live.journal.append(EVENT, {"saw": known | saw, "accepted": bool(known or bad) and (accept or not bad)})
+    live.journal.append(Event.SERVING, {"saw": known | saw, "accepted": bool(known or bad) and (accept or not bad)})
     if bad and not accept:
         error = _refused(live.past, live.bound.run, bad, old=old)
         error.by_hand = tuple(_card(live, [n for n in nodes if n.name in bad]))
@@ -70,7 +69,7 @@ def _card(live: LiveRun, nodes: Sequence[Target]) -> list[str]:
     for n in nodes:
         if names := [m.name for m in found.get(n.name, ()) if m.saved is not None and m.place != m.saved]:
             card += [f"as root on {n.name}, if the saved manifest is the right one:"]
-            card += live.procedure.manifest_repair_commands(n, names)
+            card += supervisor(n).restore_config_by_hand(names)
     return card
 
 

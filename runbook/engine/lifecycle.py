@@ -14,7 +14,7 @@ from typing import Any, Protocol
 from transitions import EventData, Machine
 
 from runbook.model.generation import RESTORED, Generation
-from runbook.model.states import RUN_STATES, STEP_STATES, UNDER_WAY, Verdict, Views
+from runbook.model.states import RUN_STATES, STEP_STATES, UNDER_WAY, StepState, Verdict, Views
 from runbook.model.step import Step
 
 logging.getLogger("transitions").setLevel(logging.ERROR)
@@ -36,22 +36,22 @@ def _rows(trigger: str, *table: tuple[str | tuple[str, ...], str, str]) -> list[
 STEP_TRANSITIONS: list[Row] = [
     *_rows(
         "proceed",
-        ("PENDING", "SKIPPED", "done_everywhere"),
-        ("PENDING", "ACTING", "every_host_ready_or_done"),
-        ("PENDING", "BLOCKED", ""),
-        ("ACTING", "DONE", "done_everywhere"),
-        ("ACTING", "FAILED", "a_host_says_no"),
-        ("ACTING", "UNKNOWN", ""),
-        ("UNDOING", "UNDONE", "undone_everywhere"),
-        ("UNDOING", "STUCK", ""),
+        (StepState.PENDING, StepState.SKIPPED, "done_everywhere"),
+        (StepState.PENDING, StepState.ACTING, "every_host_ready_or_done"),
+        (StepState.PENDING, StepState.BLOCKED, ""),
+        (StepState.ACTING, StepState.DONE, "done_everywhere"),
+        (StepState.ACTING, StepState.FAILED, "a_host_says_no"),
+        (StepState.ACTING, StepState.UNKNOWN, ""),
+        (StepState.UNDOING, StepState.UNDONE, "undone_everywhere"),
+        (StepState.UNDOING, StepState.STUCK, ""),
     ),
     *_rows(
         "resume",
-        ("BLOCKED", "PENDING", ""),
-        (("ACTING", "FAILED", "UNKNOWN"), "ACTING", ""),
-        (("UNDOING", "STUCK"), "UNDOING", ""),
+        (StepState.BLOCKED, StepState.PENDING, ""),
+        ((StepState.ACTING, StepState.FAILED, StepState.UNKNOWN), StepState.ACTING, ""),
+        ((StepState.UNDOING, StepState.STUCK), StepState.UNDOING, ""),
     ),
-    *_rows("rollback", (tuple(s for s in STEP_STATES if s != "UNDONE"), "UNDOING", "")),
+    *_rows("rollback", (tuple(s for s in STEP_STATES if s != StepState.UNDONE), StepState.UNDOING, "")),
 ]
 """The step: one state for the whole cluster. The first row with a passing guard wins."""
 
@@ -103,7 +103,7 @@ to its previous state.
 class Crew(Protocol):
     """The work behind a step's state machine; implemented by the engine's executor."""
 
-    def observe(self, step: Step, state: str) -> Views:
+    def observe(self, step: Step, state: StepState) -> Views:
         """Ask each host whether the step is ready or done, done, or undone, depending on the state."""
 
     def record_step(self, step: Step, source: str, dest: str, trigger: str, views: Views) -> None:
@@ -140,16 +140,16 @@ def _ends(event: EventData) -> tuple[str, str]:
 class StepRun:
     """One step of one run. ``views`` has each host's latest view."""
 
-    state: str
+    state: StepState
 
-    def __init__(self, step: Step, crew: Crew, state: str = "PENDING") -> None:
+    def __init__(self, step: Step, crew: Crew, state: StepState = StepState.PENDING) -> None:
         self.step, self.crew = step, crew
         self.views: Views = {}
         self.machine = Machine(
             model=self,
             states=list(STEP_STATES),
             transitions=STEP_TRANSITIONS,
-            initial=state,
+            initial=StepState(state),
             auto_transitions=False,
             send_event=True,
             prepare_event="observe",
@@ -167,6 +167,23 @@ class StepRun:
     def rollback(self) -> bool:
         """Undo the step."""
         return bool(self.trigger("rollback"))  # type: ignore[attr-defined]
+
+    def carry_out(self) -> None:
+        """Begin or continue an unfinished step, until it is finished or cannot go on."""
+        if self.state != StepState.PENDING:
+            self.resume()
+        while self.state in (StepState.PENDING, StepState.ACTING):
+            self.proceed()
+
+    def take_back(self) -> bool:
+        """Begin or continue to undo the step, unless it is undone. Return True if it is undone then."""
+        if self.state != StepState.UNDONE:
+            if self.state in (StepState.UNDOING, StepState.STUCK):
+                self.resume()
+            else:
+                self.rollback()
+            self.proceed()
+        return self.state == StepState.UNDONE
 
     # Hooks.
 

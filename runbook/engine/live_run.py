@@ -13,15 +13,14 @@ from runbook.engine.lifecycle import RunState, StepRun
 from runbook.engine.locking import RunLock
 from runbook.engine.probing import ask_once
 from runbook.guidance import next_steps
+from runbook.model.events import Event
 from runbook.model.generation import Generation, Options
 from runbook.model.reason import COMMAND_FAILED
-from runbook.model.states import FINISHED, Verdict, Views
+from runbook.model.states import FINISHED, StepState, Verdict, Views
 from runbook.model.step import Binding, Phase, Target
 from runbook.runs.run_state import Replay
 
 ENDS = ("complete", "halted", "unverified", "rolled-back", "stuck")
-NOT_BEGUN = ("PENDING", "BLOCKED")
-"""States of a step that has done nothing. BLOCKED: a host said that the step may not start."""
 
 
 class LiveRun:
@@ -54,7 +53,7 @@ class LiveRun:
         self.run = RunState(self, past.state, past.halted_from)
         # Until the snapshot is known, a run has only made checks, perhaps of another file. So it checks again.
         done = past.steps if self.first.known else {}
-        self.steps = [StepRun(step, self.executor, done.get(step.id(), "PENDING")) for step in self.kinds]
+        self.steps = [StepRun(step, self.executor, done.get(step.id(), StepState.PENDING)) for step in self.kinds]
         self.lock = RunLock(next(s for s in self.steps if s.step is self.procedure.lock), self.executor)
 
     def _bind_to(self, back: Generation) -> None:
@@ -75,7 +74,7 @@ class LiveRun:
         if self.bound.known:
             return
         known = self.context.learn(self.bound, self.executor.findings)
-        self.journal.append("bound", known)
+        self.journal.append(Event.BOUND, known)
         self.bound = replace(self.bound, sha256=known["snapshot_sha256"])
         self.executor.bind(self.bound)
 
@@ -90,7 +89,7 @@ class LiveRun:
         views = ask_once(self.hosts, {n.name: self.procedure.swept(n) for n in bare})
         names = ", ".join(views)
         if len(bare) == len(self.executor.nodes) and all(view.verdict is Verdict.YES for view in views.values()):
-            self.journal.append("closed", {"elsewhere": list(views)})
+            self.journal.append(Event.CLOSED, {"elsewhere": list(views)})
             why = f"{self.bound.run} was ended on another machine: its files are gone from {names}"
             raise HostLocked(why, reference="run-ended-elsewhere", **self.situation())
         left = next_steps.objections({h: v for h, v in views.items() if v.verdict is not Verdict.YES})
@@ -103,7 +102,7 @@ class LiveRun:
         """Journal one transition of the run. If the engine ends here, update the hosts' copies too."""
         fields, self.beside = self.beside, {}
         code = {"reason": reason} if reason else {}
-        self.journal.append("state", {"from": source, "to": dest, "why": why, **code, **fields})
+        self.journal.append(Event.STATE, {"from": source, "to": dest, "why": why, **code, **fields})
         if dest in ENDS and self.lock.begun:
             self.copies.share()
 

@@ -10,7 +10,7 @@ from runbook.engine.lifecycle import StepRun
 from runbook.engine.probing import ask_once
 from runbook.guidance.foreign_lock import by_another
 from runbook.model.reason import HOST_LOCKED, Reason
-from runbook.model.states import FINISHED, Verdict
+from runbook.model.states import FINISHED, StepState, Verdict
 from runbook.model.step import Target
 
 
@@ -23,7 +23,7 @@ class RunLock:
     @property
     def begun(self) -> bool:
         """True if this run ever tried to lock a host, and so may have left something there."""
-        return self.run.state != "PENDING"
+        return self.run.state != StepState.PENDING
 
     def claim(self) -> list[Target]:
         """Claim the hosts for this engine, before its journal says that the run continues or rolls back.
@@ -55,7 +55,7 @@ class RunLock:
 
     def not_anothers(self) -> None:
         """Raises HostLocked if another run has locked a host. For use before the run's state changes."""
-        if self.run.state not in (*FINISHED, "UNDONE"):
+        if self.run.state not in (*FINISHED, StepState.UNDONE):
             return  # this run never locked them
         views = ask_once(self.executor.hosts, {n.name: self.step.done(n) for n in self.executor.nodes})
         foreign = {h: locked for h, v in views.items() if (locked := v.reason(HOST_LOCKED))}

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from runbook.base.text import listed, plural
 from runbook.model import data_places
+from runbook.model.events import Event
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import NEWER_WRITES, NO_ANSWER, Reason
 from runbook.model.recovery_url import FRESHEST
@@ -56,7 +57,7 @@ def _view(later: Later) -> View:
 def _left_out_since_a_halt(past: Replay) -> list[str]:
     """``resume --without`` must not hide the only host that has the writes."""
     halts = [
-        at for at, line in enumerate(past.lines) if line["event"] == "state" and line.get("reason") == NEWER_WRITES
+        at for at, line in enumerate(past.lines) if line["event"] == Event.STATE and line.get("reason") == NEWER_WRITES
     ]
     since = past.lines[halts[0] :] if halts else ()
-    return [name for line in since if line["event"] == "absent" for name in line["hosts"]]
+    return [name for line in since if line["event"] == Event.ABSENT for name in line["hosts"]]

@@ -13,7 +13,8 @@ from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once
 from runbook.guidance import next_steps
-from runbook.model.states import FINISHED, Verdict, View
+from runbook.model.events import Event
+from runbook.model.states import FINISHED, StepState, Verdict, View
 from runbook.model.step import Phase, Probe
 from runbook.runs.run_state import ADOPTED
 
@@ -48,12 +49,12 @@ def settle(live: LiveRun) -> Sequence[StepRun]:
     outage = [s for s in live.steps if s.step.phase is Phase.OUTAGE and s.state in FINISHED]
     undone, views = _not_shown(live, outage)
     for current in undone:
-        live.executor.record_step(current.step, current.state, "UNKNOWN", ADOPTED, views)
+        live.executor.record_step(current.step, current.state, StepState.UNKNOWN, ADOPTED, views)
     if undone:
         live.journal.append(
-            "state", {"from": live.run.state, "to": "rolling-back" if live.back.number else "outage", "why": WHY}
+            Event.STATE, {"from": live.run.state, "to": "rolling-back" if live.back.number else "outage", "why": WHY}
         )
-    live.journal.append("proven", {"saw": {host: str(view.verdict) for host, view in views.items()}})
+    live.journal.append(Event.PROVEN, {"saw": {host: str(view.verdict) for host, view in views.items()}})
     if undone:
         live.take_up()
     return undone
@@ -95,17 +96,17 @@ def backward(live: LiveRun) -> None:
     """
     if not live.past.unproven:
         return
-    undone = [s for s in live.steps if s.state == "UNDONE"]
+    undone = [s for s in live.steps if s.state == StepState.UNDONE]
     views: Mapping[str, View] = {}
     for current in (s for s in undone if "undone" in s.step.lasts):
         step = current.step
         views = _asked(live, {n.name: step.undone(n) for n in live.executor.targets(step)}, step.title())
         if _noes(views):
             for other in undone:
-                live.executor.record_step(other.step, other.state, "UNKNOWN", ADOPTED, views)
-            live.journal.append("state", {"from": live.run.state, "to": "stuck", "why": WHY})
+                live.executor.record_step(other.step, other.state, StepState.UNKNOWN, ADOPTED, views)
+            live.journal.append(Event.STATE, {"from": live.run.state, "to": "stuck", "why": WHY})
             break
-    live.journal.append("proven", {"saw": {host: str(view.verdict) for host, view in views.items()}})
+    live.journal.append(Event.PROVEN, {"saw": {host: str(view.verdict) for host, view in views.items()}})
     live.take_up()
 
 

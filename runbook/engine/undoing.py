@@ -8,16 +8,17 @@ from typing import NoReturn
 from runbook.base.errors import Halted, Refused
 from runbook.engine import changed_manifests
 from runbook.engine.lifecycle import StepRun
-from runbook.engine.live_run import NOT_BEGUN, LiveRun
+from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once
 from runbook.guidance import next_steps
-from runbook.model.states import Verdict
+from runbook.model.events import Event
+from runbook.model.states import NOT_BEGUN, StepState, Verdict
 from runbook.model.step import Phase, Scope, Target
 
 
 def may_undo(live: LiveRun, steps: Sequence[StepRun]) -> None:
     """Raises Refused or Halted if these steps must not be undone; only steps of the outage need the check."""
-    if any(s.step.phase is Phase.OUTAGE and s.state not in (*NOT_BEGUN, "UNDONE") for s in steps):
+    if any(s.step.phase is Phase.OUTAGE and s.state not in (*NOT_BEGUN, StepState.UNDONE) for s in steps):
         changed_manifests.settle(live, live.executor, back=True)
         may_roll_back(live, live.executor.nodes)
 
@@ -49,24 +50,17 @@ def may_roll_back(live: LiveRun, nodes: Sequence[Target]) -> None:
 def undo(live: LiveRun, begun: Sequence[StepRun]) -> None:
     """Undo these steps in reverse order. Raises Halted if one cannot be undone now."""
     for current in reversed(begun):
-        if current.state == "UNDONE":
-            continue
-        if current.state in ("UNDOING", "STUCK"):
-            current.resume()
-        else:
-            current.rollback()
-        current.proceed()
         # Without a quorum, etcd's member list cannot change. The restore that is then needed must find no lock.
-        if current.state != "UNDONE" and not (current.step.on is Scope.WITNESS and live.past.given_up):
+        if not current.take_back() and not (current.step.on is Scope.WITNESS and live.past.given_up):
             stuck(live, f"cannot undo {current.step.title()!r}: {next_steps.objections(current.views)}", current)
 
 
 def stuck(live: LiveRun, why: str, current: StepRun) -> NoReturn:
     """Mark the run as stuck. Raises Halted, with the commands to type on hosts that say no."""
     live.run.go("stick", why)
-    card = _by_hand(live, current) if current.state == "STUCK" else []
+    card = _by_hand(live, current) if current.state == StepState.STUCK else []
     if card:
-        live.journal.append("card", {"lines": card})
+        live.journal.append(Event.CARD, {"lines": card})
     message = "\n".join(filter(None, (f"the rollback is stuck: {why}", live.log_note(current.views))))
     raise Halted(message, reference="rollback-stuck", **live.situation(current.views), by_hand=card)
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from runbook.base.errors import Halted, NextStep, RunbookError, UsageError
 from runbook.cluster import tools
 from runbook.guidance import lost_plan
+from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.model.step import Binding
 from runbook.planfile import load as planfile
@@ -152,4 +153,4 @@ def keep_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, past:
     absolute, sha256 = file.absolute(), hashlib.sha256(text).hexdigest()
     withheld = past.withheld if local_checks.digest(plan) == past.withheld else ""
     fields = {"file": str(absolute), "base": str(absolute.parent), "sha256": sha256, "withheld": withheld}
-    journal.append("settings", fields)
+    journal.append(Event.SETTINGS, fields)

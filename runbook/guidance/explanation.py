@@ -8,7 +8,7 @@ from typing import Any
 from runbook.guidance import repairs
 from runbook.guidance.outage import last_seen, serving, stopped
 from runbook.guidance.run_commands import awaited, owing
-from runbook.model.states import FINISHED
+from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release, program_source
 from runbook.runs.run_state import Replay
@@ -172,9 +172,9 @@ def _returned(past: Replay) -> list[str]:
 
 
 def _data(past: Replay) -> str:
-    state, kept = past.steps.get(past.step_that(Effect.REPLACES_DATA), "PENDING"), past.back.data[1]
+    state, kept = past.steps.get(past.step_that(Effect.REPLACES_DATA), StepState.PENDING), past.back.data[1]
     if state in FINISHED:
         return ASIDE.format(kept=kept)
-    if state in ("PENDING", "BLOCKED", "UNDONE"):
+    if state in (StepState.PENDING, StepState.BLOCKED, StepState.UNDONE):
         return IN_PLACE.format(kept=kept)
     return EITHER.format(kept=kept)

@@ -6,8 +6,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from runbook.model.events import Event
 from runbook.model.generation import FORWARD, Generation
-from runbook.model.states import FINISHED
+from runbook.model.states import FINISHED, StepState, journalled_view
 from runbook.model.step import Effect, Phase, Scope
 from runbook.procedures.registry import of_run
 
@@ -96,24 +97,24 @@ class _Reader:
     def take(self, line: Line) -> None:
         """Process one line."""
         facts, event = self.facts, line["event"]
-        if event == "state" and "back_to" in line:
+        if event == Event.STATE and "back_to" in line:
             self.before.append((self.back, {host: replace(fact) for host, fact in facts.items()}))
             self.back = Generation(line["generation"], line["back_to"])
-        elif event == "state" and "abandoned" in line and self.before:
+        elif event == Event.STATE and "abandoned" in line and self.before:
             self.back, earlier = self.before.pop()
             self.facts = {host: _still_true(fact, facts[host]) for host, fact in earlier.items()}
-        elif event == "step":
-            self.undoing = line["to"] == "UNDOING"
+        elif event == Event.STEP:
+            self.undoing = line["to"] == StepState.UNDOING
             self._take_step(line)
-        elif event == "present" and facts.get(line["host"], Fact()).by == self.procedure.steps[0].id():
+        elif event == Event.PRESENT and facts.get(line["host"], Fact()).by == self.procedure.steps[0].id():
             facts[line["host"]].become(
                 ("", OLD_AND_WHOLE, "")
             )  # catching up undoes every step but the first, which is a check
-        elif event == "serving":
+        elif event == Event.SERVING:
             _take_serving(line, facts)
         elif ".sweep." in line.get("key", "") and line.get("host"):
             _take_removal(line, facts.setdefault(line["host"], Fact()))
-        elif event in ("begin", "begun", "end") and line.get("host"):
+        elif event in (Event.BEGIN, Event.BEGUN, Event.END) and line.get("host"):
             self._take_action(line, facts.setdefault(line["host"], Fact()))
 
     def _take_step(self, line: Line) -> None:
@@ -122,11 +123,11 @@ class _Reader:
             if not host:
                 continue
             fact = self.facts.setdefault(host, Fact())
-            verdict, _, why = str(answer).partition(": ")
+            verdict, why = journalled_view(answer)
             fact.silent = verdict == "unknown"
             fact.at = fact.at if fact.silent else line["at"]
             if verdict == "yes":
-                undone = to in ("UNDONE", "STUCK")
+                undone = to in (StepState.UNDONE, StepState.STUCK)
                 fact.become((before if undone else after)(step, self.procedure, self.back))
                 fact.begun = ""
             reason = why or ("no answer" if fact.silent else "not done")
@@ -134,11 +135,11 @@ class _Reader:
 
     def _take_action(self, line: Line, fact: Fact) -> None:
         step = line.get("step", "")
-        if line["event"] in ("begin", "begun"):
+        if line["event"] in (Event.BEGIN, Event.BEGUN):
             acting = self.procedure.find(step)
             said = (acting.undoing if self.undoing else acting.doing) if acting else ""
             fact.begun = worded(said, self.back) or fact.begun
-            when = f" at {line['at']}" if line["event"] == "begin" else ""  # the host did not record the time
+            when = f" at {line['at']}" if line["event"] == Event.BEGIN else ""  # the host did not record the time
             fact.amiss = f"{step}: a command was started{when}, and its result is unknown"
             return
         fact.silent = line.get("code") is None
@@ -160,7 +161,7 @@ def _still_true(earlier: Fact, latest: Fact) -> Fact:
 def _verified(past: Replay, procedure: Procedure) -> bool:
     """True if the whole cluster was verified: one host's yes proves nothing about the others."""
     last = (step.id() for step in procedure.steps_of(past.back) if step.phase is Phase.VERIFY)
-    return all(past.steps.get(step, "DONE") in FINISHED for step in last)
+    return all(past.steps.get(step, StepState.DONE) in FINISHED for step in last)
 
 
 def told_by(lines: Sequence[Line], past: Replay) -> dict[str, str]:
@@ -184,7 +185,7 @@ def together(by_host: Iterable[tuple[str, str]]) -> list[str]:
 def _take_serving(line: Line, facts: dict[str, Fact]) -> None:
     for host, answer in line["saw"].items():
         fact = facts.setdefault(host, Fact())
-        verdict, _, why = answer.partition(": ")
+        verdict, why = journalled_view(answer)
         fact.silent = verdict == "unknown"
         if fact.silent:
             continue
@@ -195,7 +196,7 @@ def _take_serving(line: Line, facts: dict[str, Fact]) -> None:
 
 def _take_removal(line: Line, fact: Fact) -> None:
     """Data that `finish` removes counts as gone, also during the removal or if it was interrupted."""
-    done = line["event"] == "end" and line.get("code") == 0
+    done = line["event"] == Event.END and line.get("code") == 0
     fact.kept = f"the data kept by this run {'was removed' if done else 'is being removed, or was removed already'}"
     fact.at, fact.amiss = line["at"], ""
 

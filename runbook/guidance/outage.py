@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from runbook.base.clock import between
 from runbook.base.text import duration, stamp
-from runbook.model.states import FINISHED, Verdict
+from runbook.model.events import Event
+from runbook.model.states import FINISHED, StepState, Verdict
 from runbook.model.step import Effect
 from runbook.runs.run_state import Replay
 
 
 def stopped(past: Replay, step: str) -> bool:
     """True if this run began the stop in ``step``, and has not undone it everywhere."""
-    return past.begun(step) and past.steps[step] != "UNDONE"
+    return past.begun(step) and past.steps[step] != StepState.UNDONE
 
 
 def api_is_down(past: Replay) -> bool:
@@ -86,12 +87,12 @@ def so_far(past: Replay) -> str:
 
 def _ready(past: Replay) -> list[str]:
     """Hosts on which the API server was ready when the step that starts it failed, if it was not on others."""
-    if past.steps.get(past.step_that(Effect.ENDS_OUTAGE)) not in ("FAILED", "UNKNOWN"):
+    if past.steps.get(past.step_that(Effect.ENDS_OUTAGE)) not in (StepState.FAILED, StepState.UNKNOWN):
         return []
     steps = (
         line
         for line in reversed(past.lines)
-        if line["event"] == "step" and line["step"] == past.step_that(Effect.ENDS_OUTAGE)
+        if line["event"] == Event.STEP and line["step"] == past.step_that(Effect.ENDS_OUTAGE)
     )
     saw = next(steps, {}).get("saw", {})
     ready = [host for host, view in saw.items() if view == Verdict.YES]

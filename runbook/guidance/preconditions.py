@@ -15,6 +15,7 @@ from runbook import __version__
 from runbook.base import formats
 from runbook.base.errors import NextStep, UsageError
 from runbook.guidance import next_steps, repairs, run_commands
+from runbook.model.events import Event
 from runbook.model.generation import OLD, RESTORED
 from runbook.runs import first_release, program_source
 from runbook.runs.run_state import Replay
@@ -212,7 +213,7 @@ def known_version(past: Replay, run: str, verb: str) -> None:
             means="there is nothing to resume or roll back",
             next=("runbook runs",),
         )
-    engines = [line for line in past.lines if line["event"] in ("engine", "adopted")]
+    engines = [line for line in past.lines if line["event"] in (Event.ENGINE, Event.ADOPTED)]
     later = next((line for line in (past.build, *engines) if formats.later_writer(line.get("version"))), None)
     if not later and formats.release(past.build["version"]) >= CONTINUED:
         return

@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from runbook.base.errors import NextStep
 from runbook.base.text import listed, stamp
 from runbook.model import repair_order
+from runbook.model.events import Event
 from runbook.model.repair import THROUGH_A_MEMBER
-from runbook.model.states import FINISHED
+from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Scope, Step
 from runbook.procedures.registry import of_run
 from runbook.runs.run_state import Replay
@@ -25,8 +26,8 @@ def _steps(past: Replay) -> list[Step]:
 
 def _acted(past: Replay, step: Step) -> bool:
     """A step that was found done has changed nothing, whatever a rollback has made of its state since."""
-    own = (line for line in past.lines if line["event"] == "step" and line["step"] == step.id())
-    return any(line["to"] in ("ACTING", "DONE", "FAILED", "UNKNOWN") for line in own)
+    own = (line for line in past.lines if line["event"] == Event.STEP and line["step"] == step.id())
+    return any(line["to"] in (StepState.ACTING, StepState.DONE, StepState.FAILED, StepState.UNKNOWN) for line in own)
 
 
 def changed(past: Replay) -> bool:
@@ -36,7 +37,7 @@ def changed(past: Replay) -> bool:
 
 def what_stays(past: Replay) -> list[str]:
     """Return what no rollback can take back. A step that has begun may have acted."""
-    done = {line["step"] for line in past.lines if line["event"] == "step" and line["to"] == "DONE"}
+    done = {line["step"] for line in past.lines if line["event"] == Event.STEP and line["to"] == StepState.DONE}
     final = {step.until for step in _steps(past) if past.begun(step.until)}  # also if somebody else has done that
     lasting = (step for step in _steps(past) if step.stays and (_acted(past, step) or step.id() in final))
     return [step.stays if step.id() in done else f"perhaps: {step.stays}" for step in lasting]
@@ -67,7 +68,11 @@ def statements(past: Replay) -> list[str]:
     if not changed(past):
         return [UNCHANGED]
     if past.state == "rolled-back":
-        left = [s.name() for s in _steps(past) if s.undo_short and _acted(past, s) and past.steps[s.id()] != "UNDONE"]
+        left = [
+            s.name()
+            for s in _steps(past)
+            if s.undo_short and _acted(past, s) and past.steps[s.id()] != StepState.UNDONE
+        ]
         said = "the repair was given up" if stays or left else "the repair was undone"
         return [said, *stays, *([f"not undone: {'; '.join(left)}"] if left else []), SERVICES, *kept]
     if all(past.steps.get(step.id()) in FINISHED for step in _steps(past)):

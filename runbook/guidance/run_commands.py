@@ -9,6 +9,7 @@ from runbook.base.errors import NextStep
 from runbook.guidance import host_facts, repairs
 from runbook.model.generation import OLD, RESTORED
 from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
+from runbook.model.states import StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.run_state import Replay
@@ -166,8 +167,8 @@ def _forward(past: Replay, run: str) -> tuple[NextStep, ...]:
         if not (past.repairs and repairs.needs(past, silent)):
             other = (*other, *without(past, f"runbook resume {run}", silent))
     elif past.current == past.step_that(Effect.STARTS_CONTROLLERS) and past.steps[past.current] in (
-        "BLOCKED",
-        "FAILED",
+        StepState.BLOCKED,
+        StepState.FAILED,
     ):
         on = "checks the Secrets again"
         other = (

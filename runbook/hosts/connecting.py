@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from runbook.base import lab_network
 from runbook.base.errors import UsageError
 from runbook.hosts import parallel as hosts
 from runbook.hosts import ssh_master
@@ -15,8 +16,6 @@ from runbook.hosts.login import Unreachable
 from runbook.hosts.parallel import connect
 from runbook.hosts.route import Hop
 from runbook.hosts.settings import look_up
-from runbook.lab import Lab
-from runbook.lab.layout import is_known_hosts
 from runbook.model.command_lines import adoption
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, RestorePlan, Worker
@@ -37,10 +36,10 @@ def enter_lab(plan: Plan) -> None:
     Strict host key checking makes this safe: only that lab's hosts have the keys in the file.
     """
     known = plan.nodes[0].ssh.known_hosts_file
-    if not is_known_hosts(known):
+    if not lab_network.is_known_hosts(known):
         return
-    lab = Lab.of_known_hosts(known)
-    if lab is None:
+    holder = lab_network.holder_of(known)
+    if holder is None:
         raise UsageError(
             f"the plan's knownHostsFile {known} belongs to a lab that is not running",
             reference="lab-not-up",
@@ -48,7 +47,7 @@ def enter_lab(plan: Plan) -> None:
             means="no lab of that name is running",
             next=(f"runbook lab --name {known.parent.name} up",),
         )
-    lab.enter_operator()
+    lab_network.enter(holder)
 
 
 def targets(plan: Plan, bound: Binding) -> list[Target]:

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from runbook.base.sshsig import new_key
 from runbook.lab import toolchain
 from runbook.lab.disk import HostDisk, hosts_file, known_hosts_file, write_base
 from runbook.lab.errors import LabError, LabUsageError, Missing
@@ -16,7 +17,7 @@ from runbook.lab.fill import first_objects
 from runbook.lab.handle import LabHandle, require_root_on_linux
 from runbook.lab.health import wait_healthy
 from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, SHARED, Host, make_hosts
-from runbook.lab.pki import ClusterPki, ssh_key
+from runbook.lab.pki import ClusterPki
 from runbook.lab.process import script
 
 BRIDGE = f"link set lo up\nlink add br0 type bridge\naddr add {OPERATOR_IP}/24 dev br0\nlink set br0 up"
@@ -105,11 +106,11 @@ def furnish(
 ) -> None:
     """Write keys, certificates and disks."""
     inside = Path(f"/proc/{lab.holder()}/root")  # the disks are mounted only in the holder's mount namespace
-    private, public = ssh_key("runbook-lab")
+    private, public = new_key("runbook-lab")
     with ThreadPoolExecutor(2) as pool:
         base = pool.submit(write_base, Path(f"{inside}{lab.layout.base}"), tools)
         pki = ClusterPki()
-        keys = {host: ssh_key(f"root@{host.name}") for host in hosts}
+        keys = {host: new_key(f"root@{host.name}") for host in hosts}
         for host in hosts:
             disk = HostDisk(f"{inside}{lab.layout.disk(host.name)}", host, hosts)
             disk.system(str(spec["user"]), keys[host], public)

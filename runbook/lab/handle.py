@@ -13,11 +13,12 @@ import subprocess
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, TypeVar
 
+from runbook.base import lab_network
+from runbook.base.lab_network import ROOT
 from runbook.lab.errors import LabError, LabUsageError
-from runbook.lab.guest import kernel
-from runbook.lab.layout import ROOT, Host, Layout, chosen_name, is_known_hosts, make_hosts
+from runbook.lab.layout import Host, Layout, chosen_name, make_hosts
 from runbook.lab.process import alive, kill_file, script
 
 T = TypeVar("T")
@@ -50,15 +51,6 @@ class LabHandle:
         self.name = self.layout.name
 
     # --- properties ---------------------------------------------------------------------------------------------
-
-    @classmethod
-    def of_known_hosts(cls, path: str | os.PathLike[str]) -> Self | None:
-        """Return the running lab that has this known-hosts file; None for any other file."""
-        real = Path(os.path.realpath(os.path.expanduser(path)))
-        if not is_known_hosts(real):
-            return None
-        lab = cls(real.parent.name)
-        return lab if lab.is_up else None
 
     @property
     def dir(self) -> Path:
@@ -216,7 +208,7 @@ class LabHandle:
 
     def enter_operator(self) -> None:
         """Move the calling thread, and threads and processes that it starts later, into the operator's network."""
-        kernel.setns(self.holder(), net=kernel.CLONE_NEWNET)
+        lab_network.enter(self.holder())
 
     def in_operator(self, function: Callable[[], T]) -> T:
         """Call a function in a thread that is in the operator's network, and return its result."""

@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-ROOT = Path("/run/runbook-lab")
+from runbook.base.lab_network import HOLDER, KNOWN_HOSTS, ROOT
+
 GUEST = "/opt/runbook-lab"  # on every host: bin, lib, tools
 SHARED = f"{GUEST}/shared"
 NETWORK = "10.0.1"
@@ -72,7 +73,7 @@ class Layout:
     @property
     def holder(self) -> Path:
         """Pid and start time of the holder."""
-        return self.dir / "holder.pid"
+        return self.dir / HOLDER
 
     @property
     def spec(self) -> Path:
@@ -87,7 +88,7 @@ class Layout:
     @property
     def known_hosts(self) -> Path:
         """All hosts' keys."""
-        return self.dir / "known_hosts"
+        return self.dir / KNOWN_HOSTS
 
     @property
     def ssh_config(self) -> Path:
@@ -115,8 +116,3 @@ class Layout:
     def base(self) -> str:
         """The read-only layer all hosts share, in the holder's mount namespace."""
         return str(self.dir / "base")
-
-
-def is_known_hosts(path: Path) -> bool:
-    """Return True if this is the path of a lab's known-hosts file. The lab need not be running."""
-    return path.name == "known_hosts" and path.parent.parent == ROOT

@@ -14,6 +14,7 @@ from typing import Any, Literal, Self
 from urllib.parse import urlsplit
 
 from runbook.model.repair import Repair
+from runbook.model.services import API_SERVER, COMPONENTS, ETCD, STATIC_POD
 from runbook.model.webhook import Webhook
 
 Sudo = Literal["auto", "always", "never"]
@@ -95,7 +96,7 @@ class ApiServer:
 
 @dataclass(frozen=True)
 class Node:
-    """One control-plane host: an etcd member. ``ssh`` and ``paths`` are already merged with the plan's defaults."""
+    """One control-plane host. ``ssh`` and ``paths`` are already merged with the plan's defaults."""
 
     name: str
     host: str
@@ -104,6 +105,8 @@ class Node:
     ssh: Ssh = Ssh()
     paths: Paths = Paths()
     api_server: ApiServer = ApiServer()
+    services: tuple[str, ...] = COMPONENTS
+    """What runs on the host. With kubeadm's stacked etcd, that is everything."""
 
 
 @dataclass(frozen=True)
@@ -266,6 +269,14 @@ class Verify:
 
 
 @dataclass(frozen=True)
+class RunsAs:
+    """The names of the supervisors; see ``runbook.supervisors.registry``."""
+
+    etcd: str = STATIC_POD
+    control_plane: str = STATIC_POD
+
+
+@dataclass(frozen=True)
 class Plan:
     """A cluster's hosts, and how to work on them. :class:`RestorePlan` and :class:`RepairPlan` add an operation.
 
@@ -274,14 +285,26 @@ class Plan:
 
     name: str
     nodes: tuple[Node, ...]
+    """All control-plane hosts. A run locks every one of them."""
     ticket: str = ""
     workers: tuple[Worker, ...] = ()
     tools: Tools = Tools()
     timeouts: Timeouts = Timeouts()
     verify: Verify = Verify()
     notify: tuple[Webhook, ...] = ()
+    runs_as: RunsAs = RunsAs()
     file: Path = field(default=Path("plan.yaml"), compare=False)
     text: bytes = field(default=b"", compare=False, repr=False)
+
+    @property
+    def members(self) -> tuple[Node, ...]:
+        """The hosts with an etcd member. The quorum is counted over them."""
+        return tuple(node for node in self.nodes if ETCD in node.services)
+
+    @property
+    def api_hosts(self) -> tuple[Node, ...]:
+        """The hosts with an API server and its controllers."""
+        return tuple(node for node in self.nodes if API_SERVER in node.services)
 
     @property
     def restore(self) -> RestorePlan:
@@ -303,7 +326,7 @@ class Plan:
     @property
     def initial_cluster(self) -> str:
         """The value of etcd's ``--initial-cluster``: every member with each of its peer URLs."""
-        return ",".join(f"{n.name}={url}" for n in self.nodes for url in n.peer_urls)
+        return ",".join(f"{n.name}={url}" for n in self.members for url in n.peer_urls)
 
     @property
     def text_sha256(self) -> str:
@@ -358,6 +381,10 @@ class Plan:
         for node in plain["nodes"]:
             if node["api_server"] == asdict(ApiServer()):
                 del node["api_server"]
+            if tuple(node["services"]) == COMPONENTS:
+                del node["services"]
+        if self.runs_as == RunsAs():
+            del plain["runs_as"]
         for place in (*plain["nodes"], *plain["workers"]):
             if place["ssh"]["transport"] == "auto":
                 del place["ssh"]["transport"]

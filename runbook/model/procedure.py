@@ -41,12 +41,6 @@ class Procedure:
     """Asked before ``sweep``: the cluster serves on the data that the run put in place."""
     serves_old: Callable[[Target], Probe] = lambda _: NOTHING
     """The same after a swap back: the cluster serves on the old data."""
-    manifests: Callable[[Target], Command] = lambda _: Command(("true",), changes=False)
-    """Reads every manifest, both in place and as saved."""
-    accept: Callable[[Target, str, str], Command] = lambda *_: Command(("false",))
-    """Saves the manifest that is in place."""
-    manifest_repair_commands: Callable[[Target, Sequence[str]], Sequence[str]] = lambda *_: ()
-    """Commands to type to put a saved manifest back."""
     etcd_status: Callable[[Target], Command] = lambda _: Command(("false",), changes=False)
     """Asks the host's own etcd for its status, as JSON."""
     snapshot_stats: Callable[[Target], Command] = lambda _: Command(("false",), changes=False)

@@ -23,7 +23,7 @@ def members(names: Sequence[str], repairs: Sequence[Repair], at: int) -> list[st
 
 def members_before(plan: Plan, at: int) -> list[Node]:
     """The same for the nodes of a plan."""
-    return [plan.node(name) for name in members([node.name for node in plan.nodes], plan.repair, at)]
+    return [plan.node(name) for name in members([node.name for node in plan.members], plan.repair, at)]
 
 
 def initial_cluster(plan: Plan, at: int) -> str:
@@ -45,7 +45,7 @@ def witness(names: Sequence[str], repairs: Sequence[Repair], at: int, absent: Co
 
 def witness_of(plan: Plan, at: int, absent: Collection[str] = ()) -> str:
     """The same for a plan."""
-    return witness([node.name for node in plan.nodes], plan.repair, at, absent)
+    return witness([node.name for node in plan.members], plan.repair, at, absent)
 
 
 def newcomers(repairs: Sequence[Repair]) -> dict[str, int]:

@@ -52,12 +52,36 @@ class View:
         return f"{self.verdict}: {self.saw}" if self.saw else str(self.verdict)
 
 
+def journalled_view(text: object) -> tuple[str, str]:
+    """Return the verdict and the reasons of a view as the journal has it; the reverse of ``str(view)``."""
+    verdict, _, why = str(text).partition(": ")
+    return verdict, why
+
+
 YES, READY = View(Verdict.YES), View(Verdict.READY)
 Views = Mapping[str, View]
 
-STEP_STATES = ("PENDING", "SKIPPED", "ACTING", "DONE", "BLOCKED", "FAILED", "UNKNOWN", "UNDOING", "UNDONE", "STUCK")
-FINISHED = ("DONE", "SKIPPED")
+
+class StepState(StrEnum):
+    """The state of one step, for the whole cluster; see ``runbook.engine.lifecycle``."""
+
+    PENDING = "PENDING"
+    SKIPPED = "SKIPPED"
+    ACTING = "ACTING"
+    DONE = "DONE"
+    BLOCKED = "BLOCKED"
+    FAILED = "FAILED"
+    UNKNOWN = "UNKNOWN"
+    UNDOING = "UNDOING"
+    UNDONE = "UNDONE"
+    STUCK = "STUCK"
+
+
+STEP_STATES = tuple(StepState)
+FINISHED = (StepState.DONE, StepState.SKIPPED)
 """The states of a step that has nothing left to do."""
+NOT_BEGUN = (StepState.PENDING, StepState.BLOCKED)
+"""The states of a step that has done nothing. BLOCKED: a host said that the step may not start."""
 
 RUN_STATES = (
     "planned",

@@ -295,6 +295,10 @@ class Target:
             raise TypeError(f"{self.place.name} is a worker, not a control-plane node")
         return self.place
 
+    def runs(self, service: str) -> bool:
+        """Return True if this service of the control plane belongs on the host."""
+        return isinstance(self.place, Node) and service in self.place.services
+
     @property
     def run_dir(self) -> str:
         """The run's directory on the host."""
@@ -318,8 +322,8 @@ class Target:
 
     @property
     def present(self) -> tuple[Node, ...]:
-        """The control-plane nodes that take part: all except the absent ones."""
-        return tuple(node for node in self.plan.nodes if node.name not in self.bound.absent)
+        """The members that take part: all except the absent ones."""
+        return tuple(node for node in self.plan.members if node.name not in self.bound.absent)
 
     @property
     def token(self) -> str:
@@ -338,6 +342,8 @@ class Step(ABC):
     """What undoing the step does, for the preview. Required with ``undo()``, and only then."""
     phase: ClassVar[Phase]
     on: ClassVar[Scope] = Scope.ALL
+    service: ClassVar[str] = ""
+    """If set, the step acts only on the nodes that run this service: the members, or the API hosts."""
     in_restore: ClassVar[bool] = True
     """True for a step of the restore that a plan asks for."""
     in_rollback: ClassVar[bool] = True
@@ -407,7 +413,9 @@ class Step(ABC):
 
     def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
         """Return those of the hosts that take part on which the step acts."""
-        return tuple(workers if self.on is Scope.WORKERS else nodes)
+        if self.on is Scope.WORKERS:
+            return tuple(workers)
+        return tuple(n for n in nodes if not self.service or n.runs(self.service))
 
     def ready(self, n: Target) -> Probe:
         """Return the precondition: may the step start on this host?"""

@@ -22,6 +22,7 @@ from runbook.model.plan import (
     Plan,
     RepairPlan,
     RestorePlan,
+    RunsAs,
     Snapshot,
     Ssh,
     Timeouts,
@@ -32,6 +33,7 @@ from runbook.model.plan import (
 )
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.repair import Repair, Verb
+from runbook.model.services import STATIC_POD
 from runbook.model.snapshot_url import is_reference, parse_reference
 from runbook.model.webhook import EVENTS, SECRET_KEYS, SecretFrom, Webhook
 
@@ -82,6 +84,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
         timeouts=Timeouts(**{k: parse_duration(v) for k, v in _fields(spec.get("timeouts", {})).items()}),
         verify=_verify(spec.get("verify", {})),
         notify=tuple(built_webhook(entry, base) for entry in spec.get("notify", [])),
+        runs_as=RunsAs(*(spec.get(key, {}).get("runsAs", STATIC_POD) for key in ("etcd", "controlPlane"))),
         file=file,
         text=text,
     ).shared()

@@ -16,7 +16,7 @@ from runbook.model.drill_plan import Drill
 from runbook.model.durations import format_duration, parse_duration
 from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import Plan
-from runbook.planfile import backup, blanks, drill, fleet, moments, repair, signers, webhooks
+from runbook.planfile import backup, blanks, drill, fleet, layout, moments, repair, signers, webhooks
 from runbook.planfile.builder import build
 from runbook.planfile.kind import kind_of
 from runbook.planfile.pinned import pinned_differences
@@ -170,6 +170,8 @@ def _judged(
     judges = others.get(kind, (errors, warnings))
     wrong, odd = ([Fault(position(tree, where), where, says) for where, says in judge(view)] for judge in judges)
     found += wrong
+    if kind in (RESTORE, REPAIR):
+        found += [Fault(position(tree, where), where, says) for where, says in layout.errors(view)]
     if kind in (RESTORE, DRILL):
         found += [Fault(position(tree, where), where, says) for where, says in signers.errors(view)]
     if kind == RESTORE and not started:

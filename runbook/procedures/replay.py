@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from runbook.model.events import Event
 from runbook.procedures.registry import of_run
 from runbook.runs.replay import replay_by
 from runbook.runs.run_state import Replay
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
 
 def replay(lines: Sequence[Line]) -> Replay:
     """Derive a run's state from its journal. A journal that names no procedure is a restore's."""
-    header = next((line for line in lines if line["event"] == "run"), {})
+    header = next((line for line in lines if line["event"] == Event.RUN), {})
     return replay_by(of_run(header).effects, lines)
 
 

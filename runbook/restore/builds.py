@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from runbook import __version__
+from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.planfile import load as planfile
@@ -30,4 +31,4 @@ def note_other_steps(run: Run, journal: Journal, past: Replay, procedure: Proced
     approved = planfile.load(run.plan_path, base=Path(past.header["plan_base"]))
     now = this_build(approved, procedure)
     if now["steps_digest"] != past.build["steps_digest"]:
-        journal.append("build", {"previewed": past.build, "running": now})
+        journal.append(Event.BUILD, {"previewed": past.build, "running": now})

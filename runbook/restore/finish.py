@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from runbook.guidance import preconditions
 from runbook.guidance.approved_plan import bound_plan
 from runbook.model.command_lines import again
+from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.procedures.replay import replay
 from runbook.restore.session import EngineSession, carry_out
@@ -38,7 +39,7 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
     def work(engine: Engine, journal: Journal) -> None:
         if accept and (past.absent or past.state in ("unverified", "halted")):
             without = {"hosts": list(past.absent)} if past.absent else {}
-            journal.append("accepted", {"text": "finish --accept", **without})
+            journal.append(Event.ACCEPTED, {"text": "finish --accept", **without})
         engine.lock.not_anothers()  # another run may be restoring here: keep its rollback possible
         engine.sweep(accept=accept)
 

@@ -13,6 +13,7 @@ from runbook.engine import changed_manifests
 from runbook.guidance import next_steps, preconditions, run_commands
 from runbook.guidance.approved_plan import bound_plan, keep_settings, newer_settings
 from runbook.model.command_lines import again
+from runbook.model.events import Event
 from runbook.model.reason import PREPARING_FAILED
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
@@ -51,7 +52,7 @@ def resume(
     with run.locked() as journal:
         past = replay(journal.lines)
         if approve_local and local_checks.approved(past, approve_local, run.id):
-            journal.append("local", {"digest": approve_local, "holder": runs.holder()})
+            journal.append(Event.LOCAL, {"digest": approve_local, "holder": runs.holder()})
             past = replay(journal.lines)
         if word := preconditions.resume(past, run.id):
             return past, word

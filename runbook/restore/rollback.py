@@ -13,6 +13,7 @@ from runbook.engine import changed_manifests
 from runbook.guidance import preconditions
 from runbook.guidance.approved_plan import bound_plan
 from runbook.model.command_lines import again
+from runbook.model.events import Event
 from runbook.model.generation import OLD, RESTORED, Options
 from runbook.procedures.replay import replay
 from runbook.restore import discarded_writes
@@ -60,9 +61,9 @@ def rollback(
         engine.accepting = frozenset(back.accepting)
         if engine.plan.repair:
             if back.give_up:
-                journal.append("consent", {"text": "--give-up: the repair ends half-way"})
+                journal.append(Event.CONSENT, {"text": "--give-up: the repair ends half-way"})
         elif back.discard:
-            journal.append("consent", {"text": "--discard-writes: writes to the current data are discarded"})
+            journal.append(Event.CONSENT, {"text": "--discard-writes: writes to the current data are discarded"})
         engine.options = back.options
         engine.back_to(back.to, "requested by the responder")
 

@@ -12,6 +12,7 @@ from runbook.cluster import etcd
 from runbook.engine.generations import Generations
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
+from runbook.model.events import Event
 from runbook.model.generation import HIGHEST, MARGIN, OLD
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect, Target
@@ -64,7 +65,9 @@ class RollbackData(Generations):
             log = self._decided(disk.name, log, known, chosen)
         gently = bool(kept_data.living(live.hosts, live.executor.nodes, live.procedure.etcd_status))
         line = {"source": disk.name, "cut": kept_data.cut_of(log, disk.position, gently=gently)}
-        live.journal.append("source", line | {"passed_over": kept.passed_over(source), "unverified": source.unverified})
+        live.journal.append(
+            Event.SOURCE, line | {"passed_over": kept.passed_over(source), "unverified": source.unverified}
+        )
         live.learned()
 
     def _elected(self, kept: rollback_source.KeptData) -> rollback_source.Source:
@@ -77,7 +80,7 @@ class RollbackData(Generations):
             outcome = kept.source(named)
         except Refused as error:
             refusal = error.reference
-        live.journal.append("election", {"figures": kept.figures(), "with_data": kept.real})
+        live.journal.append(Event.ELECTION, {"figures": kept.figures(), "with_data": kept.real})
         silent = {disk.name: disk.why or "it does not answer" for disk in kept.disks if disk.silent}
         if silent and not (outcome and (named or outcome.election.complete)):
             self._stuck(silent, f"the {data} data could not be read on every host")
@@ -117,7 +120,7 @@ class RollbackData(Generations):
             return 0
         plan, back = live.approved, earlier[-1]
         token = back.token if back.number else _first(live).token
-        return etcd.cluster_id(etcd.member_ids({n.name: n.peer_urls for n in plan.nodes}, token).values())
+        return etcd.cluster_id(etcd.member_ids({n.name: n.peer_urls for n in plan.members}, token).values())
 
     def _decided(self, winner: str, log: wal.Log, known: int, chosen: Election) -> wal.Log:
         """Return the log with or without the entries above ``known``, which may or may not have been acknowledged.
@@ -190,7 +193,7 @@ class RollbackData(Generations):
         target = self._highest(begun) + MARGIN
         bump = max(MARGIN, target - made.revision)
         figures = {"sha256": made.sha256, "revision": made.revision, "bump": bump, "token": live.back.token}
-        live.journal.append("generation", figures)
+        live.journal.append(Event.GENERATION, figures)
         live.learned()
 
     def _begun(self) -> int:
@@ -230,7 +233,7 @@ class RollbackData(Generations):
         bounds = {name: wal.highest_revision(log, begun) for name, log in logs.items() if isinstance(log, wal.Log)}
         shown |= {name: bound for name, bound in bounds.items() if bound is not None and bound <= HIGHEST}
         # A majority has every revision that clients have seen, so at least one of this many hosts has it.
-        everyone = len(live.plan.nodes)
+        everyone = len(live.plan.members)
         if not live.options.above and len(shown) < everyone - everyone // 2:
             if unheard := {name: said for name, said in logs.items() if isinstance(said, Silent)}:
                 self._stuck(unheard, "the current revision of the cluster could not be read")

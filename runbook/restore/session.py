@@ -22,6 +22,7 @@ from runbook.engine.engine import Engine
 from runbook.guidance import findings, next_steps
 from runbook.hosts.connecting import hosts_of, missing_files
 from runbook.hosts.parallel import Fleet
+from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.model.states import UNDER_WAY
 from runbook.model.step import Binding
@@ -122,7 +123,7 @@ def _engine(on: EngineSession, procedure: Procedure, progress: Progress) -> Iter
     connect = hosts_of(plan, Claim(journal.epoch, owner, replay(journal.lines).owners, journal.public))
     _may_log_in(plan, run, journal)
     said = {"command": on.command, "holder": runs.holder(), "version": __version__, "owner": owner}
-    journal.append("engine", {**said, "installed": program_source.origin()})
+    journal.append(Event.ENGINE, {**said, "installed": program_source.origin()})
     if on.command != "run":
         builds.note_other_steps(run, journal, replay(journal.lines), procedure)
     declare(plan, journal, on.without)
@@ -161,7 +162,7 @@ def _interrupted(run: runs.Run, journal: Journal) -> Interrupted:
     past = replay(journal.lines)
     if past.state in UNDER_WAY:
         with contextlib.suppress(Halted):  # disk full: the run can be resumed without this line
-            journal.append("state", {"from": past.state, "to": "halted", "why": "interrupted"})
+            journal.append(Event.STATE, {"from": past.state, "to": "halted", "why": "interrupted"})
         past = replay(journal.lines)
     return Interrupted(
         "interrupted; commands already started on the hosts keep running",

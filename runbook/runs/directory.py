@@ -22,6 +22,7 @@ from typing import IO, Any
 from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
 from runbook.base.text import stamp
+from runbook.model.events import Event
 from runbook.runs import regular_files, silent_hosts
 from runbook.runs.journal import Journal, Line, now, read, sync_directory
 
@@ -250,7 +251,7 @@ def create(run_id: str, plan_text: bytes, header: Mapping[str, Any]) -> Run:
         raise _no_room(run.path, error.strerror) from error
     journal = Journal(run.journal_path)
     try:
-        journal.append("run", {formats.KEY: str(formats.JOURNAL), "run": run_id, **header})
+        journal.append(Event.RUN, {formats.KEY: str(formats.JOURNAL), "run": run_id, **header})
     finally:
         journal.close()
     return run

@@ -11,6 +11,7 @@ from typing import Any
 
 from runbook.base import formats
 from runbook.base.errors import NextStep
+from runbook.model.events import Event
 from runbook.model.reason import PREPARING_FAILED
 from runbook.runs import program_source, signing
 
@@ -25,7 +26,7 @@ UNSIGNED = f"runbook {VERSION} did not sign its journals, so nothing proves that
 def began(first: Mapping[str, Any]) -> bool:
     """Return True if 0.1.0 wrote this first line of a journal."""
     later = {formats.KEY, signing.PUBLIC, "sum", "sig"}
-    return first.get("event") == "run" and first.get("version") == VERSION and not later & first.keys()
+    return first.get("event") == Event.RUN and first.get("version") == VERSION and not later & first.keys()
 
 
 def with_it(steps: Iterable[NextStep]) -> tuple[NextStep, ...]:

@@ -15,7 +15,8 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from runbook.model.states import FINISHED
+from runbook.model.events import Event
+from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Step
 from runbook.runs.run_state import ADOPTED, Replay
 
@@ -26,14 +27,14 @@ STATES = {Phase.PREPARE: "preparing", Phase.OUTAGE: "outage", Phase.REPAIR: "rep
 MOST = 20
 """Maximum number of commands recorded for the current step on each host."""
 BACK = ("rolling-back", "stuck", "rolled-back")
-TAKEN = ("UNDOING", "UNDONE", "STUCK")
+TAKEN = (StepState.UNDOING, StepState.UNDONE, StepState.STUCK)
 
 
 @dataclass(frozen=True)
 class Found:
     """A new line for the journal."""
 
-    event: str
+    event: Event
     fields: Mapping[str, object]
     step: str = ""
     host: str = ""
@@ -116,9 +117,11 @@ def records(commands: Mapping[str, Sequence[str]], past: Replay) -> list[Found]:
     which = f"{past.current}@{past.back.number}" if past.back.number else past.current
     mine = re.compile(rf"{which}[.](do|undo)[.][0-9]{{1,19}}[.][0-9]{{1,9}}[.][0-9]{{1,9}}")
     found_on = {name: [key for key in begun if mine.fullmatch(key)][:MOST] for name, begun in commands.items()}
-    announced = {(line.get("host"), line.get("key")) for line in past.lines if line["event"] in ("begin", "begun")}
+    announced = {
+        (line.get("host"), line.get("key")) for line in past.lines if line["event"] in (Event.BEGIN, Event.BEGUN)
+    }
     return [
-        Found("begun", {"key": key}, past.current, name)
+        Found(Event.BEGUN, {"key": key}, past.current, name)
         for name, keys in found_on.items()
         if name not in past.absent
         for key in keys
@@ -130,7 +133,7 @@ def lines(evidence: Evidence, past: Replay, steps: Sequence[Step]) -> list[Found
     """Return the lines that add the evidence to the journal, in order."""
     serves = past.step_that(Effect.EXPOSES_DATA)
     speak = evidence.doubtful.get(serves, ())
-    careful = [Found("evidence", {"hosts": list(speak)}, serves)] if speak else []
+    careful = [Found(Event.EVIDENCE, {"hosts": list(speak)}, serves)] if speak else []
     back = _goes_back(past) or bool(evidence.taken_back)
     newest = next((s for s in reversed(steps) if s.id() in evidence.begun), None)
     found = _steps(evidence, past, [s.id() for s in steps], newest.id(), back=back) if newest else []
@@ -145,7 +148,7 @@ def lines(evidence: Evidence, past: Replay, steps: Sequence[Step]) -> list[Found
         to = STATES[newest.phase]
     if to and to != past.state:
         why = "the hosts have run commands that are missing from the journal"
-        found.append(Found("state", {"from": past.state, "to": to, "why": why}))
+        found.append(Found(Event.STATE, {"from": past.state, "to": to, "why": why}))
     return found + ([] if past.served else careful)
 
 
@@ -157,11 +160,11 @@ def _steps(evidence: Evidence, past: Replay, order: Sequence[str], newest: str, 
     """
     found = []
     for step in order[: order.index(newest) + 1]:
-        state = past.steps.get(step, "PENDING")
+        state = past.steps.get(step, StepState.PENDING)
         if state in FINISHED or (back and past.begun(step)):
             continue
         done = step != newest and not back
         saw = dict.fromkeys(evidence.begun[newest], "yes" if done else "no: a command of this step was started")
-        fields = {"from": state, "to": "DONE" if done else "UNKNOWN", "trigger": ADOPTED, "saw": saw}
-        found.append(Found("step", fields, step))
+        fields = {"from": state, "to": StepState.DONE if done else StepState.UNKNOWN, "trigger": ADOPTED, "saw": saw}
+        found.append(Found(Event.STEP, fields, step))
     return found

@@ -26,6 +26,7 @@ from runbook.base import formats
 from runbook.base.clock import SteadyTime
 from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
+from runbook.model.events import Event
 from runbook.runs import first_release, journal_schema, program_source, regular_files, signing
 
 ZEROS = "0" * 64
@@ -40,7 +41,7 @@ EXACT = frozenset(
 )
 """Fields that the program reads back: its own keywords, host names, paths and checksums. All other text may come from
 anywhere, so anything that looks like a secret is removed from it."""
-INTRODUCES = "adopted"
+INTRODUCES = Event.ADOPTED
 """The event that introduces the key of another engine."""
 MAX_BYTES = 16 * 1024 * 1024
 """A journal has a few hundred lines; a larger file is not a journal."""
@@ -313,7 +314,9 @@ class Journal:
             )
         return self._key
 
-    def append(self, event: str, fields: Mapping[str, object] | None = None, *, step: str = "", host: str = "") -> Line:
+    def append(
+        self, event: Event, fields: Mapping[str, object] | None = None, *, step: str = "", host: str = ""
+    ) -> Line:
         """Write one line, without secrets, and fsync it.
 
         Raises Halted if that fails, and leaves the file unchanged. After any other exception, such as Ctrl-C, the line

@@ -11,6 +11,7 @@ from datetime import datetime
 from typing import Any
 
 from runbook.base.untrusted import shown
+from runbook.model.events import Event
 from runbook.model.generation import OLD, RESTORED
 from runbook.model.repair import is_journalled
 from runbook.model.states import RUN_STATES, STEP_STATES
@@ -78,31 +79,31 @@ def _base(value: object) -> bool:
 COMMON: Mapping[str, Kind] = {"at": _time, "epoch": _number, "event": _text}
 """Fields of every line, in addition to ``seq`` and ``prev``."""
 NEEDS: Mapping[str, Mapping[str, Kind]] = {
-    "run": {"run": _text},
-    "state": {"from": _run_state, "to": _run_state},
-    "step": {
+    Event.RUN: {"run": _text},
+    Event.STATE: {"from": _run_state, "to": _run_state},
+    Event.STEP: {
         "step": _text,
         "from": _step_state,
         "to": _step_state,
         "trigger": _text,
     },
-    "absent": {"hosts": _names},
-    "present": {"host": _text},
-    "settings": {"base": _text, "sha256": _sum},
-    "bound": {"snapshot_sha256": _text, "preview_digest": _text},
-    "superseded": {"adopt": _text},
-    "card": {"lines": _names},
-    "election": {"figures": _told_by_host, "with_data": _names},
-    "source": {"source": _text, "cut": _mapping},
-    "generation": {"sha256": _text, "revision": _number, "bump": _number, "token": _text},
-    "serving": {"saw": _told_by_host},
-    "manifest": {"host": _text, "file": _text, "was": _text, "is": _text},
-    "evidence": {"step": _text, "hosts": _names},
-    "local": {"digest": _sum},
-    "build": {"previewed": _mapping, "running": _mapping},
+    Event.ABSENT: {"hosts": _names},
+    Event.PRESENT: {"host": _text},
+    Event.SETTINGS: {"base": _text, "sha256": _sum},
+    Event.BOUND: {"snapshot_sha256": _text, "preview_digest": _text},
+    Event.SUPERSEDED: {"adopt": _text},
+    Event.CARD: {"lines": _names},
+    Event.ELECTION: {"figures": _told_by_host, "with_data": _names},
+    Event.SOURCE: {"source": _text, "cut": _mapping},
+    Event.GENERATION: {"sha256": _text, "revision": _number, "bump": _number, "token": _text},
+    Event.SERVING: {"saw": _told_by_host},
+    Event.MANIFEST: {"host": _text, "file": _text, "was": _text, "is": _text},
+    Event.EVIDENCE: {"step": _text, "hosts": _names},
+    Event.LOCAL: {"digest": _sum},
+    Event.BUILD: {"previewed": _mapping, "running": _mapping},
 }
 """Fields that each event must have, because the replay reads them without a check."""
-UNSIGNED_NEEDS = {**NEEDS, "settings": {"base": _text}}
+UNSIGNED_NEEDS = {**NEEDS, Event.SETTINGS: {"base": _text}}
 """The same for a journal of 0.1.0."""
 MAY: Mapping[str, Kind] = {
     "elsewhere": _names,
@@ -134,7 +135,18 @@ MAY: Mapping[str, Kind] = {
     PUBLIC: is_public,
 }
 """Optional fields of known events, with their types. Findings are not checked: their ``saw`` is text."""
-KNOWN = {*NEEDS, "engine", "adopted", "begin", "begun", "end", "closed", "accepted", "finishing", "consent"}
+KNOWN = {
+    *NEEDS,
+    Event.ENGINE,
+    Event.ADOPTED,
+    Event.BEGIN,
+    Event.BEGUN,
+    Event.END,
+    Event.CLOSED,
+    Event.ACCEPTED,
+    Event.FINISHING,
+    Event.CONSENT,
+}
 
 
 BACK = ("back_to", "generation", "base", "shared", "token")
@@ -151,7 +163,7 @@ def fault(line: Mapping[str, Any], *, unsigned: bool = False) -> str:
         return f"an entry has an invalid value in the field event: {shown(event)}"
     needs = (UNSIGNED_NEEDS if unsigned else NEEDS).get(event, {})
     missing = [key for key in needs if key not in line]
-    if event == "state" and "back_to" in line:
+    if event == Event.STATE and "back_to" in line:
         missing += [key for key in BACK if key not in line]
     if missing:
         return f"an entry of type {event} lacks the fields {', '.join(missing)}"

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from runbook.base.errors import NextStep, UsageError
+from runbook.model.events import Event
 from runbook.model.plan import OwnCheck, Plan
 from runbook.runs.run_state import Replay
 
@@ -41,8 +42,8 @@ def held_back(plan: Plan, past: Replay) -> Plan:
 
 def without_secret_posts(plan: Plan, past: Replay) -> Plan:
     """Return the plan without webhooks that send a secret of this machine, if its text is still that of the hosts."""
-    sources = [line for line in past.lines if line["event"] in ("adopted", "settings")]
-    if not sources or (sources[-1]["event"] == "settings" and sources[-1].get("file") != "adopt"):
+    sources = [line for line in past.lines if line["event"] in (Event.ADOPTED, Event.SETTINGS)]
+    if not sources or (sources[-1]["event"] == Event.SETTINGS and sources[-1].get("file") != "adopt"):
         return plan
     return replace(plan, notify=tuple(one for one in plan.notify if not (one.headers_from or one.routing_key_from)))
 

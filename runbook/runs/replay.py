@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
+from runbook.model.events import Event
 from runbook.model.generation import OLD, Generation
+from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.journal import Line
@@ -37,11 +39,11 @@ def _bound(past: Replay, line: Line) -> None:
 
 def _step(past: Replay, line: Line) -> None:
     if "joining" in line:
-        past.absent.setdefault(line["joining"], {})[line["step"]] = line["to"]
+        past.absent.setdefault(line["joining"], {})[line["step"]] = StepState(line["to"])
         return
     past.served |= line["step"] == past.step_that(Effect.EXPOSES_DATA) and _may_serve(line)
     past.steps.pop(line["step"], None)
-    past.steps[line["step"]] = line["to"]
+    past.steps[line["step"]] = StepState(line["to"])
     if line["step"] == _first_stop(past) and line["trigger"] == ADOPTED:
         _outage_begins(past, line)
     _outage(past, line)
@@ -59,7 +61,7 @@ def _engine(past: Replay, line: Line) -> None:
 
 def _adopted(past: Replay, line: Line) -> None:
     # A copy ends before its engine's last commands: a started step may have acted.
-    past.served |= past.steps.get(past.step_that(Effect.EXPOSES_DATA)) == "ACTING"
+    past.served |= past.steps.get(past.step_that(Effect.EXPOSES_DATA)) == StepState.ACTING
     past.superseded, past.superseded_at = "", None
     past.withheld, past.unproven = str(line.get("withheld", "")), str(line.get("unproven", ""))
     if past.unproven == "finishing":  # reported by too few hosts: ask the hosts themselves
@@ -162,7 +164,7 @@ def _may_serve(line: Line) -> bool:
 
     The start of the step does not: its first command has a separate line, written before the command is sent.
     """
-    return line["to"] in ("DONE", "SKIPPED", "FAILED", "UNKNOWN")
+    return line["to"] in (StepState.DONE, StepState.SKIPPED, StepState.FAILED, StepState.UNKNOWN)
 
 
 def _generation_begins(past: Replay, line: Line) -> None:
@@ -229,47 +231,47 @@ def _outage_begins(past: Replay, line: Line) -> None:
     if line.get("step") != stops or starts or past.in_outage:
         return
     earlier = [before for before in past.lines if before["epoch"] < line["epoch"]]
-    learned = line["event"] != "begin" and bool(earlier)
+    learned = line["event"] != Event.BEGIN and bool(earlier)
     past.outages.append((at(earlier[-1] if learned else line), None))
 
 
 def _outage(past: Replay, line: Line) -> None:
     """End the outage when the last API server is ready, restored or old."""
     step, to = line["step"], line["to"]
-    served = (step == past.step_that(Effect.ENDS_OUTAGE) and to in ("DONE", "SKIPPED")) or (
-        step == past.step_that(Effect.BEGINS_OUTAGE) and to == "UNDONE"
+    served = (step == past.step_that(Effect.ENDS_OUTAGE) and to in FINISHED) or (
+        step == past.step_that(Effect.BEGINS_OUTAGE) and to == StepState.UNDONE
     )
     if past.in_outage and served:
         past.outages[-1] = (past.outages[-1][0], at(line))
 
 
 EVENTS: Mapping[str, Callable[[Replay, Line], None]] = {
-    "run": _run,
-    "bound": _bound,
-    "state": _state,
-    "step": _step,
-    "begin": _begin,
-    "begun": _begin,
-    "engine": _engine,
-    "build": _build,
-    "adopted": _adopted,
-    "absent": _absent,
-    "present": _present,
-    "election": _election,
-    "source": _source,
-    "generation": _generation,
-    "finishing": _finishing,
-    "settings": _settings,
-    "local": _local,
-    "proven": _proven,
-    "evidence": _evidence,
-    "closed": _closed,
-    "accepted": _accepted,
-    "serving": _serving,
-    "manifest": _manifest,
-    "consent": _consent,
-    "loss": _loss,
-    "card": _card,
-    "superseded": _superseded,
+    Event.RUN: _run,
+    Event.BOUND: _bound,
+    Event.STATE: _state,
+    Event.STEP: _step,
+    Event.BEGIN: _begin,
+    Event.BEGUN: _begin,
+    Event.ENGINE: _engine,
+    Event.BUILD: _build,
+    Event.ADOPTED: _adopted,
+    Event.ABSENT: _absent,
+    Event.PRESENT: _present,
+    Event.ELECTION: _election,
+    Event.SOURCE: _source,
+    Event.GENERATION: _generation,
+    Event.FINISHING: _finishing,
+    Event.SETTINGS: _settings,
+    Event.LOCAL: _local,
+    Event.PROVEN: _proven,
+    Event.EVIDENCE: _evidence,
+    Event.CLOSED: _closed,
+    Event.ACCEPTED: _accepted,
+    Event.SERVING: _serving,
+    Event.MANIFEST: _manifest,
+    Event.CONSENT: _consent,
+    Event.LOSS: _loss,
+    Event.CARD: _card,
+    Event.SUPERSEDED: _superseded,
 }
 """What each event of a journal's line changes."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from runbook.base.debug_log import logger
+from runbook.model.events import Event
 from runbook.model.states import cause, output
 from runbook.model.step import Result
 from runbook.model.transport import NO_DIRECTORY, Copy, RunHosts
@@ -104,7 +105,7 @@ class Copies:
         logger().warning("a host did not store its journal copy", host=name, code=result.code, said=result.tail())
         if name not in self.told:
             self.told.add(name)
-            self.journal.append("copy", {"code": result.code, "said": cause(result) or output(result)}, host=name)
+            self.journal.append(Event.COPY, {"code": result.code, "said": cause(result) or output(result)}, host=name)
 
     def renew(self) -> None:
         """Send all files to all hosts again next time: files may have changed, and a host may be back."""

@@ -8,9 +8,11 @@ from datetime import UTC, datetime
 from typing import Any
 
 from runbook.base.clock import between
+from runbook.model.events import Event
 from runbook.model.generation import FORWARD, OLD, Generation
 from runbook.model.reason import PREPARING_FAILED
 from runbook.model.repair import Repair, of_header
+from runbook.model.states import FINISHED, NOT_BEGUN, StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.journal import Line
@@ -31,8 +33,8 @@ class Earlier:
     """The state before a generation began; restored if that generation is undone."""
 
     back: Generation
-    steps: dict[str, str]
-    absent: dict[str, dict[str, str]]
+    steps: dict[str, StepState]
+    absent: dict[str, dict[str, StepState]]
     served: bool
     halted_from: str
     rollback_why: str
@@ -55,7 +57,7 @@ class Replay:
     """The code that belongs to ``why``, see ``runbook.model.reason``."""
     rollback_why: str = ""
     rollback_reason: str = ""
-    steps: dict[str, str] = field(default_factory=dict)
+    steps: dict[str, StepState] = field(default_factory=dict)
     header: dict[str, Any] = field(default_factory=dict)
     closed: bool = False
     finishing: bool = False
@@ -90,7 +92,7 @@ class Replay:
     superseded_at: datetime | None = None
     elsewhere: bool = False
     """The run was ended without this journal: on another machine, or by hand."""
-    absent: dict[str, dict[str, str]] = field(default_factory=dict)
+    absent: dict[str, dict[str, StepState]] = field(default_factory=dict)
     """Absent nodes, with the state of each step on each node, which shows the pending steps."""
     left: dict[str, str] = field(default_factory=dict)
     """Hosts without which the run was closed, with the reason. The run's files are still on them."""
@@ -206,7 +208,7 @@ class Replay:
 
     def begun(self, step: str) -> bool:
         """Return True if the step was started, or may have been, in the newest generation."""
-        return self.steps.get(step, "PENDING") not in ("PENDING", "BLOCKED")
+        return self.steps.get(step, StepState.PENDING) not in NOT_BEGUN
 
     def step_that(self, effect: Effect) -> str:
         """Return the ID of the step with this effect; "" if the run has none."""
@@ -243,8 +245,8 @@ class Replay:
 
     def ever_begun(self, step: str) -> bool:
         """Return True if the step was started in any generation."""
-        before = (earlier.steps.get(step, "PENDING") for earlier in self.earlier)
-        return self.begun(step) or any(state not in ("PENDING", "BLOCKED") for state in before)
+        before = (earlier.steps.get(step, StepState.PENDING) for earlier in self.earlier)
+        return self.begun(step) or any(state not in NOT_BEGUN for state in before)
 
     @property
     def shown(self) -> bool:
@@ -252,17 +254,17 @@ class Replay:
 
         A host's report of a started API server is not enough: data that was never swapped in was never seen.
         """
-        return self.served and self.steps.get(self.step_that(Effect.REPLACES_DATA)) in ("DONE", "SKIPPED")
+        return self.served and self.steps.get(self.step_that(Effect.REPLACES_DATA)) in FINISHED
 
     @property
     def undoing(self) -> bool:
         """True if the newest generation of a rollback is being undone."""
-        undone = ("UNDOING", "UNDONE", "STUCK")
+        undone = (StepState.UNDOING, StepState.UNDONE, StepState.STUCK)
         return bool(self.back.number) and any(state in undone for state in self.steps.values())
 
     def holds(self, absent: str) -> bool:
         """Return True if an absent node may have something of the run: the lock step was at least started there."""
-        return self.absent[absent].get(self.step_that(Effect.LOCKS), "PENDING") not in ("PENDING", "BLOCKED")
+        return self.absent[absent].get(self.step_that(Effect.LOCKS), StepState.PENDING) not in NOT_BEGUN
 
     @property
     def discarded_on(self) -> str:
@@ -271,21 +273,23 @@ class Replay:
         "" if no API server was ever started (nothing to save), or if etcd has not been stopped again yet.
         """
         if self.back.number:
-            stopped = [s for s in self.lines if s["event"] == "step" and s["step"] == self.step_that(Effect.STOPS_ETCD)]
+            stopped = [
+                s for s in self.lines if s["event"] == Event.STEP and s["step"] == self.step_that(Effect.STOPS_ETCD)
+            ]
             mine = [s for s in stopped if s.get("generation") == self.back.number and "joining" not in s]
-            return next(iter(mine[-1].get("saw") or {}), "") if mine and mine[-1]["to"] == "DONE" else ""
+            return next(iter(mine[-1].get("saw") or {}), "") if mine and mine[-1]["to"] == StepState.DONE else ""
         undone = [
             s
             for s in self.lines
-            if s["event"] == "step" and s["step"] == self.step_that(Effect.STARTS_ETCD) and "joining" not in s
+            if s["event"] == Event.STEP and s["step"] == self.step_that(Effect.STARTS_ETCD) and "joining" not in s
         ]
-        seen = (undone[-1].get("saw") or {}) if undone and undone[-1]["to"] == "UNDONE" else {}
+        seen = (undone[-1].get("saw") or {}) if undone and undone[-1]["to"] == StepState.UNDONE else {}
         return next(iter(seen), "") if self.served else ""
 
     def done_at(self, step: str) -> str:
         """Return when the step was last seen done on all participating hosts (RFC 3339); "" if it is not done."""
-        seen = [s for s in self.lines if s["event"] == "step" and s["step"] == step and "joining" not in s]
-        return str(seen[-1]["at"]) if seen and seen[-1]["to"] in ("DONE", "SKIPPED") else ""
+        seen = [s for s in self.lines if s["event"] == Event.STEP and s["step"] == step and "joining" not in s]
+        return str(seen[-1]["at"]) if seen and seen[-1]["to"] in FINISHED else ""
 
     @property
     def current(self) -> str:

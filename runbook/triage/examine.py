@@ -59,7 +59,7 @@ def examine(plan: Plan, draft: Draft, seen: Sequence[Seen], since: float, tell: 
     hosts_of = {node.name: s for node, s in heard.items()}
     with contextlib.closing(connect(nodes, Claim(0))) as hosts:
         members, answers = _look(hosts, nodes, hosts_of, len(seen) - len(nodes), tell)
-        lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.pod for b in s.backups)
+        lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.member for b in s.backups)
         cluster = Cluster(members, 0, draft.source, found=tuple(url for _, url in sorted(lying, reverse=True)[:3]))
         tell(f"the logs and databases of {listed(hosts_of)}")
         with host_disks(nodes) as disks:

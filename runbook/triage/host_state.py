@@ -21,7 +21,7 @@ from runbook.discovery import questions
 from runbook.discovery.observations import Seen, host_of, target
 from runbook.model.plan import Node
 from runbook.model.step import SECOND_CHANCE, Command, Result, Target
-from runbook.supervisors.static_pods import crictl, etcd_pod
+from runbook.supervisors.static_pods import crictl
 from runbook.supervisors.static_pods.blank_host import IS_BLANK, places
 from runbook.triage import exits
 from runbook.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Member
@@ -48,7 +48,7 @@ def first_questions(n: Target, seen: Seen) -> dict[str, Command]:
         "inodes": ask("df", "--output=ipcent", paths.data_dir, paths.wal_dir or paths.data_dir),
         **_services(),
         **_health(n, seen, questions.QUICK),
-        **({} if seen.pod else {"blank": script(IS_BLANK, *places(n.node)), "kubeadm": ask("kubeadm", "version")}),
+        **({} if seen.member else {"blank": script(IS_BLANK, *places(n.node)), "kubeadm": ask("kubeadm", "version")}),
     }
 
 
@@ -124,10 +124,10 @@ def member(node: Node, seen: Seen, first: Answers, second: Answers, asked: tuple
         no_manifest=tuple(pod for pod in PODS if f"{pod}.yaml" not in seen.looked.files),
         stray=seen.looked.words.get("stray", ""),
         lost_addresses=() if own else tuple(_lost_addresses(seen)),
-        dangers=tuple(etcd_pod.destroys(seen.pod)) if seen.pod else (),
-        forces_new_cluster=bool(seen.pod and etcd_pod.forces_new_cluster(seen.pod)),
+        dangers=seen.member.dangers if seen.member else (),
+        forces_new_cluster=bool(seen.member and seen.member.forces_new_cluster),
         blank="blank" in answers and answers["blank"].ok and answers["kubeadm"].ok,
-        config_file=(seen.pod and seen.pod.config_file) or "",
+        config_file=seen.member.config_file if seen.member else "",
     )
     return _with_certificates(replace(m, exits=tuple(_exits(m, first, answers))), answers, asked)
 
@@ -170,7 +170,7 @@ def _exits(m: Member, first: Answers, answers: Answers) -> Iterator[exits.Exit]:
 
 def _lost_addresses(seen: Seen) -> Iterator[str]:
     """Only an address to listen on must be the host's own. An advertised one may be translated."""
-    urls = (url for flag in ("listen-peer-urls", "listen-client-urls") if seen.pod for url in seen.pod.urls(flag))
+    urls = (url for flag in ("listen-peer-urls", "listen-client-urls") if seen.member for url in seen.member.urls(flag))
     for host in dict.fromkeys(map(host_of, urls)):
         with contextlib.suppress(ValueError):
             address = ipaddress.ip_address(host)
@@ -214,6 +214,6 @@ def _invalid(result: Result) -> tuple[list[str], list[str]]:
 def _has_database(seen: Seen, path: str) -> bool:
     """A file without any content is none. If the host was not asked, a member is taken to have one."""
     if path not in seen.disk:
-        return bool(seen.pod)
+        return bool(seen.member)
     stat = seen.disk[path]
     return stat is not None and stat.kind != "regular empty file"

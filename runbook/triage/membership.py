@@ -15,8 +15,8 @@ from runbook.triage.facts import Cluster, Data, Listed, Member
 
 def heard(plan: Plan, draft: Draft, seen: Sequence[Seen]) -> dict[Node, Seen]:
     """Return the nodes whose hosts answer, also those that have lost their etcd.yaml. The others still know these."""
-    found = {node: s for node in plan.nodes for s in seen if s.pod and s.name == node.name}
-    for s in (s for s in seen if not (s.pod or s.silent)):
+    found = {node: s for node in plan.nodes for s in seen if s.member and s.name == node.name}
+    for s in (s for s in seen if not (s.member or s.silent)):
         members = ((known.name, known.peer_urls, known.client_urls) for known in members_of(seen, draft.source))
         for name, peer_urls, client_urls in (
             *members,

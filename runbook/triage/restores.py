@@ -47,7 +47,7 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[Seen]) ->
         return replace(way, steps=(by_hand(f"a restore needs a login on {names(running)}: run triage with all hosts"),))
     awaited = set() if left_out else {m.node.host for m in silent}
     kept = {word: s for word, s in zip(asked.hosts, seen, strict=True) if not s.silent or s.place.host in awaited}
-    kept = {word: s for word, s in kept.items() if s.pod or not (s.api or s.place.host in gone)}
+    kept = {word: s for word, s in kept.items() if s.member or not (s.api or s.place.host in gone)}
     file = (out or Path()) / f"{way.id}.yaml"
     file = free_name(file) if os.path.lexists(file) else file
     init, there = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file), list(kept.values())

@@ -27,7 +27,9 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     seen, snapshot = ask_hosts(asked)
     refuse_locked(seen)
     # A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others.
-    made = plan_from(asked, [s for s in seen if s.pod or s.silent] if any(s.pod for s in seen) else seen, snapshot)
+    made = plan_from(
+        asked, [s for s in seen if s.member or s.silent] if any(s.member for s in seen) else seen, snapshot
+    )
     plan, _ = planfile.read(made.text.encode(), Path("plan.yaml"))
     try:
         cluster = examine(plan, made.draft, seen, since, tell)

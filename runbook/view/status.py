@@ -13,6 +13,8 @@ from runbook.base.text import columns, duration, printable, stamp, visible
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.outage import so_far, total
 from runbook.guidance.run_selection import unreadable
+from runbook.model.events import Event
+from runbook.model.states import StepState
 from runbook.procedures.registry import of_run
 from runbook.runs.run_state import FOUND, shown_state
 from runbook.view.preview.follow_up import sentence
@@ -27,16 +29,16 @@ if TYPE_CHECKING:
 
 DAY = 86400
 STEP_WORDS = {
-    "PENDING": "not started",
-    "SKIPPED": "skipped",
-    "ACTING": "in progress",
-    "DONE": "done",
-    "BLOCKED": "cannot start",
-    "FAILED": "failed",
-    "UNKNOWN": "result unknown",
-    "UNDOING": "being undone",
-    "UNDONE": "undone",
-    "STUCK": "cannot be undone",
+    StepState.PENDING: "not started",
+    StepState.SKIPPED: "skipped",
+    StepState.ACTING: "in progress",
+    StepState.DONE: "done",
+    StepState.BLOCKED: "cannot start",
+    StepState.FAILED: "failed",
+    StepState.UNKNOWN: "result unknown",
+    StepState.UNDOING: "being undone",
+    StepState.UNDONE: "undone",
+    StepState.STUCK: "cannot be undone",
 }
 """The state of a step, for people."""
 
@@ -176,7 +178,11 @@ def silent_hosts(engine: Mapping[str, Any] | None, past: Replay) -> list[str]:
     now = datetime.now(UTC)
     silent = {host: between(datetime.fromisoformat(at), now) for host, at in (engine or {}).get("silent", {}).items()}
     silent = {host: seconds for host, seconds in silent.items() if host not in past.absent}
-    last = {line["host"]: line["event"] for line in past.lines if line["event"] in ("begin", "end") and "host" in line}
+    last = {
+        line["host"]: line["event"]
+        for line in past.lines
+        if line["event"] in (Event.BEGIN, Event.END) and "host" in line
+    }
     said = sentences.silence(silent, acting=any(last.get(host) == "begin" for host in silent))
     return [said] if said else []
 

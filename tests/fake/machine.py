@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 
 from runbook.checks.preflight import host_locks
 from runbook.cluster import clients, tools
-from runbook.cluster.commands import STATIC_PODS
 from runbook.model.plan import Node
+from runbook.model.services import COMPONENTS
 from runbook.procedures.etcd import scripts
 from runbook.snapshots.wal import remote_database, remote_reader
 from runbook.snapshots.wal.records import ADD_NODE
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 OWNER = "etcd-user"
 MANIFEST = "kind: Pod # {name}, whole"
+STATIC_PODS = tuple(f"{name}.yaml" for name in COMPONENTS)
 SNAPSHOT_REVISION = 100
 ENTRIES = 40
 """Entries of each member's log."""
@@ -211,7 +212,6 @@ class FakeHost(Files):
             scripts.LEADER_LAST: self._pace,
             scripts.SNAPSHOT_REVISION: self._at_revision,
             scripts.REVISION_NOW: self._now,
-            scripts.COMPACTED: self._compacted,
             host_locks.READ: self._who_holds_it,
             pod_scripts.LAST_WORDS: self._last_words,
             scripts.TAKE_SOURCE: self._take_source,
@@ -374,6 +374,8 @@ class FakeHost(Files):
         figures = json.loads(self.read(args[0]) or "{}")
         revision = figures["revision"] + int(args[1])
         out.append(f"{revision}\n")
+        if "get" in args:
+            return (yield from self._compacted(args, out, err))
         return (yield from self.program([*args[2:], "--rev", str(revision)], out, err))
 
     def _now(self, args: list[str], out: list[str], err: list[str]) -> Step:

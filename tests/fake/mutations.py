@@ -91,16 +91,16 @@ def no_ready() -> None:
 
 def no_compare() -> None:
     """A manifest is parked without comparing it with its saved copy."""
-    _cut("STOP", "cmp --", lines=4)
+    _cut("PARK", "cmp --", lines=4)
 
 
 def containers_only() -> None:
     """A pod counts as gone when no container of it runs, although the kubelet may start another."""
-    at = next(i for i, line in enumerate(pod_scripts.STOP.split("\n")) if "listed=$(crictl pods" in line)
-    lines = pod_scripts.STOP.split("\n")
+    at = next(i for i, line in enumerate(pod_scripts.AWAIT_STOPPED.split("\n")) if "listed=$(crictl pods" in line)
+    lines = pod_scripts.AWAIT_STOPPED.split("\n")
     lines[at : at + 2] = ["""  listed='"items":'"""]
     text = "\n".join(lines).replace("first=yes", "first=")  # the watch would find it, too
-    pod_scripts.STOP = Script("STOP", text)
+    pod_scripts.AWAIT_STOPPED = Script("AWAIT_STOPPED", text)
     vars(crictl)["sandboxes"] = lambda _: ()
 
 

@@ -10,13 +10,13 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from runbook.base.errors import RunbookError
-from runbook.cluster.commands import COMPONENTS, STATIC_PODS
 from runbook.engine.absent_nodes import declare
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
 from runbook.guidance import host_facts
 from runbook.model.generation import FORWARD, OLD, RESTORED
 from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
+from runbook.model.services import COMPONENTS
 from runbook.model.step import Binding, Target
 from runbook.model.transport import LOCK
 from runbook.procedures.etcd.procedure import PROCEDURE
@@ -25,6 +25,7 @@ from runbook.restore.rollback_data import RollbackData
 from runbook.runs.journal import ZEROS, Journal, Line, now
 from tests.fake.hosts import EngineKilled, FakeHosts, Fuse
 from tests.fake.leftovers import created, leftovers
+from tests.fake.machine import STATIC_PODS
 from tests.fake.moving_host import MovingHost
 from tests.fake.world import OWNER, FakeHost, World
 

@@ -7,9 +7,8 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from runbook.cluster import etcd
-from runbook.cluster.commands import STATIC_PODS
 from runbook.model.plan import Node, Plan
-from tests.fake.machine import ENTRIES, MANIFEST, OWNER, SNAPSHOT_REVISION, FakeHost
+from tests.fake.machine import ENTRIES, MANIFEST, OWNER, SNAPSHOT_REVISION, STATIC_PODS, FakeHost
 from tests.fake.moving_host import MovingHost
 
 __all__ = ["MANIFEST", "OWNER", "FakeHost", "World"]

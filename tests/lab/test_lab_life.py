@@ -16,10 +16,10 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from runbook.base.lab_network import ROOT, holder_of
 from runbook.cli.lab import lab as cli
 from runbook.lab import Lab
 from runbook.lab.errors import LabUsageError
-from runbook.lab.layout import ROOT
 
 from .conftest import NAME, eventually
 
@@ -214,12 +214,10 @@ def test_only_one_of_a_name_and_only_what_makes_sense(lab: Lab) -> None:
 
 
 def test_a_known_hosts_file_names_its_lab(lab: Lab, tmp_path: Path) -> None:
-    found = Lab.of_known_hosts(lab.known_hosts)
-    assert found is not None
-    assert found.name == lab.name
+    assert holder_of(lab.known_hosts) == lab.holder()
     (tmp_path / "known_hosts").write_bytes(lab.known_hosts.read_bytes())
-    assert Lab.of_known_hosts(tmp_path / "known_hosts") is None
-    assert Lab.of_known_hosts(ROOT / "no-such-lab" / "known_hosts") is None
+    assert holder_of(tmp_path / "known_hosts") is None
+    assert holder_of(ROOT / "no-such-lab" / "known_hosts") is None
 
 
 def test_the_operators_network_is_only_the_callers(lab: Lab) -> None:

@@ -17,7 +17,8 @@ from runbook.model.reason import BUMP_TOO_SMALL
 from runbook.procedures.etcd.steps.outage import StartEtcd, StopApiServers, StopEtcd, SwapData
 from runbook.procedures.etcd.steps.prepare import LockHosts
 from runbook.procedures.etcd.steps.verify import RestartKubelets
-from runbook.supervisors.static_pods import crictl, pods
+from runbook.supervisors.static_pods import crictl
+from runbook.supervisors.static_pods.supervisor import StaticPods
 from tests.lab.conftest import NAME, eventually
 from tests.lab.kit import etcd_ids
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, on_all, said, sh, succeeded
@@ -326,7 +327,7 @@ def test_a_wal_directory_of_its_own(tmp_path: Path) -> None:
         else:
             # Before each panic its initial corrupt check waits seven seconds for the data's member, which nobody is.
             eventually("etcd panicked, and again", lambda: panicked_again(lab), within=60)
-            said(walk.rig.ask({"m1": pods.in_place(node, "etcd")}))
+            said(walk.rig.ask({"m1": StaticPods(node).enabled("etcd")}))
             down = objected(walk, start, "done")["m1"]
             assert down
             assert not etcd_ids(down), "no member answers, of whatever cluster"

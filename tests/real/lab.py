@@ -14,12 +14,12 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from runbook.base.sshsig import new_key
 from runbook.lab import Lab
 from runbook.lab.build import BRIDGE, hold, ssh_config, write_private
 from runbook.lab.disk import HostDisk, hosts_file, known_hosts_file
 from runbook.lab.errors import LabError, LabUsageError, Missing
 from runbook.lab.layout import GUEST, Host, make_hosts
-from runbook.lab.pki import ssh_key
 from runbook.lab.toolchain import Toolchain
 from tests.real.building import Parts
 from tests.real.disks import pod_subnet, remove_cgroups, write_base, write_host
@@ -80,8 +80,8 @@ def _route_pods(lab: Lab, hosts: tuple[Host, ...]) -> None:
 def _furnish(lab: Lab, parts: Parts, tools: Toolchain, nodes: int, workers: int) -> None:
     hosts = make_hosts(nodes, workers)
     inside = f"/proc/{lab.holder()}/root"  # the disks are mounted in the holder's mount namespace alone
-    private, public = ssh_key("runbook-lab")
-    keys = {host: ssh_key(f"root@{host.name}") for host in hosts}
+    private, public = new_key("runbook-lab")
+    keys = {host: new_key(f"root@{host.name}") for host in hosts}
     for host in hosts:
         disk = HostDisk(f"{inside}{lab.layout.disk(host.name)}", host, hosts)
         disk.system(USER, keys[host], public)

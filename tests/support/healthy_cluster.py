@@ -378,7 +378,7 @@ def _program(n: Target, words: tuple[str, ...]) -> str | None:
     if words[0] == "date":
         return repr(time.time())
     if words[0] == "cat":
-        return SNAPSHOT_FIGURES if words[-1].endswith("/snapshot.json") else manifest(n.node, "etcd")
+        return SNAPSHOT_FIGURES
     if words[0] == "stat":
         return "24608\n"
     if words[0].endswith("kubectl"):

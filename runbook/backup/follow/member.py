@@ -21,7 +21,7 @@ from runbook.model.step import Command, Result, Target
 from runbook.snapshots.recovery.disks import HostDisk
 from runbook.snapshots.wal import remote_reader
 from runbook.snapshots.wal.remote_reader import Unreadable
-from runbook.supervisors.static_pods import manifest_files
+from runbook.supervisors.registry import supervisor
 
 STATUS = load(__file__, "member_status", "member.STATUS")
 READ = load(__file__, "read_log", "member.READ")
@@ -69,11 +69,11 @@ class Member:
         Without a readable manifest, the last known directories stay.
         """
         node = self._target.node
-        asks = {node.name: [manifest_files.read_all(self._target)]}
+        asks = {node.name: [supervisor(self._target).read_config()]}
         (result,) = ask_whole(lambda own: {node.name: self._ask(own[node.name])}, asks)[node.name]
-        file = (manifest_files.readable(result) or {}).get("etcd.yaml")
-        if file and (pod := file.pod) and pod.data_dir and pod.wal_dir is not None:
-            paths = replace(node.paths, data_dir=pod.data_dir, wal_dir=pod.wal_dir)
+        member = supervisor(self._target).parse_config(result).member
+        if member and member.data_dir and member.wal_dir is not None:
+            paths = replace(node.paths, data_dir=member.data_dir, wal_dir=member.wal_dir)
             self._target = replace(self._target, place=replace(node, paths=paths))
             self._logs = _logs(self._target)
 

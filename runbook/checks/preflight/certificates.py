@@ -18,15 +18,14 @@ from urllib.parse import urlsplit
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
 from runbook.checks.commands import is_node, script, ssh_command
-from runbook.checks.member_configs import etcd_pods
+from runbook.checks.host_configs import member_configs, read_config
 from runbook.checks.scripts import shell
 from runbook.cluster import certificates
+from runbook.cluster.host_config import MemberConfig
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Target
-from runbook.supervisors.static_pods import pod_manifest
-from runbook.supervisors.static_pods.manifest_files import client_pair, read_all
 
 SOON = timedelta(days=30)
 ETCD_CA = "the etcd CA"
@@ -151,7 +150,7 @@ class OnFiles(Check):
         """The certificate files, and the manifests for the path of the peer certificate."""
         if not is_node(n):
             return ()
-        return [script(READ, *(f.path for f in _files(n.node))), read_all(n)]
+        return [script(READ, *(f.path for f in _files(n.node))), read_config(n)]
 
 
 class Certificates(OnFiles, id="Certificates"):
@@ -162,17 +161,17 @@ class Certificates(OnFiles, id="Certificates"):
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Judge by the host's own clock, because its programs use that too."""
         read = {node.name: seen for node, seen in all_seen(plan, answers)}
-        pods = etcd_pods(plan, answers, 1)
+        configs = member_configs(plan, answers, 1)
         for node, (result, _) in heard(answers, plan.nodes):
             if node.name not in read:
                 saw = f"cannot read the certificates: {result.tail()}"
                 yield self.blocks(node.name, saw, f"check the files: {ssh_command(node, 'ls', '-laR', pki(node))}")
                 continue
-            pod = pods.get(node.name)
-            files = list(_used(node, pod))
+            member = configs.get(node.name)
+            files = list(_used(node, member))
             findings = [f for file in files for f in self._file(node, file, read[node.name])]
             for flag, what in (("cert-file", "server"), ("peer-cert-file", "peer")):
-                findings += self._elsewhere(node, pod, flag, what)
+                findings += self._elsewhere(node, member, flag, what)
             well = "the certificates are valid for at least 30 days, and for the host's addresses"
             yield from findings or [self.ok(node.name, well)]
 
@@ -223,10 +222,10 @@ class Certificates(OnFiles, id="Certificates"):
             renew = ssh_command(node, "kubeadm", "certs", "renew", file.renew)
             yield self.blocks(node.name, saw, f"correct the URLs in the plan, or renew the certificate: {renew}")
 
-    def _elsewhere(self, node: Node, pod: pod_manifest.StaticPod | None, flag: str, what: str) -> Iterator[Finding]:
+    def _elsewhere(self, node: Node, member: MemberConfig | None, flag: str, what: str) -> Iterator[Finding]:
         """Warn about an etcd certificate outside kubeadm's layout, because it was not checked."""
-        outside = _named(pod, flag)
-        if what == "server" and not (pod and client_pair(node, pod)):
+        outside = member.file(flag) if member else ""
+        if what == "server" and not (member and member.is_client_pair(node.paths)):
             return  # an unexpected file is reported by the check of etcd.yaml
         if outside and outside not in {f.path for f in _files(node)}:
             saw = f"etcd's {what} certificate {outside} was not checked: it is not in kubeadm's usual place"
@@ -234,15 +233,9 @@ class Certificates(OnFiles, id="Certificates"):
             yield self.warns(node.name, saw, f"check manually that the certificate has not expired: {dates}")
 
 
-def _named(pod: pod_manifest.StaticPod | None, flag: str) -> str:
-    """Return the host path of a file that etcd.yaml names; "" if unknown."""
-    inside = pod.flag(flag) if pod else ""
-    return (pod.on_host(inside) if pod and inside else None) or ""
-
-
-def _used(node: Node, pod: pod_manifest.StaticPod | None) -> Iterator[_File]:
+def _used(node: Node, member: MemberConfig | None) -> Iterator[_File]:
     """Yield the files in use, without an unused server certificate. A client certificate may have any address."""
-    server = _named(pod, "cert-file")
+    server = member.file("cert-file") if member else ""
     for file in _files(node):
         if file.path == node.paths.etcd_cert and server and server != file.path:
             yield replace(file, urls=())

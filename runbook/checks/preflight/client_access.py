@@ -9,18 +9,17 @@ from dataclasses import dataclass, replace
 
 from runbook.base import untrusted
 from runbook.checks.commands import is_node, script, ssh_command
-from runbook.checks.member_configs import etcd_pods
+from runbook.checks.host_configs import member_configs
 from runbook.checks.preflight.certificates import OnFiles, all_seen, covers
 from runbook.checks.preflight.members import members_listing, nodes_listing, own_status, statuses
 from runbook.checks.scripts import shell
 from runbook.cluster import certificates
+from runbook.cluster.host_config import MemberConfig, is_true
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Paths, Plan
 from runbook.model.step import SECOND_CHANCE, Binding, Command, Result, Target
 from runbook.model.timeouts import timed_out
-from runbook.supervisors.static_pods import pod_manifest
-from runbook.supervisors.static_pods.container_flags import is_true
 
 HANDSHAKE = 4.0
 """Seconds for one TLS handshake on the host itself."""
@@ -88,17 +87,17 @@ def verdicts(result: Result) -> list[Tried]:
     return found
 
 
-def objection(certificate: certificates.Certificate, pod: pod_manifest.StaticPod | None) -> str:
+def objection(certificate: certificates.Certificate, member: MemberConfig | None) -> str:
     """Return why etcd would refuse the certificate, judged by its content and etcd's manifest; "" if it would not."""
-    if pod is None or not (pod.flag("trusted-ca-file") or is_true(pod.flag("client-cert-auth", "false"))):
+    if member is None or not (member.flag("trusted-ca-file") or is_true(member.flag("client-cert-auth", "false"))):
         return ""
     if not certificate.for_clients:
         return SERVER_ONLY
-    names = _list(pod.flag("client-cert-allowed-cn"))
+    names = _list(member.flag("client-cert-allowed-cn"))
     if names and certificate.common_name not in names:
         allowed = f"--client-cert-allowed-cn allows only {', '.join(names)}"
         return f"the certificate's common name is {certificate.common_name}, but {allowed}"
-    hosts = _list(pod.flag("client-cert-allowed-hostname"))
+    hosts = _list(member.flag("client-cert-allowed-hostname"))
     if hosts and not any(covers(certificate.names, host) for host in hosts):
         return f"the certificate has none of the names in --client-cert-allowed-hostname: {', '.join(hosts)}"
     return ""
@@ -122,13 +121,13 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """The response of a running etcd decides. If none answers, the content of the certificate decides."""
         read = {node.name: seen for node, seen in all_seen(plan, answers)}
-        pods = etcd_pods(plan, answers, 1)
+        configs = member_configs(plan, answers, 1)
         for node, (_, _, own, tls) in heard(answers, plan.nodes):
             path, tried = node.paths.etcd_cert, verdicts(tls)
             reason = ""
             try:
                 seen = read.get(node.name)
-                reason = objection(certificates.certificate(seen.pem(path)), pods.get(node.name)) if seen else ""
+                reason = objection(certificates.certificate(seen.pem(path)), configs.get(node.name)) if seen else ""
             except untrusted.ParseError:
                 pass  # reported by the certificates check
             refused = next((t.why for t in tried[:1] if t.verdict in ("refused", "unusable")), "")

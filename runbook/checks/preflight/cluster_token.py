@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.checks.commands import is_node
-from runbook.checks.member_configs import etcd_pods
+from runbook.checks.host_configs import member_configs, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.cluster import etcd
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
-from runbook.supervisors.static_pods.manifest_files import read_all
 
 DEFAULT = "etcd-cluster"
 """etcd's own token if ``--initial-cluster-token`` is not set; kubeadm does not set it."""
@@ -30,14 +29,14 @@ class Token(Check, id="Token"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The manifests, and the ID of the running cluster, which depends on its token."""
-        return [read_all(n), own_status(n)] if is_node(n) else ()
+        return [read_config(n), own_status(n)] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """etcd.yaml has the token of the cluster's first start. The cluster ID also reveals the token of a restore."""
-        pods = etcd_pods(plan, answers)
+        configs = member_configs(plan, answers)
         for node, (_, status) in heard(answers, plan.nodes):
             token = Target(plan, bound, node).token
-            id_ = etcd.cluster_id(etcd.member_ids({n.name: n.peer_urls for n in plan.nodes}, token).values())
+            id_ = etcd.cluster_id(etcd.member_ids({n.name: n.peer_urls for n in plan.members}, token).values())
             do = "remove spec.cluster.token from the plan; each run then gets its own token"
             if any(seen.cluster_id == id_ for seen in statuses(status)):
                 saw = (
@@ -45,14 +44,14 @@ class Token(Check, id="Token"):
                     "the same ID"
                 )
                 yield self.blocks(node.name, saw, do)
-            elif node.name in pods and pods[node.name].flag("initial-cluster-token", DEFAULT) == token:
+            elif node.name in configs and configs[node.name].flag("initial-cluster-token", DEFAULT) == token:
                 saw = (
-                    f"the cluster token {token} is not new: it is set in etcd.yaml, or is etcd's default, so the old "
-                    "members may have it too"
+                    f"the cluster token {token} is not new: it is set in {configs[node.name].file_name}, or is etcd's "
+                    "default, so the old members may have it too"
                 )
                 yield self.blocks(node.name, saw, do)
             elif not statuses(status):
                 saw = f"cannot check that the cluster token {token} is new: etcd does not answer"
                 yield self.warns(node.name, saw, do)
-            elif node.name in pods:
+            elif node.name in configs:
                 yield self.ok(node.name, f"the cluster token {token} is new")

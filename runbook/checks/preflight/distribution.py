@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-import base64
 from collections.abc import Collection, Iterator, Sequence
 
 from runbook.base.text import listed
 from runbook.checks import k3s_restore
 from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.node_names import places_of
 from runbook.checks.scripts import shell
 from runbook.cluster import distributions, k3s_server
+from runbook.cluster.host_config import ApiServerConfig
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
-from runbook.supervisors.static_pods import pod_manifest
 
 LOOK = k3s_server.before(shell("signs_of_distributions", "distribution.LOOK"))
 
@@ -26,7 +26,7 @@ def ask(manifests: str) -> Command:
     return script(LOOK, manifests, *distributions.SIGNS)
 
 
-def refusal(text: str, members: Collection[str] = ()) -> tuple[str, str] | None:
+def refusal(text: str, api: ApiServerConfig | None = None, members: Collection[str] = ()) -> tuple[str, str] | None:
     """Return the problem and the advice if a host does not belong to kubeadm; None if it may.
 
     ``members``: the hosts in the URLs of the plan's members.
@@ -45,20 +45,16 @@ def refusal(text: str, members: Collection[str] = ()) -> tuple[str, str] | None:
     if "service etcd" in lines:
         saw = "etcd runs as a systemd service, but runbook supports only kubeadm's static pods"
         return saw, "restore etcd manually, or with the tools that installed it"
-    if "pod kube-apiserver" in lines and not _own_etcd(lines, members):
+    if "pod kube-apiserver" in lines and not _own_etcd(api, members):
         saw = "the host has an API server but no etcd.yaml, so the API server uses an external etcd"
         return saw, "restore an external etcd on its own hosts, with its own tools"
     return None  # another check reports a lost manifest
 
 
-def _own_etcd(lines: Sequence[str], members: Collection[str]) -> bool:
-    """Return True if the API server's manifest names an etcd on its own host, or a member of the plan."""
-    text = next((line.removeprefix("api ") for line in lines if line.startswith("api ")), "")
-    try:
-        pod = pod_manifest.manifest(base64.b64decode(text, validate=True).decode())
-    except ValueError:  # from base64, UTF-8 and our own parser
-        return False
-    hosts = {address[0] for url in pod.urls("etcd-servers") if (address := host_and_port(url, 2379))}
+def _own_etcd(api: ApiServerConfig | None, members: Collection[str]) -> bool:
+    """Return True if the API server uses an etcd on its own host, or a member of the plan."""
+    urls = api.urls("etcd-servers") if api else ()
+    hosts = {address[0] for url in urls if (address := host_and_port(url, 2379))}
     return bool(hosts & {"localhost", "::1", *members}) or any(host.startswith("127.") for host in hosts)
 
 
@@ -74,12 +70,15 @@ class Distribution(Check, id="Distribution"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Signs of other distributions. This comes first, because most other checks would make no sense there."""
-        return [ask(n.node.paths.manifests)] if is_node(n) else ()
+        return [ask(n.node.paths.manifests), read_config(n)] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Other distributions are named, with their own restore command."""
         members = {place for node in plan.nodes for place in places_of(node)}
-        results = [(node, result, refusal(result.out, members)) for node, (result,) in heard(answers, plan.nodes)]
+        results = [
+            (node, result, refusal(result.out, config_of(plan, node, config).api, members))
+            for node, (result, config) in heard(answers, plan.nodes)
+        ]
         servers = [(node, it) for node, result, wrong in results if wrong and (it := _k3s_server(result.out))]
         silent = [node.name for node in plan.nodes if all(node is not one for one, *_ in results)]
         for node, result, wrong in results:

@@ -12,17 +12,16 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.text import listed, plural
-from runbook.base.untrusted import ParseError
 from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
+from runbook.cluster.host_config import ApiServerConfig
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots.format.content import Content, Encrypted
-from runbook.supervisors.static_pods.manifest_files import files, read_all
-from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 FLAG = "encryption-provider-config"
 
@@ -92,16 +91,16 @@ class Encryption(OfContent, id="Encryption"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The manifests, which name the configuration."""
-        return [read_all(n)] if is_node(n) else ()
+        return [read_config(n)] if is_node(n) else ()
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Read the names in the configuration that the API server's manifest refers to."""
-        pod = _api_server(results[0])
-        inside = pod.flag(FLAG) if pod else ""
-        path = pod.on_host(inside) if pod and inside else None
-        if pod is None or path is None:
+        api = config_of(n.plan, n.node, results[0]).api
+        inside = api.flag(FLAG) if api else ""
+        path = api.on_host(inside) if api and inside else None
+        if api is None or path is None:
             return ()
-        return [script(NAMES, path, *(word for pair in pod.mounted() for word in pair))]
+        return [script(NAMES, path, *(word for pair in api.mounts for word in pair))]
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """Return the same command for a file that only the manifest names."""
@@ -110,8 +109,8 @@ class Encryption(OfContent, id="Encryption"):
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Judge each host separately: if one of three lacks a key, every third request fails."""
         for node, (read, *more) in heard(answers, plan.nodes):
-            pod, names = _api_server(read), more[0] if more else Result(0)
-            if pod is None:
+            api, names = config_of(plan, node, read).api, more[0] if more else Result(0)
+            if api is None:
                 continue  # reported by the checks of the manifests
             if not names.ok:
                 used = _keys(content.encrypted) or "no encryption"
@@ -119,11 +118,11 @@ class Encryption(OfContent, id="Encryption"):
                 saw = f"cannot read the API server's encryption configuration: {said}; the snapshot uses {used}"
                 yield self.warns(node.name, saw, "check manually that the configuration has the snapshot's keys")
                 continue
-            yield self._one(node, pod, content, configurations(names.out))
+            yield self._one(node, api, content, configurations(names.out))
 
-    def _one(self, node: Node, pod: StaticPod, content: Content, found: Mapping[str, Names]) -> Finding:
-        inside = pod.flag(FLAG)
-        path = pod.on_host(inside) if inside else ""
+    def _one(self, node: Node, api: ApiServerConfig, content: Content, found: Mapping[str, Names]) -> Finding:
+        inside = api.flag(FLAG)
+        path = api.on_host(inside) if inside else ""
         used = _keys(content.encrypted)
         if not inside:
             if content.encrypted:
@@ -142,9 +141,9 @@ class Encryption(OfContent, id="Encryption"):
             if not content.encrypted:
                 return self.ok(node.name, f"nothing in the snapshot is encrypted; {path} was not parsed")
             return self.warns(node.name, saw, do)
-        return self._compared(node, pod, content, path, names)
+        return self._compared(node, api, content, path, names)
 
-    def _compared(self, node: Node, pod: StaticPod, content: Content, path: str, names: Names) -> Finding:
+    def _compared(self, node: Node, api: ApiServerConfig, content: Content, path: str, names: Names) -> Finding:
         missing = [found for found in content.encrypted if not names.reads(found)]
         if missing:
             has = listed(f"{p.kind} {listed(p.names)}".strip() for p in names.providers)
@@ -164,29 +163,20 @@ class Encryption(OfContent, id="Encryption"):
                 return self.warns(node.name, saw, do)
         plugins = [p for p in names.providers if p.kind == "kms" and _needed(p, content.encrypted)]
         if plugins:
-            where = listed(f"{p.names[0]} at {p.socket or 'an unknown socket'}{_there(p, pod, names)}" for p in plugins)
+            where = listed(f"{p.names[0]} at {p.socket or 'an unknown socket'}{_there(p, api, names)}" for p in plugins)
             do = "make sure that the plugin runs while the control plane is down: it must decrypt the restored objects"
             return self.warns(node.name, f"the snapshot needs the KMS plugin {where}", do)
         return self.ok(node.name, f"{path} has all keys that the snapshot needs: {_keys(content.encrypted) or 'none'}")
-
-
-def _api_server(read: Result) -> StaticPod | None:
-    """Return the API server's pod from the output of ``manifests.READ``."""
-    try:
-        file = files(read.out).get("kube-apiserver.yaml") if read.ok else None
-    except ParseError:
-        return None
-    return file.pod if file else None
 
 
 def _needed(plugin: Provider, encrypted: Sequence[Encrypted]) -> bool:
     return bool(plugin.names) and any(e.provider.startswith("kms ") and e.key in plugin.names for e in encrypted)
 
 
-def _there(plugin: Provider, pod: StaticPod, names: Names) -> str:
+def _there(plugin: Provider, api: ApiServerConfig, names: Names) -> str:
     if not plugin.socket or plugin.socket.startswith("/@"):
         return ""
-    outside = pod.on_host(plugin.socket)
+    outside = api.on_host(plugin.socket)
     if outside is None:
         return " (the API server's manifest does not mount this socket)"
     return "" if outside in names.sockets else f" (the socket {outside} does not exist on the host)"

@@ -6,13 +6,12 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.text import size
 from runbook.checks.commands import is_node, ssh_command
-from runbook.checks.member_configs import etcd_pods
+from runbook.checks.host_configs import member_configs, read_config
 from runbook.checks.preflight.disk_space import DiskSpace, snapshot_size
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
-from runbook.supervisors.static_pods.manifest_files import read_all
 
 DEFAULT = 2 << 30
 """Bytes: etcd's own quota if ``--quota-backend-bytes`` is not set, or 0."""
@@ -33,20 +32,22 @@ class Quota(DiskSpace, id="Quota"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The manifests, and the size of the snapshot."""
-        return [read_all(n), *super().asks(n)[1:]] if is_node(n) else ()
+        return [read_config(n), *super().asks(n)[1:]] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Check this early: etcd raises its alarm only at the first write, when a rollback already loses data."""
         octets = snapshot_size(plan, answers)
         if octets is None:
             return  # reported by the snapshot's own check
-        pods = etcd_pods(plan, answers)
-        for node, _ in heard(answers, [n for n in plan.nodes if n.name in pods]):
-            setting = pods[node.name].settings.get("quota-backend-bytes")
+        configs = member_configs(plan, answers)
+        for node, _ in heard(answers, [n for n in plan.nodes if n.name in configs]):
+            member = configs[node.name]
+            edit = ssh_command(node, "vi", member.origin)
+            setting = member.settings.get("quota-backend-bytes")
             given = _number(setting.value) if setting else 0
             if given is None:
                 saw = f"--quota-backend-bytes is {setting.value if setting else ''}, which is not a number"
-                do = f"correct the flag in etcd.yaml: {ssh_command(node, 'vi', f'{node.paths.manifests}/etcd.yaml')}"
+                do = f"correct the flag in {member.file_name}: {edit}"
                 yield self.warns(node.name, saw, do)
                 continue
             if given < 0:
@@ -54,8 +55,7 @@ class Quota(DiskSpace, id="Quota"):
                 continue
             quota = given or DEFAULT
             saw = f"the snapshot is {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
-            edit = ssh_command(node, "vi", f"{node.paths.manifests}/etcd.yaml")
-            do = f"raise --quota-backend-bytes in etcd.yaml (8 GiB at most): {edit}"
+            do = f"raise --quota-backend-bytes in {member.file_name} (8 GiB at most): {edit}"
             if octets >= quota:
                 yield self.blocks(node.name, f"{saw}: the restored cluster would reject every write", do)
             elif octets > quota * 9 // 10:

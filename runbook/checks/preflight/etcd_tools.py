@@ -9,16 +9,17 @@ from dataclasses import dataclass
 from runbook.base import untrusted
 from runbook.base.text import listed, printable
 from runbook.checks.commands import ask, is_node, script, ssh_command
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import own_status
 from runbook.checks.scripts import shell
 from runbook.cluster import clients, tools
 from runbook.cluster import etcd as parse
 from runbook.cluster.etcd_versions import BUMP_SINCE, Version, better, dots, faults, release
+from runbook.cluster.host_config import MemberConfig
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
-from runbook.supervisors.static_pods import pod_manifest
 
 COMMON = {
     "sh": "dash",
@@ -104,14 +105,15 @@ class Tools(Check, id="Tools"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Missing tools and missing options; for the download command, the machine and etcd's version."""
-        return [*inventory(n), *((ask("uname", "-m"), _etcd_yaml(n), own_status(n)) if is_node(n) else ())]
+        return [*inventory(n), *((ask("uname", "-m"), read_config(n), own_status(n)) if is_node(n) else ())]
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Missing tools block, unless they are uploaded or etcd's image has them."""
         for place, results in heard(answers, places(plan)):
             asked, version, machine = results[:3], None, ""
-            if results[3:]:
-                version, machine = _member_version(results[5]) or _image_version(results[4]), results[3].out.strip()
+            if isinstance(place, Node):
+                member = config_of(plan, place, results[4]).member
+                version, machine = _member_version(results[5]) or _image_version(member), results[3].out.strip()
             if failed := next((r for r in asked if not r.ok), None):
                 saw = f"cannot find out which tools the host has: {failed.tail()}"
                 yield self.blocks(
@@ -220,7 +222,7 @@ class EtcdVersion(Check, id="EtcdVersion"):
         """The versions of the manifest's image, the member and the tools."""
         if not is_node(n):
             return ()
-        return [_etcd_yaml(n), own_status(n), tools.where(n)]
+        return [read_config(n), own_status(n), tools.where(n)]
 
     def local(self, plan: Plan, bound: Binding) -> Sequence[Command]:
         """The versions of the tools that will be uploaded."""
@@ -234,7 +236,7 @@ class EtcdVersion(Check, id="EtcdVersion"):
         guessed: dict[str, Version] = {}
         for node, (text, status, where) in heard(answers, plan.nodes):
             asked = _member_version(status)
-            server = asked or _image_version(text)
+            server = asked or _image_version(config_of(plan, node, text).member)
             own = (it.version for name, it in tools.found(where).items() if name in tools.of_hosts(plan, bound))
             used = [v for v in (*brought, *(_tool_version(f"etcd version: {it}") for it in own)) if v]
             if server is None:
@@ -267,10 +269,6 @@ class EtcdVersion(Check, id="EtcdVersion"):
         return self.ok(node.name, f"etcd and its tools are {server[0]}.{server[1]} (etcd {dots(server)}{how})")
 
 
-def _etcd_yaml(n: Target) -> Command:
-    return ask("cat", "--", f"{n.node.paths.manifests}/etcd.yaml")
-
-
 def _tool_version(text: str) -> Version | None:
     try:
         return parse.version(text)
@@ -288,9 +286,9 @@ def _member_version(status: Result) -> Version | None:
         return None
 
 
-def _image_version(text: Result) -> Version | None:
+def _image_version(member: MemberConfig | None) -> Version | None:
     """Return the version in the image's tag: ``3.5.16-0`` is etcd 3.5.16."""
     try:
-        return parse.version(f"etcd version: {pod_manifest.manifest(text.out).version}")
+        return parse.version(f"etcd version: {member.version}") if member else None
     except untrusted.ParseError:
         return None

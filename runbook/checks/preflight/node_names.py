@@ -12,9 +12,9 @@ from runbook.base import untrusted
 from runbook.cluster import kubernetes
 from runbook.model.network_address import host_and_port, host_key
 from runbook.model.plan import Node
+from runbook.model.services import KUBE_SYSTEM
 from runbook.model.step import Result
 from runbook.supervisors.static_pods import crictl
-from runbook.supervisors.static_pods.pods import KUBE_SYSTEM
 
 
 def places_of(node: Node) -> set[str]:

@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.checks.commands import is_node, script, ssh_command
-from runbook.checks.member_configs import etcd_pods
+from runbook.checks.host_configs import member_configs, read_config
 from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
-from runbook.supervisors.static_pods.manifest_files import read_all
 
 LOOK = shell("data_owner", "ownership.LOOK")
 
@@ -23,15 +22,15 @@ class Ownership(Check, id="Ownership"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The data directory, which is the model for the new data, and the manifest, which names etcd's user."""
-        return [script(LOOK, n.node.paths.data_dir), read_all(n)] if is_node(n) else ()
+        return [script(LOOK, n.node.paths.data_dir), read_config(n)] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """With ``owner: keep``, the new data gets the old data's owner, even if that is wrong."""
-        pods = etcd_pods(plan, answers, 1)
+        configs = member_configs(plan, answers, 1)
         for node, (result, _) in heard(answers, plan.nodes):
             facts = dict(line.partition(" ")[::2] for line in result.out.splitlines())
-            path, pod = node.paths.data_dir, pods.get(node.name)
-            runs_as = pod.user if pod and pod.user is not None else 0
+            path, member = node.paths.data_dir, configs.get(node.name)
+            runs_as = member.user if member and member.user is not None else 0
             owner = (facts.get("member") or facts.get("owner") or "").split()
             wrong = False
             if "no-chcon" in facts:

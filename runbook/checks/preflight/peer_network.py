@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 
 from runbook.base.text import listed
 from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard, places
@@ -15,7 +16,6 @@ from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
-from runbook.supervisors.static_pods.manifest_files import read_all, readable
 
 PATIENCE = 3
 """Seconds for a connection between two hosts of one control plane."""
@@ -137,7 +137,7 @@ class ApiAddress(Check, id="ApiAddress"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The API URLs of the kubelet and the administrator, and the static pods that may hold a virtual IP."""
-        return [api_address(n), read_all(n)] if is_node(n) else ()
+        return [api_address(n), read_config(n)] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """A virtual IP or load balancer is down during the outage, and some need the API in order to recover."""
@@ -148,9 +148,9 @@ class ApiAddress(Check, id="ApiAddress"):
             own |= {urlsplit(u).hostname or "" for u in (*node.peer_urls, *node.client_urls)}
         fronts: dict[str, list[str]] = {}
         read, holders = False, set[str]()
-        for node, (result, manifests) in heard(answers, plan.nodes):
-            pods = [file.pod.name for file in (readable(manifests) or {}).values() if file.pod]
-            holders |= {tool for tool in HOLDERS for pod in pods if tool in pod}
+        for node, (result, config) in heard(answers, plan.nodes):
+            services = config_of(plan, node, config).services
+            holders |= {tool for tool in HOLDERS for name in services if tool in name}
             servers = result.out.split()
             read = read or bool(servers)
             for server in dict.fromkeys(servers):

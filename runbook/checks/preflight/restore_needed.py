@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.checks.commands import is_node
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import QUICK, members_listing, nodes_listing, own_status, statuses
 from runbook.cluster import clients, identity
+from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity, Profile
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
@@ -15,7 +17,6 @@ from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.snapshots.format import identity_keys
 from runbook.snapshots.format.content import Content
-from runbook.supervisors.static_pods import manifest_files, pod_manifest
 
 
 class RestoreNeeded(Check, id="RestoreNeeded"):
@@ -31,14 +32,14 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The commands of other checks, which run only once."""
-        return [own_status(n), members_listing(n), nodes_listing(n), manifest_files.read_all(n)] if is_node(n) else ()
+        return [own_status(n), members_listing(n), nodes_listing(n), read_config(n)] if is_node(n) else ()
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Ask an etcd that answers which Kubernetes cluster it holds."""
         if not is_node(n) or not statuses(results[0]):
             return ()
-        api = (manifest_files.readable(results[3]) or {}).get("kube-apiserver.yaml")
-        return _questions(n, api.pod.etcd_prefix if api and api.pod else pod_manifest.ETCD_PREFIX)
+        api = config_of(n.plan, n.node, results[3]).api
+        return _questions(n, api.etcd_prefix if api else ETCD_PREFIX)
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """Only the API server's manifest has the prefix."""

@@ -13,10 +13,10 @@ from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
 
-from runbook.base import untrusted
 from runbook.base.errors import RunbookError
 from runbook.base.text import listed, plural
-from runbook.checks.commands import ask, is_node
+from runbook.checks.commands import is_node
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.hosts.address import Address
 from runbook.model.check import Answers, Check, heard
@@ -27,7 +27,6 @@ from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import Changed, Content, NotWhole
 from runbook.snapshots.format.integrity import inspect_source
 from runbook.snapshots.format.reader import Fetched, There, begin, begin_there
-from runbook.supervisors.static_pods import pod_manifest
 
 NOT_WHOLE, DAMAGED, UNREAD, RESTLESS = 2, 3, 4, 5
 """Result codes of a failed ``look``. Another check reports an incomplete file."""
@@ -158,7 +157,7 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
         """The versions of the manifest's image and the member; other checks share these commands."""
         if not is_node(n):
             return ()
-        return [ask("cat", "--", f"{n.node.paths.manifests}/etcd.yaml"), own_status(n)]
+        return [read_config(n), own_status(n)]
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Block on a snapshot of an empty etcd: it is intact, but restores nothing."""
@@ -194,8 +193,9 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
     def _versions(self, plan: Plan, version: str, answers: Answers) -> Iterator[Finding]:
         """Warn about another minor version: etcd 3.5 and 3.6 start on each other's data, but this is untested."""
         theirs = _minor(version)
-        for node, (etcd_yaml, status) in heard(answers, plan.nodes):
-            own = next((_minor(s.version) for s in statuses(status)), None) or _of_image(etcd_yaml)
+        for node, (read, status) in heard(answers, plan.members):
+            member = config_of(plan, node, read).member
+            own = next((_minor(s.version) for s in statuses(status)), None) or _minor(member.version if member else "")
             if own and theirs and own != theirs:
                 saw = f"the snapshot is from etcd {theirs[0]}.{theirs[1]}, but this host runs {own[0]}.{own[1]}"
                 yield self.warns(node.name, saw, "restore with the snapshot's minor version of etcd, then upgrade etcd")
@@ -204,13 +204,6 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
 def _minor(text: str) -> tuple[int, int] | None:
     found = re.match(r"(\d{1,4})\.(\d{1,4})\.\d+", text)
     return (int(found[1]), int(found[2])) if found else None
-
-
-def _of_image(etcd_yaml: Result) -> tuple[int, int] | None:
-    try:
-        return _minor(pod_manifest.manifest(etcd_yaml.out).version)
-    except untrusted.ParseError:
-        return None
 
 
 class KnownObjects(OfContent, id="KnownObjects"):

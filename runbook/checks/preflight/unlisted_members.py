@@ -7,27 +7,26 @@ etcd. If one of three members is restored alone while two are running, there are
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from runbook.base import untrusted
 from runbook.base.text import listed
 from runbook.checks.commands import is_node, script
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import ADD_MEMBER, NEVER_START, members_listing, own_status, statuses, take_in
 from runbook.checks.preflight.peer_network import PATIENCE, REACH
 from runbook.checks.scripts import shell
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
 from runbook.cluster import member_database
+from runbook.cluster.host_config import HostConfig
 from runbook.model import data_places
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import Address, host_and_port, loops_back
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
-from runbook.supervisors.static_pods import pod_manifest
-from runbook.supervisors.static_pods.manifest_files import File, files, read_all
 
 EACH = 4.0
 """Seconds for one peer to answer."""
@@ -84,37 +83,29 @@ class Seen:
     """The answers of one host."""
 
     node: Node
-    files: Mapping[str, File]
+    config: HostConfig
     statuses: tuple[parse.EndpointStatus, ...]
     members: parse.MemberList | None
     data: tuple[str, ...]
 
     @classmethod
-    def of(cls, node: Node, results: Sequence[Result]) -> Seen:
+    def of(cls, plan: Plan, node: Node, results: Sequence[Result]) -> Seen:
         """Parse the answers to :meth:`Peers.asks`."""
         read, status, listing, data = results[:4]
-        found: Mapping[str, File] = {}
-        with suppress(untrusted.ParseError):  # reported by the check of the four manifests
-            found = files(read.out) if read.ok else {}
         try:
             members = parse.member_list(listing.out) if listing.ok else None
         except untrusted.ParseError:
             members = None
-        return cls(node, found, statuses(status), members, tuple(data.out.splitlines()))
-
-    def pod(self, name: str) -> pod_manifest.StaticPod | None:
-        """Return one of the host's static pods, or None."""
-        file = self.files.get(name)
-        return file.pod if file else None
+        return cls(node, config_of(plan, node, read), statuses(status), members, tuple(data.out.splitlines()))
 
     def known(self) -> Iterator[Known]:
         """Yield everything that this host's files and its member name."""
-        if etcd := self.pod("etcd.yaml"):
+        if etcd := self.config.member:
             for name, urls in etcd.initial_cluster.items():
-                yield Known(name, urls, (), "etcd.yaml")
-        if api := self.pod("kube-apiserver.yaml"):
+                yield Known(name, urls, (), etcd.file_name)
+        if api := self.config.api:
             for url in api.urls("etcd-servers"):
-                yield Known("", (), (url,), "kube-apiserver.yaml")
+                yield Known("", (), (url,), api.file_name)
         for m in self.members.members if self.members else ():
             yield Known(m.name, m.peer_urls, m.client_urls, LISTING)
         for line in self.data:
@@ -162,7 +153,7 @@ class Peers(Check, id="Peers"):
             return ()
         db = f"{data_places.before_swap(n)}/member/snap/db"
         return [
-            read_all(n),
+            read_config(n),
             own_status(n),
             members_listing(n),
             script(member_database.NAMED, db, str(READING), timeout=READING + 5),
@@ -170,7 +161,7 @@ class Peers(Check, id="Peers"):
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Query the unplanned members that this host's files name: does etcd answer clients, is the peer port open?"""
-        found = Seen.of(n.node, results).strangers(n.plan)[:LIMIT]
+        found = Seen.of(n.plan, n.node, results).strangers(n.plan)[:LIMIT]
         if not found:
             return ()
         ports = _client_ports(n.node)
@@ -184,7 +175,7 @@ class Peers(Check, id="Peers"):
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """A member that answers any host is running; one with an open peer port may be running. Both block."""
-        asked = [(Seen.of(node, results), results[4:]) for node, results in heard(answers, plan.nodes)]
+        asked = [(Seen.of(plan, node, results), results[4:]) for node, results in heard(answers, plan.nodes)]
         # One member per host: further statuses from a host do not make other members planned.
         planned = {seen.statuses[0].member_id for seen, _ in asked if seen.statuses}
         found: dict[tuple[str, tuple[str, ...]], _Stranger] = {}

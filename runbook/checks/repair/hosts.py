@@ -9,7 +9,6 @@ from dataclasses import replace
 from runbook.base.shell import Script
 from runbook.base.text import duration, listed, size
 from runbook.base.untrusted import ParseError, whole
-from runbook.checks import member_configs
 from runbook.checks.commands import ask, script
 from runbook.checks.preflight.disk_space import ROOM
 from runbook.checks.preflight.members import own_status, statuses
@@ -121,7 +120,7 @@ class RepairSettings(Check, id="RepairSettings"):
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """The other check reports a missing manifest."""
-        in_place = member_configs.etcd_pods(plan, answers, 1)
+        in_place = {node.name: manifest_files.etcd_pod_in(results[1]) for node, results in heard(answers, plan.nodes)}
         for node, (result, _, status) in heard(answers, plan.nodes):
             if result.code == NO_MANIFEST:
                 continue

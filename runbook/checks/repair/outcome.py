@@ -17,9 +17,9 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import Verb
+from runbook.model.services import COMPONENTS
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.supervisors.static_pods import crictl
-from runbook.supervisors.static_pods.pod_manifest import COMPONENTS
 
 
 class Repaired(Check, id="Repaired"):

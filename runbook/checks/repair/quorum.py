@@ -11,6 +11,7 @@ from runbook.checks.commands import script
 from runbook.checks.preflight.members import all_statuses, members_listing, own_status, statuses
 from runbook.checks.repair.walk import INTERRUPTS, Walk
 from runbook.cluster import clients, etcd, membership
+from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import KUBEADM_CONFIG
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard
@@ -19,7 +20,6 @@ from runbook.model.plan import Plan
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.model.timeouts import longer
-from runbook.supervisors.static_pods.pod_manifest import ETCD_PREFIX
 
 TRIAGE = "type `runbook triage` with all hosts, which finds the way that loses least"
 UNASKED = Result(1, err="the member through which the repair talks to etcd gets no status of them")

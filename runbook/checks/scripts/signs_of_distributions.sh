@@ -1,12 +1,10 @@
-# Arguments: manifests directory, then files and directories of other distributions. Prints which of them exist, the
-# API server's manifest in base64 if there is no etcd.yaml, and whether etcd runs as a service.
+# Arguments: manifests directory, then files and directories of other distributions. Prints which of them exist, and
+# whether etcd runs as a service.
 
 dir=$1
 shift
 [ -e "$dir/etcd.yaml" ] && ! of_rke2 "$dir" && echo "pod etcd"
 [ -e "$dir/kube-apiserver.yaml" ] && echo "pod kube-apiserver"
-[ -e "$dir/etcd.yaml" ] || { [ -r "$dir/kube-apiserver.yaml" ] &&
-  echo "api $(head -c 1048576 -- "$dir/kube-apiserver.yaml" | base64 -w 0)"; }
 for p in "$@"; do [ -e "$p" ] && echo "sign $p"; done
 [ "$(systemctl is-active etcd 2> /dev/null)" = active ] && echo "service etcd"
 :

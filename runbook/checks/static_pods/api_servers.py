@@ -12,6 +12,7 @@ from runbook.model.finding import Finding
 from runbook.model.network_address import Address, host_and_port, host_key, url_address
 from runbook.model.plan import ApiServer, Node, Plan
 from runbook.model.step import Command, Result, Target
+from runbook.supervisors.static_pods import host_config
 from runbook.supervisors.static_pods.manifest_files import File, readable
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
@@ -77,7 +78,7 @@ class ApiServerManifest(OnManifests, id="ApiServerManifest"):
     def _elsewhere(self, node: Node, pod: StaticPod) -> Iterator[Finding]:
         """Warn about objects outside ``/registry`` or in another etcd, which checks and steps do not see."""
         look = ssh_command(node, "less", f"{node.paths.manifests}/kube-apiserver.yaml")
-        prefix = pod.etcd_prefix
+        prefix = host_config.api_server(pod, node.paths.manifests).etcd_prefix
         if prefix != "/registry":
             saw = f"--etcd-prefix is {prefix}, but runbook checks only objects below /registry"
             do = f"check manually that the snapshot contains your objects; to see the setting: {look}"

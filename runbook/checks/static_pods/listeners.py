@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 from runbook.base.text import listed, printable
 from runbook.checks.commands import is_node, script, ssh_command
-from runbook.checks.member_configs import etcd_pods
+from runbook.checks.host_configs import member_configs
 from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
@@ -128,7 +128,7 @@ class Listeners(Check, id="Listeners"):
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """Judge each socket separately: programs may share a port on different addresses. A dead cluster has none."""
-        pods = etcd_pods(plan, answers, 1)
+        pods = member_configs(plan, answers, 1)
         for node, (result, _) in heard(answers, plan.nodes):
             if not result.ok:
                 do = f"correct the error, so that this command works: {ssh_command(node, 'ss', '-ltnp')}"

@@ -13,8 +13,8 @@ from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Binding, Command, Result, Target
-from runbook.supervisors.static_pods import pod_manifest
-from runbook.supervisors.static_pods.manifest_files import FOUR, File, client_pair, not_running, read_all, readable
+from runbook.supervisors.static_pods import host_config, pod_manifest
+from runbook.supervisors.static_pods.manifest_files import FOUR, File, not_running, read_all, readable
 
 EVERYWHERE = ("", "0.0.0.0", "::")  # noqa: S104 - only compared
 """Hosts in a listen URL that stand for all addresses."""
@@ -153,7 +153,7 @@ def differences(node: Node, pod: pod_manifest.StaticPod, *, alone: bool) -> Iter
     yield from _unheard(pod, "listen-peer-urls", node.peer_urls, alone=alone)
     yield from _directories(node, pod)
     certificates = [("trusted-ca-file", node.paths.etcd_ca)]
-    if not client_pair(node, pod):
+    if not host_config.member(pod, node.paths.manifests).is_client_pair(node.paths):
         certificates = [("cert-file", node.paths.etcd_cert), ("key-file", node.paths.etcd_key), *certificates]
     for flag, planned in certificates:
         inside = pod.flag(flag)

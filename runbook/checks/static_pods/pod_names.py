@@ -12,10 +12,10 @@ from runbook.checks.commands import ssh_command
 from runbook.checks.static_pods.manifests import OnManifests
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
+from runbook.model.services import KUBE_SYSTEM
 from runbook.model.step import Result
 from runbook.supervisors.static_pods.manifest_files import FOUR, File
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
-from runbook.supervisors.static_pods.pods import KUBE_SYSTEM
 
 
 class PodNames(OnManifests, id="PodNames"):

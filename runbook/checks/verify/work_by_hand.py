@@ -9,6 +9,7 @@ from dataclasses import replace
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.commands import is_node
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.node_names import places_of
 from runbook.checks.verify.workloads import LISTING
 from runbook.cluster import add_ons
@@ -17,8 +18,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import host_key, url_address
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Result, Target
-from runbook.supervisors.static_pods.manifest_files import read_all, readable
+from runbook.model.step import Binding, Command, Target
 
 KUBE_PROXY, CNI, GITOPS, OLD_ADDRESSES = "kube_proxy", "cni", "gitops", "old_addresses"
 """The keys of the finding's data. Each has a list of names, or is missing if the question had no answer."""
@@ -43,12 +43,14 @@ class WorkByHand(Check, id="WorkByHand"):
             return ()
         paths = (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS)
         lists = [replace(kubectl(n, "get", "--raw", path, timeout=LISTING), large=True) for path in paths]
-        return [*lists, list_addresses(n), read_all(n)]
+        return [*lists, list_addresses(n), read_config(n)]
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
         """One host's answer to a question is enough. Without any, the work is listed with its condition."""
         answered = [results for _, results in heard(answers, plan.nodes)]
-        own = {place for node in plan.nodes for place in places_of(node)} | {_advertised(r[-1]) for r in answered}
+        apis = (config_of(plan, node, results[-1]).api for node, results in heard(answers, plan.api_hosts))
+        own = {place for node in plan.nodes for place in places_of(node)}
+        own |= {host_key(api.flag("advertise-address")) for api in apis if api}
         found: dict[str, list[str]] = {}
         for daemon_sets, deployments, leases, _ in answered:
             with contextlib.suppress(ParseError):
@@ -65,8 +67,3 @@ class WorkByHand(Check, id="WorkByHand"):
             yield self.ok(
                 "", "; ".join(f"{title}: {listed(found[key]) or 'none'}" for key, title in _TITLES.items()), found
             )
-
-
-def _advertised(manifests: Result) -> str:
-    file = (readable(manifests) or {}).get("kube-apiserver.yaml")
-    return host_key(file.pod.flag("advertise-address")) if file and file.pod else ""

@@ -20,9 +20,9 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding
 from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan
+from runbook.model.services import KUBE_SYSTEM
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.runs.local_checks import WITHHELD, digest
-from runbook.supervisors.static_pods.pods import KUBE_SYSTEM
 
 QUICK = 10.0
 RBAC_LOADS = 5.0

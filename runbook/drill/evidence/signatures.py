@@ -13,8 +13,7 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
 from runbook.base.errors import UsageError
-from runbook.base.sshsig import Key, fingerprint, parts, signer, verifies
-from runbook.lab.pki import ssh_key
+from runbook.base.sshsig import Key, fingerprint, new_key, parts, signer, verifies
 from runbook.runs.directory import holder, state_dir
 from runbook.snapshots.signing_key import load_key
 
@@ -38,7 +37,7 @@ def own_signers() -> Path:
 def _own_key(tell: Callable[[str], None]) -> Path:
     signers = own_signers()
     if not signers.parent.exists():
-        private, public = ssh_key(NAMESPACE)
+        private, public = new_key(NAMESPACE)
         with tempfile.TemporaryDirectory(dir=state_dir()) as folder:
             Path(folder, "key").touch(0o600)
             Path(folder, "key").write_bytes(private)

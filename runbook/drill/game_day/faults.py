@@ -16,6 +16,7 @@ from runbook.drill.game_day.desk import DESK, RUN
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.fill import etcd_of
+from runbook.model.events import Event
 from runbook.model.step import Effect
 from runbook.procedures.registry import RESTORE
 
@@ -72,7 +73,7 @@ def _raise_alarm(lab: Lab, nodes: Sequence[str]) -> None:
 
 
 def _kill_a_restore(lab: Lab, _: Sequence[str]) -> None:
-    swapped, null = {"event": "end", "step": RESTORE.effects[Effect.REPLACES_DATA]}.items(), subprocess.DEVNULL
+    swapped, null = {"event": Event.END, "step": RESTORE.effects[Effect.REPLACES_DATA]}.items(), subprocess.DEVNULL
     with lab.popen(DESK, RUN, stdin=null, stdout=subprocess.PIPE, stderr=null) as process:
         if not any(swapped <= json.loads(line).items() for line in process.stdout or ()):
             raise LabError("the restore ended before the swap")

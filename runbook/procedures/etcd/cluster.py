@@ -9,10 +9,9 @@ from runbook.base.waits import WAITS
 from runbook.cluster import kubernetes
 from runbook.cluster.clients import etcdctl, kubectl
 from runbook.cluster.commands import in_generation, in_run, script, yes
+from runbook.cluster.ports import client_port, peer_port
 from runbook.model.step import Command, Probe, Result, Target, probe
 from runbook.procedures.etcd import scripts
-from runbook.supervisors.static_pods import scripts as pod_scripts
-from runbook.supervisors.static_pods.pods import client_port, peer_port
 
 
 def leader_last(n: Target, *, note: bool) -> Command:
@@ -117,13 +116,13 @@ def quiet(ask: Command) -> Command:
 
 def restart_kubelet(n: Target) -> Command:
     """Restart the kubelet, and note that in the run's directory so that it happens only once."""
-    return script(pod_scripts.RESTART_KUBELET, in_generation(n, "kubelet-restarted"), timeout=n.plan.timeouts.command)
+    return script(scripts.RESTART_KUBELET, in_generation(n, "kubelet-restarted"), timeout=n.plan.timeouts.command)
 
 
 def wake_kubelet(n: Target) -> Command:
     """Restart the kubelet if :func:`await_api` found the API server ready again."""
     marks = (in_generation(n, "api-answered"), in_generation(n, "kubelet-woken"))
-    return script(pod_scripts.WAKE_KUBELET, *marks, timeout=n.plan.timeouts.command, optional=True)
+    return script(scripts.WAKE_KUBELET, *marks, timeout=n.plan.timeouts.command, optional=True)
 
 
 def kubelet_restarted(n: Target) -> Probe:

@@ -134,9 +134,9 @@ def replaceable(n: Target) -> Probe:
 
 
 def _no_later(n: Target, data_dir: str, tag: str, directory: str) -> Probe:
-    says, words = "no later run has replaced this run's data", (data_dir, tag, directory)
-    text = scripts.LATER_IF_MOVED if n.plan.moves else scripts.LATER
-    return look(says, text, *words, timeout=n.plan.timeouts.command, judge=silent)
+    says, marker = "no later run has replaced this run's data", "entered" if n.plan.moves else "swapped"
+    words = (data_dir, tag, directory, marker)
+    return look(says, scripts.LATER, *words, timeout=n.plan.timeouts.command, judge=silent)
 
 
 def kept(n: Target) -> Probe:
@@ -173,19 +173,17 @@ def emptied(n: Target) -> Probe:
 
 
 def _swept(n: Target, says: str, run_dir: str) -> Probe:
-    words = (run_dir, n.node.paths.data_dir, n.node.paths.wal_dir, n.bound.run, *_parent(n))
-    text = scripts.SWEPT_WITH_PARENT if _parent(n) else scripts.SWEPT
-    return look(says, text, *words, timeout=n.plan.timeouts.command)
+    words = (run_dir, n.node.paths.data_dir, n.node.paths.wal_dir, n.bound.run, _parent(n))
+    return look(says, scripts.SWEPT, *words, timeout=n.plan.timeouts.command)
 
 
-def _parent(n: Target) -> tuple[str, ...]:
-    """The parent of the data directory, if the run has hidden directories there."""
-    return (data_places.hidden(n),) if n.plan.moves and isinstance(n.place, Node) else ()
+def _parent(n: Target) -> str:
+    """The parent of the data directory, if the run has hidden directories there; else ""."""
+    return data_places.hidden(n) if n.plan.moves and isinstance(n.place, Node) else ""
 
 
 def sweep(n: Target) -> Sequence[Command]:
     """The commands of `finish`: remove the run's directory and its hidden data directories, and nothing else."""
     places = (n.node.paths.data_dir, n.node.paths.wal_dir) if isinstance(n.place, Node) else ("", "")
-    words = (*places, n.bound.run, n.run_dir, *_parent(n))
-    text = scripts.SWEEP_WITH_PARENT if _parent(n) else scripts.SWEEP
-    return [Command(("sh", "-c", text, "runbook", *words), n.plan.timeouts.restore, bare=True)]
+    words = (*places, n.bound.run, n.run_dir, _parent(n))
+    return [Command(("sh", "-c", scripts.SWEEP, "runbook", *words), n.plan.timeouts.restore, bare=True)]

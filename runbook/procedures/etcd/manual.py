@@ -13,27 +13,21 @@ from runbook.model import data_places
 from runbook.model.step import Target
 from runbook.procedures.etcd import new_directory
 from runbook.procedures.etcd.data import swap_back
+from runbook.supervisors.registry import supervisor
 
 
 def by_hand(n: Target) -> Sequence[str]:
     """Lines for a root shell on the host that put data and manifests back, with this run's paths."""
-    paths, run = n.node.paths, n.bound.run
-    manifests, run_dir = shlex.quote(paths.manifests), shlex.quote(n.run_dir)
-    marks = shlex.quote(n.generation_dir)
-    saved = f"{run_dir}/manifests/etcd.yaml {run_dir}/manifests/kube-apiserver.yaml"
+    run, marks = n.bound.run, shlex.quote(n.generation_dir)
     swapped = f"[ -e {marks}/moving ]" if n.plan.moves else f"[ -e {marks}/old-aside ] && [ ! -e {marks}/new-away ]"
-    one = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync -d {manifests}/".${{f##*/}}"'
+    start, *more = supervisor(n).start_by_hand()
     return [
-        f"if ls {saved}; then mkdir -p {run_dir}/by-hand",
-        f"  mv {manifests}/etcd.yaml {manifests}/kube-apiserver.yaml {run_dir}/by-hand/   # missing files are fine",
-        "else echo 'the saved manifests are missing: STOP, and change nothing on this host'; fi",
-        "crictl ps --name '^(etcd|kube-apiserver)$'   # must list nothing; else: crictl stop ID",
-        "crictl pods --state ready --name '^(etcd|kube-apiserver)-'   # must list nothing; else: crictl stopp ID",
+        *supervisor(n).stop_by_hand(),
         *(_directory_back(n) if n.plan.moves else _data_back(n)),
         f"if {swapped}; then",
         f"  echo 'the data directory of etcd still has the {n.bound.back.data[0]} data: STOP'",
-        f"else for f in {run_dir}/manifests/*.yaml; do {one} &&",
-        f'  mv -T {manifests}/".${{f##*/}}" {manifests}/"${{f##*/}}"; done',
+        f"else {start}",
+        *more,
         f"fi   # last, once every host has its old data back; run {run} is then undone here",
     ]
 
@@ -84,14 +78,4 @@ def put_back(n: Target) -> Sequence[str]:
         f"mkdir -p -m 700 {old}",
         f"mv -T /WHERE/IT/IS/member {old}/member   # or, from a backup of this host: cp -aT",
         f"sync -f {old}",
-    ]
-
-
-def give_back(n: Target, names: Sequence[str]) -> Sequence[str]:
-    """One line for a root shell per manifest, which puts the saved copy back atomically for the kubelet."""
-    place, saved = shlex.quote(n.node.paths.manifests), shlex.quote(f"{n.run_dir}/manifests")
-    return [
-        f"cp -a {saved}/{name} {place}/.{name}.{n.bound.run} && sync -d {place}/.{name}.{n.bound.run} && "
-        f"mv -T {place}/.{name}.{n.bound.run} {place}/{name} && sync -d {place}"
-        for name in map(shlex.quote, names)
     ]

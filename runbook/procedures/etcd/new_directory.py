@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from runbook.cluster.commands import in_run, look, script
+from runbook.cluster.commands import look, script
 from runbook.model import data_places
-from runbook.model.step import NOTHING, Command, Probe, Target, probe
+from runbook.model.step import NOTHING, Command, Probe, Target
 from runbook.procedures.etcd import host, scripts
-from runbook.supervisors.static_pods import scripts as pod_scripts
+from runbook.supervisors.registry import supervisor
 
 MARKERS = ("moving", "had-data", "from-new", "blocker")
 """What ``scripts.MOVE_DIRECTORY`` leaves after an undo. ``moving`` is removed first: the others mean nothing alone."""
@@ -26,29 +26,26 @@ def around_unrestore(n: Target, unrestore: Command) -> Sequence[Command]:
 
 def around_swap(n: Target, swap: Command) -> Sequence[Command]:
     """Retire the old directory first, so that the old database is never in place together with a new WAL."""
-    return [_move(n, "retire"), swap, _move(n, "enter"), _edit(n)] if n.plan.moves else [swap]
+    return [_move(n, "retire"), swap, _move(n, "enter"), supervisor(n).follow_data()] if n.plan.moves else [swap]
 
 
 def around_swap_back(n: Target, swap_back: Command) -> Sequence[Command]:
     """Reverse :func:`around_swap`."""
     if not n.plan.moves:
         return [swap_back]
-    return [_move(n, "leave"), swap_back, _move(n, "unretire"), _edit(n), host.remove(n, *MARKERS)]
+    return [_move(n, "leave"), swap_back, _move(n, "unretire"), supervisor(n).follow_data(), host.remove(n, *MARKERS)]
 
 
 def moved(n: Target) -> Probe:
-    """The data is in its directory, and the saved etcd.yaml names that directory."""
+    """The data is in its directory, and etcd's saved configuration names that directory."""
     if not n.plan.moves:
         return NOTHING
-    directory, saved = data_places.after_swap(n), in_run(n, "manifests/etcd.yaml")
-    ask = Command(("grep", "-cE", "--", data_places.host_path_pattern(directory), saved), n.plan.timeouts.command)
-    wrong = f"{saved} does not have the hostPath {directory}"
-    named = probe("etcd.yaml names the data directory", ask, lambda r: "" if r.out.strip() == "1" else wrong)
+    named = supervisor(n).has_data_in(data_places.after_swap(n))
     return _ask(n, "entered", "the data is in its directory") & named
 
 
 def moved_back(n: Target) -> Probe:
-    """The directories and the saved etcd.yaml are as before the swap."""
+    """The directories and etcd's saved configuration are as before the swap."""
     return host.absent(n, *MARKERS) if n.plan.moves else NOTHING
 
 
@@ -66,12 +63,6 @@ def _move(n: Target, action: str) -> Command:
     places = (n.node.paths.data_dir, data_places.new_directory(n), data_places.after_swap(n))
     words = (action, *places, n.data_tag, n.generation_dir)
     return script(scripts.MOVE_DIRECTORY, *words, timeout=n.plan.timeouts.command)
-
-
-def _edit(n: Target) -> Command:
-    pattern = data_places.host_path_pattern(n.node.paths.data_dir, n.bound.run)
-    words = (in_run(n, "manifests"), pattern, data_places.new_directory(n), n.bound.run)
-    return script(pod_scripts.EDIT_HOST_PATH, *words, timeout=n.plan.timeouts.command)
 
 
 def _ask(n: Target, question: str, says: str) -> Probe:

@@ -6,7 +6,7 @@ from runbook.model.procedure import Procedure
 from runbook.model.step import Probe, Target
 from runbook.procedures.etcd import data, manual, old_data, serving
 from runbook.procedures.etcd.steps import BACK_STEPS, STEPS
-from runbook.supervisors.static_pods import pods
+from runbook.supervisors.registry import supervisor
 
 
 def may_roll_back(n: Target) -> Probe:
@@ -15,12 +15,12 @@ def may_roll_back(n: Target) -> Probe:
     Otherwise a rollback would discard a later run's data, or get stuck half-way: at a changed manifest, or at one host
     without its old data while the others have theirs in place.
     """
-    return data.mine(n) & data.kept(n) & pods.unchanged(n)
+    return data.mine(n) & data.kept(n) & supervisor(n).config_unchanged()
 
 
 def may_return(n: Target) -> Probe:
     """The same for a rollback by restore. It takes the old data from any host that has it, so one host may lack it."""
-    return data.mine(n) & pods.unchanged(n)
+    return data.mine(n) & supervisor(n).config_unchanged()
 
 
 PROCEDURE = Procedure(
@@ -37,9 +37,6 @@ PROCEDURE = Procedure(
     emptied=data.emptied,
     serves=serving.serves,
     serves_old=serving.serves_old,
-    manifests=pods.both,
-    accept=pods.accept,
-    manifest_repair_commands=manual.give_back,
     etcd_status=old_data.status,
     snapshot_stats=old_data.ask_figures,
     data_is_from_this_run=data.mine,

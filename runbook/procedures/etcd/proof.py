@@ -17,10 +17,10 @@ from runbook.cluster import etcd, member_view
 from runbook.cluster.clients import etcdctl
 from runbook.cluster.commands import in_generation, script
 from runbook.cluster.member_view import total
+from runbook.cluster.ports import client_port
 from runbook.model.reason import BUMP_TOO_SMALL, Reason
 from runbook.model.step import NOTHING, Command, Probe, Result, Target, probe
 from runbook.procedures.etcd import scripts
-from runbook.supervisors.static_pods.pods import client_port
 
 ANSWER = 8.0
 """Seconds for one question to etcd. Short: it is repeated, and etcdctl waits the full time for a silent etcd."""
@@ -51,10 +51,10 @@ def _compacted(n: Target, result: Result) -> str:
     return f"a read at an older revision failed, but not because of compaction: {result.tail(1)}"
 
 
-def _at_restored_revision(n: Target, text: str, *words: str, everyone: bool = False) -> Command:
+def _at_restored_revision(n: Target, text: str, *words: str, everyone: bool = False, below: int = 0) -> Command:
     """An etcdctl command at a revision that the host computes from the snapshot's figures and the plan's bump."""
     ask = etcdctl(n, *words, timeout=HASHING, everyone=everyone)
-    bump = str(n.plan.restore.cluster.bump_revision)
+    bump = str(n.plan.restore.cluster.bump_revision - below)
     return script(text, in_generation(n, "snapshot.json"), bump, *ask.words(), timeout=HASHING + 2, changes=False)
 
 
@@ -77,7 +77,7 @@ def same_data_everywhere(n: Target, *, brief: bool = False) -> Probe:
     if n.name in (n.present[0].name, n.bound.joining):
         proof &= probe("equal hashes at the restored revision", _all_hashes(n), total(_hashes, n), slow=True)
     if n.plan.restore.cluster.mark_compacted and not brief:
-        old = _at_restored_revision(n, scripts.COMPACTED, "get", "runbook", "--keys-only")
+        old = _at_restored_revision(n, scripts.SNAPSHOT_REVISION, "get", "runbook", "--keys-only", below=1)
         proof &= probe("older revisions are compacted", old, total(_compacted, n), slow=True)
     return proof
 

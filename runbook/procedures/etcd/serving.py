@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from runbook.cluster import etcd, member_view
 from runbook.cluster.clients import etcdctl
-from runbook.cluster.commands import COMPONENTS
 from runbook.cluster.member_view import total
+from runbook.model.services import COMPONENTS
 from runbook.model.step import Probe, Result, Target, probe
 from runbook.procedures.etcd import data
 from runbook.procedures.etcd.cluster import api_ready
-from runbook.supervisors.static_pods import pods
+from runbook.supervisors.registry import supervisor
 
 ANSWER = 8.0
 """Seconds for one question to etcd."""
@@ -24,14 +24,14 @@ def serves(n: Target) -> Probe:
     """The manifests are as saved, this run's data is in place, etcd answers, and the API server is ready."""
     ask = etcdctl(n, "endpoint", "status", "-w", "json", timeout=ANSWER, early=True)
     member = probe("etcd serves the restored cluster", ask, total(_restored, n), slow=True)
-    return (pods.in_place(n, *COMPONENTS) & data.ours(n) & member & api_ready(n)).within(PATIENCE)
+    return (supervisor(n).enabled(*COMPONENTS) & data.ours(n) & member & api_ready(n)).within(PATIENCE)
 
 
 def serves_old(n: Target) -> Probe:
     """After a rollback: the manifests and the old data are in place, and the old cluster answers."""
     ask = etcdctl(n, "member", "list", "-w", "json", timeout=ANSWER, early=True)
     member = probe("etcd serves the old cluster", ask, total(_old, n), slow=True)
-    return (pods.there(n) & data.old(n) & member & api_ready(n)).within(PATIENCE)
+    return (supervisor(n).config_present() & data.old(n) & member & api_ready(n)).within(PATIENCE)
 
 
 def _restored(n: Target, result: Result) -> str:
@@ -63,8 +63,8 @@ def _old(n: Target, result: Result) -> str:
     if seen.cluster_id == cluster:
         return f"etcd still runs with the restored data (cluster ID {cluster:x})"
     urls = {url for member in seen.members for url in member.peer_urls}
-    listed = [node for node in n.plan.nodes if urls & set(node.peer_urls)]
-    if len(listed) <= len(n.plan.nodes) // 2:
+    listed = [node for node in n.plan.members if urls & set(node.peer_urls)]
+    if len(listed) <= len(n.plan.members) // 2:
         names = ", ".join(member.name or "(unstarted)" for member in seen.members)
         return f"etcd does not serve the old cluster, but one with only the members {names}"
     return ""

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from runbook.cluster.commands import look, script
 from runbook.cluster.kept_server import ask_server, kept_version, server
-from runbook.cluster.tools import staged, with_crictl
+from runbook.cluster.tools import staged
 from runbook.model.step import Command, Probe, Result, Target, probe
 from runbook.procedures.etcd import scripts
 from runbook.procedures.etcd.data import etcdutl
 from runbook.snapshots.wal.source import Source
-from runbook.supervisors.static_pods import scripts as pod_scripts
+from runbook.supervisors.registry import supervisor
 
 NO_ROOM = 28
 """Exit code of :func:`take` if there is no room for the copy or the snapshot."""
@@ -22,13 +22,7 @@ def keep_server(n: Target, series: str = "") -> Command:
 
     ``series``: accept only a server of this series ("3.5"), and replace a kept server of another series.
     """
-    words = (server(n), _own_server(n), series)
-    return with_crictl(n, script(pod_scripts.KEEP_SERVER, *words, timeout=n.plan.timeouts.restore, optional=not series))
-
-
-def _own_server(n: Target) -> str:
-    """The plan's etcd server; "" if the plan names none, and the running one is copied."""
-    return n.plan.tools.etcd
+    return supervisor(n).keep_etcd_server(server(n), series)
 
 
 def server_kept(n: Target) -> Probe:

@@ -20,6 +20,7 @@ from runbook.base import formats
 from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.base.text import plural
 from runbook.guidance.host_facts import together
+from runbook.model.events import Event
 from runbook.model.transport import LOCK
 from runbook.procedures import registry
 from runbook.procedures.replay import replay
@@ -233,7 +234,7 @@ def engines(lines: Sequence[Line]) -> list[Word]:
 
 
 def _begins(line: Line) -> bool:
-    return line["event"] in ("engine", "adopted")
+    return line["event"] in (Event.ENGINE, Event.ADOPTED)
 
 
 def _accepted(useful: Mapping[str, HostCopy], known: Mapping[str, HostCopy]) -> Accepted:
@@ -274,13 +275,13 @@ def _unrefused(held: HostCopy) -> HostCopy:
     """
     if not held.here:
         return held
-    since = next((i for i in reversed(range(len(held.lines))) if held.lines[i]["event"] == "adopted"), 0)
-    refused = next((i for i in range(since, len(held.lines)) if held.lines[i]["event"] == "superseded"), None)
+    since = next((i for i in reversed(range(len(held.lines))) if held.lines[i]["event"] == Event.ADOPTED), 0)
+    refused = next((i for i in range(since, len(held.lines)) if held.lines[i]["event"] == Event.SUPERSEDED), None)
     if refused is None:
         return held
     began = max((i for i in range(refused) if _begins(held.lines[i])), default=0)
-    worked = any(line["event"] == "begin" for line in held.lines[began:refused])
-    keep = refused if worked or held.lines[began]["event"] != "engine" else began
+    worked = any(line["event"] == Event.BEGIN for line in held.lines[began:refused])
+    keep = refused if worked or held.lines[began]["event"] != Event.ENGINE else began
     return _first(held, keep)
 
 

@@ -14,8 +14,9 @@ from runbook import __version__
 from runbook.base.errors import Halted, NextStep
 from runbook.hosts.host_argument import targets_of
 from runbook.model.command_lines import adoption
+from runbook.model.events import Event
 from runbook.model.plan import OwnCheck, Paths, Plan, Ssh
-from runbook.model.states import complaint
+from runbook.model.states import StepState, complaint
 from runbook.model.step import Binding, Phase, Result, Step, Target
 from runbook.model.transport import ANY, NO_DIRECTORY, SUPERSEDED, Claim, RunHosts
 from runbook.model.trouble import Trouble
@@ -34,7 +35,7 @@ from runbook.runs.replicas import JOURNAL, Copies
 from runbook.runs.run_state import ADOPTED, LEFT_OUT, Replay
 
 LOCAL = "this machine"
-ENDED = ("DONE", "SKIPPED", "FAILED")
+ENDED = (StepState.DONE, StepState.SKIPPED, StepState.FAILED)
 """States of a step that has been carried out."""
 WORKSPACE = Paths().workspace
 """Default directory for runs on a host."""
@@ -145,12 +146,12 @@ def _unproven(choice: Choice, steps: Sequence[Step]) -> list[host_records.Found]
     ends = ("complete", "unverified", *(("rolled-back",) if past.back.number else ()))
     if choice.source == LOCAL or over or past.state not in ends:
         return []
-    last = [s.id() for s in steps if s.phase is Phase.VERIFY and past.steps.get(s.id(), "PENDING") in ENDED]
+    last = [s.id() for s in steps if s.phase is Phase.VERIFY and past.steps.get(s.id(), StepState.PENDING) in ENDED]
     why = "a copy of the journal says that the run ended; the hosts must confirm it"
-    fields = {"to": "UNKNOWN", "trigger": ADOPTED, "saw": {}}
+    fields = {"to": StepState.UNKNOWN, "trigger": ADOPTED, "saw": {}}
     to = "rolling-back" if past.back.number else "verifying"
-    again = [host_records.Found("step", {"from": past.steps[step], **fields}, step) for step in last]
-    return [*again, host_records.Found("state", {"from": past.state, "to": to, "why": why})]
+    again = [host_records.Found(Event.STEP, {"from": past.steps[step], **fields}, step) for step in last]
+    return [*again, host_records.Found(Event.STATE, {"from": past.state, "to": to, "why": why})]
 
 
 def claims(done: Adopted) -> list[str]:
@@ -247,7 +248,7 @@ def _write(
         said |= {"alone": list(choice.alone), "withheld": withheld, "unproven": _ended(choice)}
         said["installed"] = program_source.origin()
         said["owner"] = owner = secrets.token_hex(8)
-        journal.append("adopted", said)
+        journal.append(Event.ADOPTED, said)
         for line in lines:
             journal.append(line.event, line.fields, step=line.step)
         for line in host_records.records(commands, replay_run(run)):
@@ -256,7 +257,9 @@ def _write(
             text = over.settings or choice.plan
             _put(run.settings_path, text)
             sha256 = hashlib.sha256(text).hexdigest()
-            journal.append("settings", {"file": "adopt", "base": _base(choice), "sha256": sha256, "withheld": withheld})
+            journal.append(
+                Event.SETTINGS, {"file": "adopt", "base": _base(choice), "sha256": sha256, "withheld": withheld}
+            )
         with contextlib.closing(connect(over.hosts, Claim(journal.epoch, owner, (ANY,), journal.public))) as hosts:
             shared = Copies(hosts, [t.name for t in over.hosts], journal, run.files, compares=False).share()
         past = replay_run(run)

@@ -14,8 +14,9 @@ from dataclasses import dataclass
 
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd_config
+from runbook.cluster.host_config import FALSE, Setting
 
-__all__ = ["Setting", "Settings", "Word", "etcd_settings", "expand", "is_true", "kubernetes_settings"]
+__all__ = ["Settings", "Word", "etcd_settings", "expand", "kubernetes_settings"]
 
 _ETCD_BOOLEANS = """
 auto-tls client-cert-auth debug discovery-insecure-skip-tls-verify discovery-insecure-transport
@@ -65,8 +66,6 @@ etcd-prefix etcd-servers etcd-servers-overrides secure-port storage-backend tls-
 """
 KUBERNETES_VALUES = frozenset(_KUBERNETES_VALUES.split())
 TRUE = frozenset({"1", "t", "T", "TRUE", "true", "True"})
-FALSE = frozenset({"0", "f", "F", "FALSE", "false", "False"})
-"""The values that Go's ``strconv.ParseBool`` accepts."""
 FROM_ELSEWHERE = "valueFrom"
 LONGEST = 256 * 1024
 """Maximum characters of one word after its references are resolved."""
@@ -81,30 +80,11 @@ class Word:
 
 
 @dataclass(frozen=True)
-class Setting:
-    """One setting. ``by``: how it is written (``--name``, ``ETCD_NAME``, ``name in FILE``); ``filled`` as in Word."""
-
-    value: str
-    by: str
-    filled: str = ""
-
-    @property
-    def variable(self) -> bool:
-        """Whether an environment variable sets it."""
-        return self.by.startswith("ETCD_")
-
-
-@dataclass(frozen=True)
 class Settings:
     """All settings by flag name; ``faults``: settings that the program refuses or that are ambiguous."""
 
     found: Mapping[str, Setting]
     faults: tuple[str, ...] = ()
-
-
-def is_true(text: str) -> bool:
-    """Whether a boolean flag's value switches it on. A value that Go does not accept counts as on."""
-    return text not in FALSE
 
 
 def expand(text: str, variables: Mapping[str, Word]) -> Word:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from runbook.supervisors.static_pods.container_flags import Setting, is_true
+from runbook.cluster.host_config import Setting, is_true
 from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
 
 __all__ = ["destroys", "forces_new_cluster", "unknown", "weakens"]

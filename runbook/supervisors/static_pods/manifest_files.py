@@ -10,7 +10,6 @@ from functools import lru_cache
 from runbook.base import untrusted
 from runbook.base.shell import load
 from runbook.cluster.commands import script
-from runbook.model.plan import Node
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import pod_manifest
 
@@ -114,10 +113,7 @@ def readable(result: Result) -> Mapping[str, File] | None:
         return None
 
 
-def client_pair(node: Node, pod: pod_manifest.StaticPod) -> bool:
-    """Return True if certificate and key in the plan are a client's, so that both differ from etcd's own.
-
-    Another check tests whether etcd accepts them.
-    """
-    own = [pod.on_host(path) if (path := pod.flag(flag)) else None for flag in ("cert-file", "key-file")]
-    return all(own) and node.paths.etcd_cert != own[0] and node.paths.etcd_key != own[1]
+def etcd_pod_in(result: Result) -> pod_manifest.StaticPod | None:
+    """Return the pod of etcd.yaml in an answer to :func:`read_all`, if it can be read."""
+    file = (readable(result) or {}).get("etcd.yaml")
+    return file.pod if file else None

@@ -12,10 +12,11 @@ from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_yaml, whole
+from runbook.cluster.host_config import Setting
 from runbook.model.network_address import url_address
 from runbook.model.plan import ApiServer
+from runbook.model.services import COMPONENTS
 from runbook.supervisors.static_pods.container_flags import (
-    Setting,
     Settings,
     Word,
     etcd_settings,
@@ -23,12 +24,8 @@ from runbook.supervisors.static_pods.container_flags import (
     kubernetes_settings,
 )
 
-__all__ = ["COMPONENTS", "Container", "Elsewhere", "Mount", "StaticPod", "manifest"]
+__all__ = ["Container", "Elsewhere", "Mount", "StaticPod", "manifest"]
 
-COMPONENTS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
-"""The programs of kubeadm's static pods."""
-ETCD_PREFIX = "/registry"
-"""The default of the API server's ``--etcd-prefix``."""
 YES = ("true", "yes", "on", "y")
 """How YAML writes true, in lower case."""
 SHELLS = ("sh", "bash", "ash", "dash", "ksh", "zsh", "busybox", "hush")
@@ -172,19 +169,6 @@ class StaticPod:
         """Return a setting that is a list of URLs."""
         return tuple(url.strip() for url in self.flag(name).split(",") if url.strip())
 
-    @property
-    def initial_cluster(self) -> dict[str, tuple[str, ...]]:
-        """Name → peer URLs of the members when this one joined, from etcd's ``--initial-cluster``.
-
-        etcd reads the flag only before its first start; later it may contain anything, even quotes.
-        """
-        found: dict[str, list[str]] = {}
-        for entry in self.flag("initial-cluster").split(","):
-            name, equals, url = entry.partition("=")
-            if equals:
-                found.setdefault(name.strip(" \t\r\n'\""), []).append(url.strip(" \t\r\n'\""))
-        return {name: tuple(urls) for name, urls in found.items()}
-
     def runs(self, program: str) -> bool:
         """Whether one of its containers runs this program."""
         return any(c.runs(program) for c in self.containers)
@@ -268,11 +252,6 @@ class StaticPod:
         """The host directory of ``--wal-dir``; "" if the flag is missing, None if its mount is."""
         path = self.flag("wal-dir")
         return self.on_host(path) if path else ""
-
-    @property
-    def etcd_prefix(self) -> str:
-        """The prefix of an API server's keys in etcd, without a slash at its end."""
-        return self.flag("etcd-prefix", ETCD_PREFIX).rstrip("/")
 
     @property
     def user(self) -> int | None:

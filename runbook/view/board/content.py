@@ -16,7 +16,9 @@ from runbook.guidance import approved_plan, run_commands
 from runbook.guidance.findings import grouped
 from runbook.guidance.repairs import NOT_MEASURED
 from runbook.guidance.run_selection import ENDED
+from runbook.model.events import Event
 from runbook.model.finding import Finding, Severity
+from runbook.model.states import StepState
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay_run
 from runbook.view.preview.follow_up import sentence
@@ -36,16 +38,16 @@ if TYPE_CHECKING:
 Item = tuple[str, ...]
 """An item of a list: its class in the style sheet, then its texts."""
 SIGNS: Mapping[str, tuple[str, Mark]] = {
-    "PENDING": ("", Mark.WAITING),
-    "ACTING": ("now", Mark.ACTING),
-    "DONE": ("good", Mark.DONE),
-    "SKIPPED": ("", Mark.ABSENT),
-    "BLOCKED": ("bad", Mark.NO),
-    "FAILED": ("bad", Mark.NO),
-    "UNKNOWN": ("bad", Mark.UNKNOWN),
-    "UNDOING": ("now", Mark.ACTING),
-    "UNDONE": ("", Mark.UNDONE),
-    "STUCK": ("bad", Mark.NO),
+    StepState.PENDING: ("", Mark.WAITING),
+    StepState.ACTING: ("now", Mark.ACTING),
+    StepState.DONE: ("good", Mark.DONE),
+    StepState.SKIPPED: ("", Mark.ABSENT),
+    StepState.BLOCKED: ("bad", Mark.NO),
+    StepState.FAILED: ("bad", Mark.NO),
+    StepState.UNKNOWN: ("bad", Mark.UNKNOWN),
+    StepState.UNDOING: ("now", Mark.ACTING),
+    StepState.UNDONE: ("", Mark.UNDONE),
+    StepState.STUCK: ("bad", Mark.NO),
 }
 """The class and the mark of a step, by its state."""
 WORDS: Mapping[Mark, str] = {
@@ -171,7 +173,11 @@ def _now(tracker: Tracker, past: Replay, engine: AtWork | None, *, over: bool) -
 
 
 def _called(row: Row) -> str:
-    return f"Undo: {row.step.name()}" if row.state in ("UNDOING", "UNDONE", "STUCK") else row.step.name()
+    return (
+        f"Undo: {row.step.name()}"
+        if row.state in (StepState.UNDOING, StepState.UNDONE, StepState.STUCK)
+        else row.step.name()
+    )
 
 
 def _step(row: Row) -> Item:
@@ -183,7 +189,7 @@ def _step(row: Row) -> Item:
         by_mark.setdefault(state, []).append(host)
     shown = len(by_mark) > 1 or kind == "bad"
     hosts = "; ".join(f"{', '.join(hosts)}: {WORDS[mark]}" for mark, hosts in by_mark.items()) if shown else ""
-    if row.state == "SKIPPED":
+    if row.state == StepState.SKIPPED:
         return kind, str(mark), _called(row), "", "skipped: nothing to do"
     return kind, str(mark), _called(row), duration(took) if took >= 0.05 else "", hosts
 
@@ -208,9 +214,9 @@ def _findings(lines: Sequence[Line]) -> list[Item]:
     """
     found: dict[str, list[Finding]] = {}
     for line in lines:
-        if line["event"] == "step" and line["to"] in ("PENDING", "ACTING"):
+        if line["event"] == Event.STEP and line["to"] in (StepState.PENDING, StepState.ACTING):
             found.pop(line["step"], None)
-        elif line["event"] == "finding" and line.get("check") != WhatIsLost.id():
+        elif line["event"] == Event.FINDING and line.get("check") != WhatIsLost.id():
             check, host, saw, do = (str(line.get(key, "")) for key in ("check", "host", "saw", "do"))
             severity = {"ok": Severity.OK, "warns": Severity.WARNS}.get(line.get("severity", ""), Severity.BLOCKS)
             found.setdefault(line.get("step", ""), []).append(Finding(check, host, severity, saw, do))

@@ -11,6 +11,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
 from runbook.base.text import duration
+from runbook.model.events import Event
 from runbook.runs.replay import update
 from runbook.runs.run_state import Replay, at
 
@@ -94,7 +95,7 @@ class Events:
 
     def _event(self, line: Line) -> str:
         past = self._past
-        if line["event"] == "state":  # a run that a check refused has changed nothing
+        if line["event"] == Event.STATE:  # a run that a check refused has changed nothing
             return "" if past.refused else BY_STATE.get(past.state, "")
         return OUTAGE if past.in_outage else ""
 

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 
 from runbook.base.process import polite_end
 from runbook.base.waits import WAITS
+from runbook.model.events import Event
 from runbook.model.webhook import Fault
 from runbook.planfile.webhooks import Unusable, secrets_of
 from runbook.view.notify.events import Events, Notification
@@ -136,7 +137,7 @@ class Notifier:
             fault, status, _ = delivery.answer
             if fault:
                 fields = {"webhook": place, "about": delivery.notification.event, "reason": str(fault)}
-                journal.append("undelivered", {**fields, "status": status, "tries": delivery.tries})
+                journal.append(Event.UNDELIVERED, {**fields, "status": status, "tries": delivery.tries})
 
     def _deliveries(self) -> list[tuple[str, Delivery]]:
         return [(mailbox.place, delivery) for mailbox in self._mailboxes for delivery in mailbox.deliveries]

@@ -12,6 +12,8 @@ from runbook.base.clock import between
 from runbook.base.errors import RunbookError
 from runbook.base.text import duration, size
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.model.events import Event
+from runbook.model.states import StepState
 from runbook.model.step import Effect
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs, state_path
@@ -63,17 +65,19 @@ def measured(plan: Plan) -> Measured | None:
 
 def _figures(past: Replay) -> Measured | None:
     """Only the first engine's lines count: the time of a halt is no measurement."""
-    first = next((line["epoch"] for line in past.lines if line["event"] == "engine"), None)
+    first = next((line["epoch"] for line in past.lines if line["event"] == Event.ENGINE), None)
     lines = [line for line in past.lines if line["epoch"] == first]
-    times = {(x["step"], x["to"]): at(x) for x in lines if x["event"] == "step" and "joining" not in x}
+    times = {(x["step"], x["to"]): at(x) for x in lines if x["event"] == Event.STEP and "joining" not in x}
     data = (line.get("data") for line in lines if line.get("check") == SnapshotWhole.id())
     octets = next((one.get("bytes") for one in data if isinstance(one, dict)), None)
     began, ended = (
-        times.get((past.step_that(Effect.STAGES_SNAPSHOT), "ACTING")),
-        times.get((past.step_that(Effect.RESTORES_DATA), "DONE")),
+        times.get((past.step_that(Effect.STAGES_SNAPSHOT), StepState.ACTING)),
+        times.get((past.step_that(Effect.RESTORES_DATA), StepState.DONE)),
     )
     down, up = (
-        past.outages[0] if past.outages and (past.step_that(Effect.ENDS_OUTAGE), "DONE") in times else (None, None)
+        past.outages[0]
+        if past.outages and (past.step_that(Effect.ENDS_OUTAGE), StepState.DONE) in times
+        else (None, None)
     )
     if not (began and ended and down and up and began < ended and isinstance(octets, int) and 0 < octets < 2**63):
         return None

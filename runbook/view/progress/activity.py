@@ -11,6 +11,7 @@ from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.text import duration, size, so_far
 from runbook.guidance import explanation, run_commands
 from runbook.hosts.traffic import SILENT, Upload, silence, uploads
+from runbook.model.events import Event
 from runbook.model.states import UNDER_WAY
 from runbook.model.step import Scope
 from runbook.runs.replay import replay_by
@@ -109,7 +110,7 @@ def if_interrupted(past: Replay, run: str, screen: Screen = UNLIMITED) -> list[s
     """Return what Ctrl-C would do now: its effect, then the next commands, each with a note."""
     if past.state in UNDER_WAY:  # as the command itself would journal it
         now = {"seq": 0, "epoch": 0, "at": past.known_until.isoformat()}
-        halted = {**now, "event": "state", "from": past.state, "to": "halted", "why": "interrupted"}
+        halted = {**now, "event": Event.STATE, "from": past.state, "to": "halted", "why": "interrupted"}
         past = replay_by(past.effects, [*past.lines, halted])
     effect = ["Ctrl-C stops this command now; commands already started on the hosts keep running"]
     said = [line for text in (*effect, *explanation.statements(past)) for line in screen.wrapped(text, rest="  ")]

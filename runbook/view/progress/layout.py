@@ -10,7 +10,7 @@ from rich.table import Table
 from rich.text import Text
 
 from runbook.base.text import printable
-from runbook.model.states import FINISHED
+from runbook.model.states import FINISHED, StepState
 from runbook.view.progress.rows import Mark, Row
 
 STYLES = {
@@ -54,12 +54,12 @@ def fold(rows: Sequence[Row], room: int, *, over: bool = False) -> list[Row | Fo
 
     The current step always has its own line. Once the run is ``over``, the steps that never started share one too.
     """
-    focus = next((i for i, row in enumerate(rows) if row.state in ("ACTING", "UNDOING")), None)
+    focus = next((i for i, row in enumerate(rows) if row.state in (StepState.ACTING, StepState.UNDOING)), None)
     if focus is None:
-        focus = next((i for i, row in enumerate(rows) if row.state not in (*FINISHED, "UNDONE")), len(rows))
-    current = [row for row in rows[focus : focus + 1] if not (over and row.state == "PENDING")]
+        focus = next((i for i, row in enumerate(rows) if row.state not in (*FINISHED, StepState.UNDONE)), len(rows))
+    current = [row for row in rows[focus : focus + 1] if not (over and row.state == StepState.PENDING)]
     before, after = list(rows[:focus]), list(rows[focus + len(current) :])
-    back = bool(current) and current[0].state == "UNDOING"
+    back = bool(current) and current[0].state == StepState.UNDOING
     hidden = {"before": 0, "after": len(after) if over else 0}
     sizes = {"before": len(before), "after": len(after)}
     for part in ("after", "before") if back else ("before", "after"):
@@ -83,8 +83,8 @@ def _folded(rows: Sequence[Row]) -> list[Row | Fold]:
     states = {row.state for row in rows}
     if states <= set(FINISHED):
         said = "done"
-    elif "UNDONE" in states:
-        said = "undone" if states == {"UNDONE"} else "undone or never started"
+    elif StepState.UNDONE in states:
+        said = "undone" if states == {StepState.UNDONE} else "undone or never started"
     else:
         said = "not started"
     return [Fold(tuple(rows), said)]
@@ -113,7 +113,7 @@ def table(lines: Sequence[Row | Fold], run: str, hosts: Sequence[str], width: in
         if isinstance(line, Fold):
             drawn.add_row("", Text(line.title, style="dim"), *cells, "")
         else:
-            style = "bold" if line.state in ("ACTING", "UNDOING") else ""
+            style = "bold" if line.state in (StepState.ACTING, StepState.UNDOING) else ""
             drawn.add_row(str(line.number), Text(line.title, style=style), *cells, Text(time(line)))
     return drawn
 

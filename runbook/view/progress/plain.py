@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TextIO
 from runbook.base.clock import SteadyTime, between
 from runbook.base.layout import Screen
 from runbook.base.text import duration, listed, printable, utc
+from runbook.model.events import Event
 from runbook.model.states import FINISHED
 from runbook.runs.run_state import Replay
 from runbook.view.progress.activity import activity, answering, away, unanswered
@@ -69,12 +70,12 @@ class Plain:
     def __call__(self, line: Line) -> None:
         """Print the messages for this line."""
         with self._mutex, contextlib.suppress(Exception):
-            self._heard |= line["event"] in ("begin", "end", "step")
-            if line["event"] == "engine" and line.get("command") == "run":
+            self._heard |= line["event"] in (Event.BEGIN, Event.END, Event.STEP)
+            if line["event"] == Event.ENGINE and line.get("command") == "run":
                 self._held = []
-            elif line["event"] == "step" and line["to"] in FINISHED:
+            elif line["event"] == Event.STEP and line["to"] in FINISHED:
                 self._release()
-            if self.board and line["event"] != "finding" and self._held is not None:
+            if self.board and line["event"] != Event.FINDING and self._held is not None:
                 self._warnings += [f for f in self.board.found if f.severity == "warns"]
             for sentence in self.board.take(line) if self.board else ():
                 if self._held is None:

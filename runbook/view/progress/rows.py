@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from runbook.base.clock import between
 from runbook.base.text import duration
 from runbook.guidance.host_facts import together
+from runbook.model.states import StepState, journalled_view
 from runbook.model.step import Command, Probe, Step, Target
 
 if TYPE_CHECKING:
@@ -32,7 +33,7 @@ class Mark(StrEnum):
 
 
 SAW = {"yes": Mark.DONE, "ready": Mark.WAITING, "no": Mark.NO, "unknown": Mark.UNKNOWN}
-EVERYWHERE = {"DONE": Mark.DONE, "SKIPPED": Mark.DONE, "UNDONE": Mark.UNDONE}
+EVERYWHERE = {StepState.DONE: Mark.DONE, StepState.SKIPPED: Mark.DONE, StepState.UNDONE: Mark.UNDONE}
 """Marks by a host's verdict, and by the state of a step that is over on all hosts."""
 
 
@@ -43,7 +44,7 @@ class Row:
     number: int
     step: Step
     targets: tuple[Target, ...]
-    state: str = "PENDING"
+    state: StepState = StepState.PENDING
     began: datetime | None = None
     ended: datetime | None = None
     marks: dict[str, Mark] = field(default_factory=dict)
@@ -55,13 +56,13 @@ class Row:
     @property
     def title(self) -> str:
         """The step's name, or that of its undo, in about 38 characters."""
-        undone = self.state in ("UNDOING", "STUCK") and self.step.undo_short
+        undone = self.state in (StepState.UNDOING, StepState.STUCK) and self.step.undo_short
         return f"undo: {self.step.undo_short}" if undone else self.step.name()
 
     @property
     def work(self) -> str:
         """The same as a part of a sentence, such as "copy the snapshot to the hosts"."""
-        title = self.step.undo_short if self.state == "UNDOING" and self.step.undo_short else self.step.name()
+        title = self.step.undo_short if self.state == StepState.UNDOING and self.step.undo_short else self.step.name()
         return title[:1].lower() + title[1:]
 
     def changes(self) -> bool:
@@ -72,9 +73,9 @@ class Row:
 
     def asks(self, n: Target) -> Probe:
         """Return the probe that applies to the host in the step's current state."""
-        if self.state == "UNDOING":
+        if self.state == StepState.UNDOING:
             return self.step.undone(n)
-        return self.step.done(n) if self.state == "ACTING" else self.step.ready(n)
+        return self.step.done(n) if self.state == StepState.ACTING else self.step.ready(n)
 
     def late(self) -> str:
         """Name the last host, if it was at least a second behind."""
@@ -91,7 +92,7 @@ def objections(row: Row, saw: Mapping[str, str]) -> list[str]:
     for mark, verdict in (("✗", "no"), ("?", "unknown")):
         reasons = []
         for host, said in saw.items():
-            kind, _, why = str(said).partition(": ")
+            kind, why = journalled_view(said)
             if kind == verdict:
                 new = why.replace(row.said.get(host, ""), "", 1).strip("; ")
                 reasons += [] if why and not new else [(host, new or "not done")]

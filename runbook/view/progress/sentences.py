@@ -10,6 +10,7 @@ from runbook.base.text import duration
 from runbook.base.waits import WAITS
 from runbook.guidance.findings import grouped, well
 from runbook.model.check import CheckStep
+from runbook.model.states import StepState
 from runbook.model.step import Effect, Phase
 from runbook.runs.run_state import ADOPTED
 from runbook.view.progress.rows import Row, objections
@@ -55,22 +56,22 @@ def of_step(row: Row, line: Line, label: str, title: str, *, with_absent: bool) 
     done = [host for host, v in saw.items() if v == "yes"]
     already = f" (already done on {', '.join(done)})" if done else ""
     sentences = {
-        "ACTING": f"{label} {'again: ' if line['trigger'] == 'resume' else ''}{title}{already}",
-        "PENDING": f"{label} checking again before the start: {title}",
-        "DONE": f"{label} done{where}{took}{row.late()}"
+        StepState.ACTING: f"{label} {'again: ' if line['trigger'] == 'resume' else ''}{title}{already}",
+        StepState.PENDING: f"{label} checking again before the start: {title}",
+        StepState.DONE: f"{label} done{where}{took}{row.late()}"
         if saw
         else f"{label} nothing to do: the plan has no host for this step",
-        "SKIPPED": f"{label} already done{where}: {title}"
+        StepState.SKIPPED: f"{label} already done{where}: {title}"
         if saw
         else f"{label} skipped, because the plan has no host for it: {title}",
-        "BLOCKED": f"{label} cannot start: {title}",
-        "FAILED": f"{label} FAILED{after}: {title}",
-        "UNKNOWN": f"{label} must be done again: {title}"
+        StepState.BLOCKED: f"{label} cannot start: {title}",
+        StepState.FAILED: f"{label} FAILED{after}: {title}",
+        StepState.UNKNOWN: f"{label} must be done again: {title}"
         if line["trigger"] == ADOPTED
         else f"{label} UNKNOWN{after}, because a host does not answer: {title}",
-        "UNDOING": f"{label} {row.title} ({row.step.name()})" if row.changes() else "",
-        "UNDONE": f"{label} undone{took}{row.late()}" if row.changes() else "",
-        "STUCK": f"{label} could not be undone: {title}",
+        StepState.UNDOING: f"{label} {row.title} ({row.step.name()})" if row.changes() else "",
+        StepState.UNDONE: f"{label} undone{took}{row.late()}" if row.changes() else "",
+        StepState.STUCK: f"{label} could not be undone: {title}",
     }
     sentence = sentences.get(row.state, f"{label} {row.state}: {title}")
     return [*([sentence] if sentence else []), *([] if isinstance(row.step, CheckStep) else objections(row, saw))]

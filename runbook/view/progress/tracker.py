@@ -12,12 +12,13 @@ from runbook.checks.runner import awaited
 from runbook.guidance import explanation
 from runbook.guidance.host_facts import together
 from runbook.model.check import CheckStep
+from runbook.model.events import Event
 from runbook.model.finding import Finding, Severity
 from runbook.model.generation import FORWARD, Generation
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.reason import PREPARING_FAILED
-from runbook.model.states import FINISHED, UNDER_WAY, Verdict, judge
+from runbook.model.states import FINISHED, UNDER_WAY, StepState, Verdict, journalled_view, judge
 from runbook.model.step import Binding, Command, Effect, Result, Target
 from runbook.model.webhook import MEANINGS
 from runbook.runs.replay import update
@@ -96,7 +97,7 @@ class Tracker:
         """Rebuild the rows when a generation begins or is undone, with the current state of its steps."""
         self.rows = self._rows(self.past.back)
         for name, row in self.rows.items():
-            row.state = self.past.steps.get(name, "PENDING")
+            row.state = self.past.steps.get(name, StepState.PENDING)
             row.marks = dict.fromkeys(row.marks, EVERYWHERE.get(row.state, Mark.WAITING))
 
     def _learned(self) -> None:
@@ -109,20 +110,20 @@ class Tracker:
         self.lines.append(line)
         outages, down = len(self.past.outages), self.past.in_outage
         update(self.past, line)
-        findings = [] if line["event"] == "finding" else self._findings()
+        findings = [] if line["event"] == Event.FINDING else self._findings()
         words = getattr(self, f"_{line['event']}", self._other)(line)
         return [_indented(w) for w in [*findings, *words, *of_outage(self.past, outages, down=down)]]
 
     def current(self) -> Row | None:
         """Return the step that is being done or undone."""
-        return next((row for row in self.rows.values() if row.state in ("ACTING", "UNDOING")), None)
+        return next((row for row in self.rows.values() if row.state in (StepState.ACTING, StepState.UNDOING)), None)
 
     def upcoming(self) -> Row | None:
         """Return the step that starts next, if the run is between two steps and waits for the hosts."""
         if self.past.state not in UNDER_WAY[1:]:
             return None
         row = next((row for row in self.rows.values() if row.state not in FINISHED), None)
-        return row if row and row.state == "PENDING" and not isinstance(row.step, CheckStep) else None
+        return row if row and row.state == StepState.PENDING and not isinstance(row.step, CheckStep) else None
 
     def answered(self, host: str, command: Command, result: Result) -> None:
         """Record a host's answer. If it is not yes, it is the reason why the current step waits."""
@@ -223,7 +224,7 @@ class Tracker:
     def _begin(self, line: Line) -> list[str]:
         self.open[line.get("host", "")] = line
         row = self.rows.get(line.get("step", ""))
-        if row and row.state in ("ACTING", "UNDOING"):
+        if row and row.state in (StepState.ACTING, StepState.UNDOING):
             row.marks[line.get("host", "")] = Mark.ACTING
         return []
 
@@ -232,7 +233,7 @@ class Tracker:
         begun = self.open.pop(host, None)
         self.lost.pop(host, None)
         row = self.rows.get(line.get("step", ""))
-        if row and row.state in ("ACTING", "UNDOING"):
+        if row and row.state in (StepState.ACTING, StepState.UNDOING):
             row.finished[host] = at(line)
             if code != 0 and not line.get("optional"):
                 row.marks[host] = Mark.UNKNOWN if code is None else Mark.NO
@@ -259,7 +260,7 @@ class Tracker:
         row.state, self.lacking, self.met, self.joining = line["to"], {}, set(), line.get("joining", "")
         saw: Mapping[str, str] = line.get("saw") or {}
         self._mark(row, saw, line.get("joining", ""))
-        if row.state in ("ACTING", "UNDOING"):
+        if row.state in (StepState.ACTING, StepState.UNDOING):
             row.began, row.ended, row.finished, row.said, self.open = at(line), None, {}, {}, {}
         else:
             row.ended = at(line)
@@ -268,7 +269,7 @@ class Tracker:
 
     def _mark(self, row: Row, saw: Mapping[str, str], joining: str) -> None:
         """Update the marks of the hosts that take part: all but the absent, or only the one that catches up."""
-        if row.state in ("UNDOING", "UNDONE") and not row.changes():
+        if row.state in (StepState.UNDOING, StepState.UNDONE) and not row.changes():
             return  # there is nothing to undo, so the marks still show how the step ended
         for host, mark in row.marks.items():
             if joining not in ("", host):
@@ -276,7 +277,7 @@ class Tracker:
             if host in self.past.absent and not joining:
                 row.marks[host] = mark if mark is Mark.DONE else Mark.ABSENT
                 continue
-            verdict = str(saw.get(host, "")).partition(":")[0]
+            verdict = journalled_view(saw.get(host, ""))[0]
             row.marks[host] = EVERYWHERE.get(row.state, SAW.get(verdict, mark))
 
     def _finding(self, line: Line) -> list[str]:

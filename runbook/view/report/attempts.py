@@ -8,6 +8,8 @@ from datetime import datetime
 from typing import TYPE_CHECKING, NamedTuple
 
 from runbook.base.clock import between
+from runbook.model.events import Event
+from runbook.model.states import StepState
 from runbook.runs.run_state import at
 
 if TYPE_CHECKING:
@@ -93,14 +95,14 @@ def read(lines: Sequence[Line]) -> Work:
     running: dict[tuple[str, str], Ran] = {}
     for line in lines:
         event, step, host, key = line["event"], line.get("step", ""), line.get("host", ""), line.get("key", "")
-        if event == "step":
+        if event == Event.STEP:
             _take(line, work.attempts, acting)
-        elif event == "begin":
+        elif event == Event.BEGIN:
             action = str(line.get("action", ""))
             ran = Ran(step, host, int(line["epoch"]), key, action, began=line["at"], attempt=acting.get(step))
             running[(host, key)] = ran
             work.commands.append(ran)
-        elif event == "end":
+        elif event == Event.END:
             ended = running.pop((host, key), None)
             if ended is None:
                 ended = Ran(step, host, int(line["epoch"]), key, attempt=acting.get(step))
@@ -115,13 +117,13 @@ def _take(line: Line, found: list[Attempt], acting: dict[str, int]) -> None:
     """Add a step's change of state. ``acting``: by step, the number of the attempt that has not ended."""
     step, to, now, joining = line["step"], line["to"], at(line), str(line.get("joining", ""))
     number = int(line.get("generation", 0))
-    if to in ("ACTING", "UNDOING"):
+    if to in (StepState.ACTING, StepState.UNDOING):
         if step in acting:
             found[acting[step]].result = "cut off"
         acting[step] = len(found)
-        what = "do" if to == "ACTING" else "undo"
+        what = "do" if to == StepState.ACTING else "undo"
         found.append(Attempt(step, what, int(line["epoch"]), now, joining=joining, generation=number))
-    elif to != "PENDING":
+    elif to != StepState.PENDING:
         open_ = acting.pop(step, None)
         if open_ is None:
             found.append(Attempt(step, "look", int(line["epoch"]), now, joining=joining, generation=number))

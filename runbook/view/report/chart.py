@@ -12,6 +12,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from runbook.base.clock import between
+from runbook.model.states import StepState
 
 ROW = 26
 """Height of a row of the list; the style sheet has the same figure."""
@@ -23,7 +24,7 @@ ENDS = {"complete", "unverified", "rolled-back", "halted", "stuck", "rolling-bac
 """States of a run that are worth a row."""
 ORDER = ("engine", "state", "down", "step", "up")
 """Kinds of rows, in the order for the same time."""
-FAILED = {"FAILED", "BLOCKED", "STUCK", "UNKNOWN", "cut off", "not ended"}
+FAILED = {StepState.FAILED, StepState.BLOCKED, StepState.STUCK, StepState.UNKNOWN, "cut off", "not ended"}
 
 
 @dataclass(frozen=True)

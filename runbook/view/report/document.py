@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Any
 from runbook.base.clock import between
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.model import data_places
+from runbook.model.events import Event
 from runbook.model.generation import tag
 from runbook.model.plan import RestorePlan
-from runbook.model.states import FINISHED
+from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Binding, Effect, Target
 from runbook.procedures.registry import of_run
 from runbook.runs import program_source
@@ -70,11 +71,13 @@ def document(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> d
         ],
         "engines": engines(lines, past),
         "other_steps": bool(past.other_steps),
-        "states": [_pick(line, "at", "epoch", "from", "to", "why") for line in _all(lines, "state")],
+        "states": [_pick(line, "at", "epoch", "from", "to", "why") for line in _all(lines, Event.STATE)],
         "steps": [_plain(a, of_run(past.header)) for a in work.attempts],
         "commands": [_command(c) for c in work.commands],
         "hosts": _hosts(lines, past),
-        "findings": [_pick(line, "at", "check", "severity", "host", "saw", "do") for line in _all(lines, "finding")],
+        "findings": [
+            _pick(line, "at", "check", "severity", "host", "saw", "do") for line in _all(lines, Event.FINDING)
+        ],
         "lost": lost(lines, past),
         "failures": _failures(work.commands),
         "accepted_manifests": [dict(accepted) for accepted in past.manifests],
@@ -98,11 +101,11 @@ def engines(lines: Sequence[Line], past: Replay) -> list[dict[str, Any]]:
     """Return every process that worked on the run: command, holder, version and build, first and last line."""
     found: list[dict[str, Any]] = []
     for line in lines:
-        if line["event"] == "engine":
+        if line["event"] == Event.ENGINE:
             found.append(_pick(line, "epoch", "at", "command", "holder", "version"))
-        elif line["event"] == "adopted":
+        elif line["event"] == Event.ADOPTED:
             found.append({**_pick(line, "epoch", "at", "holder", "version"), "command": "adopt"})
-        if line["event"] in ("engine", "adopted"):
+        if line["event"] in (Event.ENGINE, Event.ADOPTED):
             found[-1]["build"] = program_source.told(past.build if line.get("command") == "run" else line)
         if found:
             found[-1]["last"] = line["at"]
@@ -123,7 +126,7 @@ def proof(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> dict
 
     A host that caught up later is included: it saw the same results then, together with the others.
     """
-    steps = [line for line in _all(lines, "step") if line["step"] == past.step_that(Effect.STARTS_ETCD)]
+    steps = [line for line in _all(lines, Event.STEP) if line["step"] == past.step_that(Effect.STARTS_ETCD)]
     seen = [line for line in steps if line["to"] in FINISHED]
     whole = [line for line in seen if "joining" not in line][-1:]
     if not whole:
@@ -149,12 +152,13 @@ def remains(past: Replay, plan: Plan | None) -> list[str]:
     of_run = f"{' and '.join(spaces) or '<workspace>'}/{run}"
     copies = (
         "the plan and the journal"
-        if past.steps.get(past.step_that(Effect.SAVES_CONFIG)) == "UNDONE"
+        if past.steps.get(past.step_that(Effect.SAVES_CONFIG)) == StepState.UNDONE
         else "the plan, the journal and the manifests"
     )
     staged = (
         ", the snapshot"
-        if past.steps.get(past.step_that(Effect.STAGES_SNAPSHOT), "PENDING") not in ("PENDING", "UNDONE")
+        if past.steps.get(past.step_that(Effect.STAGES_SNAPSHOT), StepState.PENDING)
+        not in (StepState.PENDING, StepState.UNDONE)
         else ""
     )
     left = [f"{of_run}: copies of {copies}{staged}, and the results of commands"]
@@ -163,8 +167,8 @@ def remains(past: Replay, plan: Plan | None) -> list[str]:
         return [f"{of_run}: the plan, the journal, the results of commands, and any snapshot and old files", old]
     if past.back.number:
         return [*left, *_of_generations(past, data_dirs, of_run), *_absent(past)]
-    swapped = past.steps.get(past.step_that(Effect.REPLACES_DATA), "PENDING")
-    if swapped == "UNDONE":
+    swapped = past.steps.get(past.step_that(Effect.REPLACES_DATA), StepState.PENDING)
+    if swapped == StepState.UNDONE:
         left.append(f".{run}.{discarded} in {data_dirs}: the restored data, with all later writes")
         if past.discarded_on:
             left.append(
@@ -172,7 +176,7 @@ def remains(past: Replay, plan: Plan | None) -> list[str]:
             )
     elif past.began(Effect.REPLACES_DATA):
         left.append(f".{run}.old in {data_dirs}: the old data, complete")
-    elif past.began(Effect.RESTORES_DATA) and past.steps[past.step_that(Effect.RESTORES_DATA)] != "UNDONE":
+    elif past.began(Effect.RESTORES_DATA) and past.steps[past.step_that(Effect.RESTORES_DATA)] != StepState.UNDONE:
         left.append(f".{run}.{restored} in {data_dirs}: the restored data, not used by etcd yet")
     return [*left, *_absent(past)]
 
@@ -206,7 +210,7 @@ def _hosts(lines: Sequence[Line], past: Replay) -> dict[str, dict[str, Any]]:
     found: dict[str, dict[str, Any]] = {
         host: {"true": fact, "commands": 0, "failed": 0} for host, fact in facts.items()
     }
-    for line in _all(lines, "end"):
+    for line in _all(lines, Event.END):
         host = found.setdefault(line.get("host", ""), {"true": "", "commands": 0, "failed": 0})
         host["commands"] += 1
         host["failed"] += line.get("code") != 0
@@ -248,7 +252,7 @@ def _command(c: Ran) -> dict[str, Any]:
     }
 
 
-def _all(lines: Sequence[Line], event: str) -> list[Line]:
+def _all(lines: Sequence[Line], event: Event) -> list[Line]:
     return [line for line in lines if line["event"] == event]
 
 

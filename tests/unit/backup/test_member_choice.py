@@ -9,7 +9,7 @@ from typing import Any, cast
 import pytest
 
 from runbook.backup.capture import TIDY
-from runbook.backup.member_choice import FACTS, choose
+from runbook.backup.member_choice import choose
 from runbook.base.errors import Refused
 from runbook.checks.preflight import etcd_tools, workspace
 from runbook.cluster import tools
@@ -54,7 +54,7 @@ class WithoutPrograms:
 
     def _answer(self, host: str, asked: Command) -> Result:
         own = {etcd_tools.MISSING: "crictl\n", tools.WHERE: "etcdctl image 3.5.24 /a\netcdutl image 3.5.24 /b\n"}
-        own |= {FACTS: "", TIDY: "", "health": ""}
+        own |= {TIDY: "", "health": ""}
         known = [out for word, out in own.items() if word in asked.argv]
         return Result(0, known[0]) if known else healthy(Target(PLAN, BOUND, PLAN.node(host)), asked)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -17,6 +16,7 @@ from runbook.checks.preflight import (
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Paths, Plan
 from runbook.model.step import Result, Target
+from runbook.supervisors.static_pods import manifest_files
 from tests import docs
 from tests.support.broken_clusters import (
     THERE,
@@ -35,6 +35,7 @@ from tests.support.healthy_cluster import (
     bumped,
     certificate,
     findings,
+    framed,
     manifest,
     says,
     status_json,
@@ -68,17 +69,18 @@ def test_a_given_token_is_not_called_new_where_no_etcd_can_be_asked() -> None:
 
 def test_a_lost_manifest_does_not_make_an_external_etcd() -> None:
     """Somebody has parked etcd.yaml by hand: that is what is told, and not that etcd is elsewhere."""
-    text = base64.b64encode(manifest(NODES[1], "kube-apiserver").encode()).decode()
-    parked = where(
-        distribution.LOOK,
-        says(f"pod kube-apiserver\napi {text}\n"),
-    )
-    assert not [f for f in bad(findings(parked)) if f.check == "Distribution"]
+    own = manifest(NODES[1], "kube-apiserver")
     servers = ",".join(n.client_urls[0] for n in NODES)
-    api = manifest(NODES[1], "kube-apiserver").replace("servers=https://127.0.0.1:2379", f"servers={servers}")
-    text = base64.b64encode(api.encode()).decode()
-    parked = where(distribution.LOOK, says(f"pod kube-apiserver\napi {text}\n"))
-    assert not [f for f in bad(findings(parked)) if f.check == "Distribution"]
+
+    def refused(api: str) -> bool:
+        signs = where(distribution.LOOK, says("pod kube-apiserver\n"))
+        files = where(manifest_files.READ, says(framed({"kube-apiserver.yaml": api})))
+        return any(f.check == "Distribution" for f in bad(findings(signs, files)))
+
+    assert not refused(own)
+    assert not refused(own.replace("servers=https://127.0.0.1:2379", "servers\n    - https://127.0.0.1:2379"))
+    assert not refused(own.replace("servers=https://127.0.0.1:2379", f"servers={servers}"))
+    assert refused(own.replace("//127.0.0.1", "//10.0.0.7"))
 
 
 def peer_ports(*changes: Change, silent: Sequence[str] = ()) -> list[Finding]:

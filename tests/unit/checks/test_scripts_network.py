@@ -15,7 +15,6 @@ from runbook.checks.preflight import client_access, distribution, ownership, pee
 from runbook.checks.preflight.peer_network import _answered, _why
 from runbook.model.step import Result
 from tests.support.golden import golden
-from tests.support.healthy_cluster import NODES, manifest
 from tests.unit.checks.test_scripts import sh
 
 
@@ -123,14 +122,6 @@ def test_the_signs_of_a_distribution(tmp_path: Path) -> None:
     assert "pod kube-apiserver" in lines
     assert "pod etcd" not in lines
     assert distribution.refusal(result.out) is not None, "nothing in it names this host's etcd"
-    for form in ("--etcd-servers=https://127.0.0.1:2379", "--etcd-servers\n    - https://127.0.0.1:2379"):
-        text = manifest(NODES[0], "kube-apiserver").replace("--etcd-servers=https://127.0.0.1:2379", form)
-        (tmp_path / "kube-apiserver.yaml").write_text(text)
-        assert distribution.refusal(sh(distribution.LOOK, tmp_path).out) is None
-    (tmp_path / "kube-apiserver.yaml").write_text(
-        manifest(NODES[0], "kube-apiserver").replace("//127.0.0.1", "//10.0.0.7")
-    )
-    assert distribution.refusal(sh(distribution.LOOK, tmp_path).out) is not None
     assert f"sign {tmp_path / 'sign'}" in lines
     assert f"sign {tmp_path / 'none'}" not in lines
 

@@ -8,8 +8,8 @@ from dataclasses import replace
 import pytest
 
 from runbook.base.errors import Halted, Refused, RunbookError
-from runbook.cluster.commands import COMPONENTS
 from runbook.model.generation import OLD, Options
+from runbook.model.services import COMPONENTS
 from runbook.model.step import Result, Target
 from runbook.model.transport import LOCK
 from runbook.procedures.etcd.manual import by_hand, put_back

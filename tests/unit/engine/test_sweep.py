@@ -350,7 +350,7 @@ def test_the_sweep_notices(mutation: Mutation, cases: Callable[[], list[Case]], 
 
 
 def test_the_sweep_notices_that_nothing_is_compared(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pod_scripts, "STOP", pod_scripts.STOP)  # put back afterwards
+    monkeypatch.setattr(pod_scripts, "PARK", pod_scripts.PARK)  # put back afterwards
     mutations.no_compare()
     life = edited_after_saving("kube-scheduler.yaml")
     life.session("forward")

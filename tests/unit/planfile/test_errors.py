@@ -186,9 +186,9 @@ def test_the_loopback_of_two_nodes() -> None:
 
 ADDED: list[tuple[str, str, list[str]]] = [  # what is below spec at the end of GOOD, the place, and what the error has
     ("sssh: {user: x}", "0:3: spec.sssh",
-     ["snapshot, cluster, nodes, workers, ssh, tools, paths, restore, timeouts, verify", "ssh?"]),
+     ["snapshot, cluster, nodes, workers, ssh, etcd, controlPlane, tools, paths, restore, timeouts, verify", "ssh?"]),
     ("dataDir: /d", "0:3: spec.dataDir",
-     ["snapshot, cluster, nodes, workers, ssh, tools, paths, restore, timeouts, verify", "dataDir",
+     ["snapshot, cluster, nodes, workers, ssh, etcd, controlPlane, tools, paths, restore, timeouts, verify", "dataDir",
       "spec.nodes[].paths", "spec.paths"]),
     ("ssh: {port: 022}", "0:15: spec.ssh.port", ['"022"', "65535", "22"]),
     ('ssh: {port: "22"}', "0:15: spec.ssh.port", ['"22"', "65535"]),

@@ -183,7 +183,7 @@ def test_the_schema_comes_with_the_package() -> None:
 
 def test_every_field_has_a_key() -> None:
     """Each of the dataclasses' fields can be said in a plan, but for those that are worked out."""
-    keys = {key for key, _, _ in every_key()}
+    keys = {key for key, _, _ in every_key()} | {"services"}  # follows from the list that has the host
     names = {field: key for key, field in FIELDS.items()}
     for kind in (Ssh, Tools, Paths, Timeouts, Cluster, Verify, OwnCheck, Node, Webhook, SecretFrom):
         for field in fields(kind):

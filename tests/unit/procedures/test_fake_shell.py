@@ -235,8 +235,8 @@ NEW, WAL = f"{INTO_DATA}/member", INTO_WAL
 CASES: list[tuple[str, Sequence[Tree], list[str]]] = [
     *((name, MANIFESTS, ["{0}/m", "{0}/s", "etcd.yaml"]) for name in ("SAVE", "UNSAVE", "IN_PLACE", "UNCHANGED")),
     *((name, MANIFESTS, ["{0}/m", "{0}/s", "etcd.yaml", "other.yaml"]) for name in ("SAVE", "UNSAVE", "UNCHANGED")),
-    ("STOP", MANIFESTS, ["{0}/m", "{0}/s", "9", "0", "etcd"]),
-    ("STOP", MANIFESTS, ["{0}/m", "{0}/s", "9", "0", "other", "etcd"]),
+    ("PARK", MANIFESTS, ["{0}/m", "{0}/s", "etcd"]),
+    ("PARK", MANIFESTS, ["{0}/m", "{0}/s", "other", "etcd"]),
     ("STOPPED", MANIFESTS, ["{0}/m", "{0}/s", "etcd"]),
     ("START", MANIFESTS, ["{0}/m", "{0}/s", R, "", "etcd"]),
     ("START", MANIFESTS, ["{0}/m", "{0}/s", R, "etcd", "other"]),
@@ -256,9 +256,10 @@ CASES: list[tuple[str, Sequence[Tree], list[str]]] = [
     ("RESTORE", RESTORES, [RUN, D, "", R, "abc", "keep", "ls", "/nowhere"]),
     ("RESTORE", RESTORES, [RUN, D, "", R, "abc", "keep", "mkdir", "-p", "--", D]),
     *((name, SWAPS, [D, wal, R, RUN]) for name in ("SWAP", "SWAP_BACK", "SWAPPED", "UNSWAPPED") for wal in ("", W)),
-    ("SWEEP", SWAPS, [D, W, R, "{0}/ws/" + R]),
-    ("SWEEP", [*RESTORES[:6], {f"ws/{R}/a": "1", "ws/other/b": "2"}], ["", "", R, "{0}/ws/" + R]),
-    *((name, SWAPS[::9], [D, R, RUN]) for name in ("LATER", "KEPT")),
+    ("SWEEP", SWAPS, [D, W, R, "{0}/ws/" + R, ""]),
+    ("SWEEP", [*RESTORES[:6], {f"ws/{R}/a": "1", "ws/other/b": "2"}], ["", "", R, "{0}/ws/" + R, ""]),
+    ("LATER", SWAPS[::9], [D, R, RUN, "swapped"]),
+    ("KEPT", SWAPS[::9], [D, R, RUN]),
     ("FIGURES", SNAPSHOTS, ["{0}/bin/etcdutl", "{0}", "echo", "alive"]),
     ("FIGURES", SNAPSHOTS, ["{0}/bin/etcdutl", "{0}", "ls", "/nowhere"]),
     ("ABSENT", SNAPSHOTS, ["{0}/snapshot.db", "{0}/snapshot.json"]),
@@ -281,7 +282,7 @@ def test_the_fake_does_what_the_real_shell_does(
         fake = on_the_fake(root, tree, text, there)
         assert fake[0] == real[0], f"{name} {tree}: exit code {fake[0]} on the fake, {real[0]} really"
         assert stamped(fake[2]) == stamped(real[2]), f"{name} {tree}"
-        if name in ("STOPPED", "SWAPPED", "UNSWAPPED", "RESTORED", "ABSENT", "LATER", "KEPT"):
+        if name in ("PARK", "STOPPED", "SWAPPED", "UNSWAPPED", "RESTORED", "ABSENT", "LATER", "KEPT"):
             assert fake[1] == real[1], f"{name} {tree}: what it says"
 
 
@@ -306,7 +307,9 @@ def test_every_script_is_valid(name: str, shell: str) -> None:
     assert (done.returncode, done.stderr) == (0, "")
 
 
-@pytest.mark.parametrize("name", ["LOCK", "SWAP", "SWAP_BACK", "SAVE", "STOP", "START", "RESTORE", "SWEEP"])
+@pytest.mark.parametrize(
+    "name", ["LOCK", "SWAP", "SWAP_BACK", "SAVE", "STOP", "PARK", "AWAIT_STOPPED", "START", "RESTORE", "SWEEP"]
+)
 def test_a_script_that_changes_files_is_parsed_to_its_end(name: str) -> None:
     assert parse(TEXTS[name])
     with pytest.raises(Unsupported):

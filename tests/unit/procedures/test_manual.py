@@ -11,10 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from runbook.cluster.commands import STATIC_PODS, swap_words
+from runbook.cluster.commands import swap_words
 from runbook.model.step import Target
 from runbook.procedures.etcd import scripts
 from runbook.procedures.etcd.manual import by_hand
+from tests.fake.machine import STATIC_PODS
 from tests.fake.sessions import BOUND, RUN, plan
 from tests.support.golden import golden
 

@@ -16,8 +16,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from runbook.cluster import clients, tools
-from runbook.cluster.commands import COMPONENTS
 from runbook.model.plan import Cluster, Node, Paths, Plan, RestorePlan, Snapshot, Tools, Verify, Worker
+from runbook.model.services import COMPONENTS
 from runbook.model.step import Action, Binding, Command, Effect, Irreversible, Phase, Probe, Scope, Step, Target, Upload
 from runbook.model.transport import LOCK
 from runbook.procedures.etcd import data, scripts
@@ -228,7 +228,7 @@ def test_what_changes_a_host_before_it_serves_again_can_be_undone(step: Step) ->
 
 def stopped_by(actions: Sequence[Action]) -> set[str]:
     """The components that these actions stop."""
-    told = [a.words()[8:] for a in actions if isinstance(a, Command) and pod_scripts.STOP in a.argv]
+    told = [a.words()[12:] for a in actions if isinstance(a, Command) and pod_scripts.STOP in a.argv]
     return {word.partition("/")[0] for words in told for word in words}
 
 
@@ -254,7 +254,7 @@ def test_the_sweep_is_bare_and_only_of_this_run() -> None:
         (command,) = data.sweep(n)
         assert command.bare, "the wrapper lives in what it removes"
         assert RUN in command.words()
-        assert command.words()[-1] == f"/var/lib/etcd-runbook/{RUN}"
+        assert command.words()[-2] == f"/var/lib/etcd-runbook/{RUN}"
 
 
 # What the plan decides.
@@ -319,7 +319,7 @@ def test_going_back_waits_for_what_served_before() -> None:
         assert (start[-1], others[-2:]) == ("kube-apiserver", CONTROLLERS)
         assert note[4] == last[4] == f"{n.run_dir}/api-answered"
         assert first[4] == f"{n.run_dir}/etcd-answered"
-        assert (kubelet[2], kubelet[4]) == (pod_scripts.WAKE_KUBELET, f"{n.run_dir}/api-answered")
+        assert (kubelet[2], kubelet[4]) == (scripts.WAKE_KUBELET, f"{n.run_dir}/api-answered")
 
 
 @pytest.mark.parametrize("name", sorted(HOMES))

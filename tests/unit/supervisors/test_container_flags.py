@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from runbook.base.untrusted import from_yaml
-from runbook.supervisors.static_pods import etcd_pod, pod_manifest
+from runbook.supervisors.static_pods import etcd_pod, host_config, pod_manifest
 from runbook.supervisors.static_pods.container_flags import (
     ETCD_BOOLEANS,
     ETCD_VALUES,
@@ -169,7 +169,7 @@ def reads(pod: pod_manifest.StaticPod) -> dict[str, object]:
     return {
         "program": pod.main.program,
         "name": pod.flag("name"),
-        "cluster": pod.initial_cluster,
+        "cluster": host_config.member(pod, "/m").initial_cluster,
         "peers": pod.urls("initial-advertise-peer-urls"),
         "clients": pod.urls("advertise-client-urls"),
         "listen": (pod.urls("listen-peer-urls"), pod.urls("listen-client-urls")),

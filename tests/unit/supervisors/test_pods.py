@@ -8,11 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from runbook.cluster import ports
 from runbook.model.plan import Cluster
 from runbook.model.states import judge
 from runbook.model.step import Probe, Result, Target
 from runbook.procedures.etcd.proof import SINCE, bump_enough
-from runbook.supervisors.static_pods import pods
+from runbook.supervisors.static_pods.supervisor import BOOTED, LATE_START, StaticPods
 from tests.fake.sessions import BOUND, plan
 from tests.support.golden import golden
 
@@ -73,11 +74,11 @@ def box(name: str, *, pod: str = "", state: str = "SANDBOX_READY", tier: str = "
     ],
 )
 def test_when_a_component_is_stopped(result: Result, fact: str) -> None:
-    objects(said(pods.stopped(NODE, "etcd"), result), fact)
+    objects(said(StaticPods(NODE).stopped("etcd"), result), fact)
 
 
 def test_every_component_named_must_be_stopped() -> None:
-    both = pods.stopped(NODE, "kube-scheduler", "kube-controller-manager")
+    both = StaticPods(NODE).stopped("kube-scheduler", "kube-controller-manager")
     seen = said(both, lists([container("kube-scheduler")], box("kube-controller-manager")))
     assert "kube-scheduler" in seen
     objects(seen, "kube-controller-manager")
@@ -86,7 +87,7 @@ def test_every_component_named_must_be_stopped() -> None:
 
 def test_whether_a_component_runs() -> None:
     def seen(*containers: dict[str, object]) -> str:
-        return said(pods.runs(NODE, "etcd"), Result(0, json.dumps({"containers": containers})))
+        return said(StaticPods(NODE).running("etcd"), Result(0, json.dumps({"containers": containers})))
 
     assert seen(container("etcd"), container("kube-apiserver", "CONTAINER_EXITED")) == ""
     objects(seen(container("etcd", "CONTAINER_EXITED")), "etcd")
@@ -95,17 +96,17 @@ def test_whether_a_component_runs() -> None:
 
 def test_a_host_that_has_just_booted_is_waited_for() -> None:
     """Its kubelet finds no API server, and starts static pods only after more than a minute."""
-    (question,) = pods.runs(NODE, "etcd").questions
+    (question,) = StaticPods(NODE).running("etcd").questions
     young, old = (Result(0, f'{{"containers": []}}\n----\n{up}\n') for up in (30, 4000))
-    assert judge(question, young).more == pods.BOOTED - 30
-    assert pods.LATE_START in judge(question, young).saw
+    assert judge(question, young).more == BOOTED - 30
+    assert LATE_START in judge(question, young).saw
     assert judge(question, old).more == 0
-    assert pods.LATE_START not in judge(question, old).saw
+    assert LATE_START not in judge(question, old).saw
 
 
 @pytest.mark.parametrize("result", [Result(0), Result(127, "", "sh: crictl: not found"), Result(0, "\n")])
 def test_where_no_container_has_ended_or_crictl_is_absent_there_are_no_last_words(result: Result) -> None:
-    assert said(pods.last_words(NODE, "etcd"), result) == ""
+    assert said(StaticPods(NODE).log_tail("etcd"), result) == ""
 
 
 def status(revision: int) -> str:
@@ -160,5 +161,5 @@ ETCD = 'LISTEN 0 4096 127.0.0.1:2379 0.0.0.0:* users:(("etcd",pid=32,fd=7))\n'
 )
 def test_who_keeps_a_port_open(result: Result, fact: str) -> None:
     whole = plan(1)
-    (question,) = pods.closed(Target(whole, BOUND, whole.nodes[0]), 2379, 2380).questions
+    (question,) = ports.closed(Target(whole, BOUND, whole.nodes[0]), 2379, 2380).questions
     objects(str(question.judge(result)), fact)

@@ -80,6 +80,7 @@ OTHERS = (
     "c1 io.kubernetes.container.name=etcd io.kubernetes.pod.namespace=monitoring\n"
     "c2 io.kubernetes.container.name=etcd-exporter io.kubernetes.pod.namespace=kube-system\n"
 )
+KILLED = 128 + 9
 API = "kube-apiserver/6443"
 
 
@@ -119,9 +120,10 @@ class Runtime:
         path = f"{self.place}:{os.environ['PATH']}"
         words = words or ("etcd",)
         given = [str(self.place / "manifests"), str(self.place / "saved"), str(limit), str(relist), *words]
-        text = pod_scripts.STOP.replace("/var/log/pods", str(self.place / "pods.d"))
-        text = text.replace("/proc/uptime", str(self.place / "uptime"))
-        argv = ["sh", "-c", text, "runbook", *given]
+        logs = pod_scripts.KEEP_LOGS.replace("/var/log/pods", str(self.place / "pods.d"))
+        wait = pod_scripts.AWAIT_STOPPED.replace("/proc/uptime", str(self.place / "uptime"))
+        parts = [logs, pod_scripts.PARK, wait, pod_scripts.REMOVE_EXITED]
+        argv = ["sh", "-c", pod_scripts.STOP, "runbook", *parts, *given]
         env = {"PATH": path, "SPACE": self.space, "EMPTY": self.empty}
         return subprocess.run(argv, env=env, capture_output=True, text=True, timeout=240, check=False)
 
@@ -309,7 +311,7 @@ def test_the_watch_over_etcd_goes_on_although_the_script_was_killed(runtime: Run
     runtime.has(pod("etcd"), container("etcd"), ports=(2379,))
     runtime.obeys()
     (runtime.place / "dies").write_text(f"{(BOOTED + (13 if late else 10)) * 10 + 2}\n")
-    assert runtime.stop(relist=20).returncode == -9
+    assert runtime.stop(relist=20).returncode == KILLED
     assert runtime.refused
     assert runtime.stop(relist=20).returncode == 0
     assert 20 <= runtime.waited < 21
@@ -426,7 +428,7 @@ def test_a_late_etcd_is_watched_although_the_script_died_before_its_first_listin
     killer = runtime.place / "sync"
     killer.write_text('#!/bin/sh\nrm "$0"; kill -9 $PPID\n')
     killer.chmod(0o755)
-    assert runtime.stop(relist=4).returncode == -9
+    assert runtime.stop(relist=4).returncode == KILLED
     assert runtime.stop(relist=4).returncode == 0
     assert runtime.waited >= 3
 

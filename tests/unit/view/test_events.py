@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import json
 from pathlib import Path
 from typing import Any
@@ -10,8 +9,8 @@ from typing import Any
 import pytest
 from jsonschema import Draft202012Validator
 
-import runbook
 from runbook.base.formats import EVENTS
+from runbook.model.events import Event
 from runbook.model.states import RUN_STATES, STEP_STATES
 from runbook.runs import journal_schema
 from tests.event_reference import fields, kinds, part, schema, signatures
@@ -35,21 +34,8 @@ START |= {"plan": "a", "hosts": ["m1"]}
 START |= {"steps": [{"id": "StopEtcd", "title": "Stop etcd", "phase": "outage"}]}
 
 
-def appended() -> set[str]:
-    """The events that the program's source writes into a journal."""
-    found = {"begun", "evidence"}  # runbook/runs/host_records.py returns these lines to its callers
-    for path in Path(runbook.__file__).parent.rglob("*.py"):
-        for node in ast.walk(ast.parse(path.read_text())):
-            if isinstance(node, ast.Call) and ast.unparse(node.func).endswith("journal.append"):
-                found |= {str(one.value) for one in node.args[:1] if isinstance(one, ast.Constant)}
-    return found
-
-
-@pytest.mark.slow
 def test_the_schema_has_all_events_and_no_others() -> None:
-    from runbook.engine.last_copy import EVENT
-
-    assert set(kinds()) == (appended() | {EVENT, "phase", "verdict"} | PRINTED) - BEFORE
+    assert set(kinds()) == (set(Event) - {Event.RUN} | {"phase", "verdict"} | PRINTED) - BEFORE
     assert set(kinds()) >= journal_schema.KNOWN - BEFORE
 
 

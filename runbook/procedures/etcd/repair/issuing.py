@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from runbook.cluster import clients
+from runbook.cluster import clients, repair_files
 from runbook.cluster.commands import in_run, look, script
 from runbook.model.step import Action, Command, Probe, Target, Upload, probe
-from runbook.procedures.etcd.repair import host
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.supervisors.static_pods import blank_host
 
@@ -55,7 +54,9 @@ class IssueFiles(RepairStep, id="IssueFiles"):
 
 def configure_kubelet(n: Target) -> Command:
     """Write the kubelet's settings, and start it."""
-    return script(blank_host.CONFIGURE_KUBELET, _work(n), host.kubelet_started(n), timeout=n.plan.timeouts.command)
+    return script(
+        blank_host.CONFIGURE_KUBELET, _work(n), repair_files.kubelet_started(n), timeout=n.plan.timeouts.command
+    )
 
 
 def register(n: Target) -> Command:

@@ -10,16 +10,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from runbook.cluster import repair_files, tools
+from runbook.cluster import ports, repair_files, tools
 from runbook.cluster.commands import in_run, script
 from runbook.model import repair_order
 from runbook.model.repair import Verb
+from runbook.model.services import CLIENTS
 from runbook.model.step import Action, Command, Probe, Scope, Target, probe
 from runbook.procedures.etcd import cluster
 from runbook.procedures.etcd.repair import etcd, host, issuing, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
-from runbook.procedures.etcd.repair.host import CLIENTS
-from runbook.supervisors.static_pods import pods
+from runbook.supervisors.registry import supervisor
 
 SNAPSHOT = "before-repair.db"
 
@@ -32,7 +32,7 @@ def _is_no_member(step: RepairStep, n: Target) -> Command:
     wait = 0 if step.repair.verb is Verb.REMOVE else n.plan.timeouts.quorum
     witness = repair_order.witness_of(n.plan, step.at, n.bound.absent)
     ask = etcd.on_member(n, scripts.IS_NO_MEMBER, step.repair, wait, witness)
-    return replace(ask, argv=("sh", "-c", scripts.IF_RUNNING, "runbook", str(pods.client_port(n)), *ask.argv))
+    return replace(ask, argv=("sh", "-c", scripts.IF_RUNNING, "runbook", str(ports.client_port(n)), *ask.argv))
 
 
 class TakeSnapshot(RepairStep, id="TakeSnapshot"):
@@ -62,16 +62,16 @@ class StopClients(RepairStep, id="StopClients"):
     doing = "runbook was stopping the API server and the controllers"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return host.stop(n, *CLIENTS)
+        return supervisor(n).save_and_stop(*CLIENTS)
 
     def done(self, n: Target) -> Probe:
-        return (pods.stopped(n, *CLIENTS) & pods.api_closed(n)).within(10)
+        return (supervisor(n).stopped(*CLIENTS) & ports.api_closed(n)).within(10)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return host.put_back(n, *CLIENTS)
+        return supervisor(n).put_back(*CLIENTS)
 
     def undone(self, n: Target) -> Probe:
-        return host.are_back(n, *CLIENTS)
+        return supervisor(n).are_back(*CLIENTS)
 
 
 class RemoveMember(RepairStep, id="RemoveMember"):
@@ -99,16 +99,16 @@ class StopMember(RepairStep, id="StopMember"):
     doing = "runbook was stopping etcd"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [*([] if self.repair.then_start else [_is_no_member(self, n)]), *host.stop(n, "etcd")]
+        return [*([] if self.repair.then_start else [_is_no_member(self, n)]), *supervisor(n).save_and_stop("etcd")]
 
     def done(self, n: Target) -> Probe:
-        return (pods.stopped(n, "etcd") & pods.closed(n, *pods.etcd_ports(n))).within(10)
+        return (supervisor(n).stopped("etcd") & ports.closed(n, *ports.etcd_ports(n))).within(10)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return host.put_back(n, "etcd")
+        return supervisor(n).put_back("etcd")
 
     def undone(self, n: Target) -> Probe:
-        return host.are_back(n, "etcd")
+        return supervisor(n).are_back("etcd")
 
 
 class Retire(RepairStep, id="Retire"):
@@ -122,7 +122,13 @@ class Retire(RepairStep, id="Retire"):
 
     def do(self, n: Target) -> Sequence[Action]:
         aside = host.move_data(n, scripts.SET_ASIDE, self.at, self.marker(n))
-        return [_is_no_member(self, n), *host.stop(n, "etcd"), host.edit(n), host.retire(n), aside]
+        return [
+            _is_no_member(self, n),
+            *supervisor(n).save_and_stop("etcd"),
+            supervisor(n).edit_etcd(),
+            supervisor(n).retire(),
+            aside,
+        ]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)
@@ -145,14 +151,14 @@ class SetDataAside(RepairStep, id="SetDataAside"):
     def do(self, n: Target) -> Sequence[Action]:
         aside = host.move_data(n, scripts.SET_ASIDE, self.at, self.marker(n))
         # Somebody may have put etcd.yaml back during a halt, and data never moves while etcd may run.
-        stop = (_is_no_member(self, n), *host.stop(n, "etcd"))
-        return [*stop, host.edit(n, repair_files.joining(n.plan, self.at)), aside]
+        stop = (_is_no_member(self, n), *supervisor(n).save_and_stop("etcd"))
+        return [*stop, supervisor(n).edit_etcd(repair_files.joining(n.plan, self.at)), aside]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [*host.stop(n, "etcd"), host.move_data(n, scripts.BRING_BACK, self.at, self.marker(n))]
+        return [*supervisor(n).save_and_stop("etcd"), host.move_data(n, scripts.BRING_BACK, self.at, self.marker(n))]
 
     def undone(self, n: Target) -> Probe:
         ask = Command(("test", "!", "-e", host.aside(n, self.at)), n.plan.timeouts.command)
@@ -194,17 +200,22 @@ class StartLearner(RepairStep, id="StartLearner"):
     doing = "runbook was starting etcd"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [host.runtime(n), pods.start(n, "etcd"), issuing.configure_kubelet(n), host.services(n)]
+        return [
+            supervisor(n).start_runtime(),
+            supervisor(n).start("etcd"),
+            issuing.configure_kubelet(n),
+            supervisor(n).wake(),
+        ]
 
     def done(self, n: Target) -> Probe:
-        up = pods.runs(n, "etcd") & pods.listens(n, pods.client_port(n)) & etcd.has_leader(n)
+        up = supervisor(n).running("etcd") & ports.listens(n, ports.client_port(n)) & etcd.has_leader(n)
         return up.within(n.plan.timeouts.quorum)
 
     def clue(self, n: Target) -> Probe:
-        return pods.last_words(n, "etcd")
+        return supervisor(n).log_tail("etcd")
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [host.stop_kubelet(n)]
+        return [supervisor(n).undo_wake()]
 
 
 class Promote(RepairStep, id="Promote"):
@@ -231,11 +242,11 @@ class StartClients(RepairStep, id="StartClients"):
     doing = "runbook was starting the API server"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [pods.start(n, *CLIENTS), host.forget_retired(n), issuing.register(n), self.mark(n)]
+        return [supervisor(n).start(*CLIENTS), supervisor(n).forget_retired(), issuing.register(n), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
-        up = self.marked(n) & pods.runs(n, *CLIENTS) & pods.api_listens(n) & cluster.api_ready(n)
+        up = self.marked(n) & supervisor(n).running(*CLIENTS) & ports.api_listens(n) & cluster.api_ready(n)
         return up.within(n.plan.timeouts.api_server)
 
     def clue(self, n: Target) -> Probe:
-        return pods.last_words(n, "kube-apiserver")
+        return supervisor(n).log_tail("kube-apiserver")

@@ -14,9 +14,9 @@ from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Targ
 from runbook.procedures.etcd import data, host
 from runbook.procedures.etcd.repair import alarms, check_lists, etcd, issuing, members, services
 from runbook.procedures.etcd.repair.base import RepairStep
-from runbook.procedures.etcd.repair.host import retire
 from runbook.procedures.etcd.steps.prepare import CheckEverything, LockHosts
 from runbook.procedures.etcd.steps.verify import VerifyCluster
+from runbook.supervisors.registry import supervisor
 
 NAME = "kubeadm-repair"
 """The name in the journal. A release without repairs does not know it, and so refuses to continue the run."""
@@ -63,7 +63,7 @@ def procedure(repairs: Sequence[Repair], nodes: Sequence[str]) -> Procedure:
         steps=(CheckRepair(), LockHosts(), StagePlan(), *_steps(repairs, nodes), VerifyRepair()),
         may_roll_back=lambda _: NOTHING,
         may_return=lambda _: NOTHING,
-        sweep=lambda n: [replace(retire(n), bare=True), *data.sweep(n)],
+        sweep=lambda n: [replace(supervisor(n).retire(), bare=True), *data.sweep(n)],
         swept=data.swept,
         emptied=data.emptied,
         serves=_serves,

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from runbook.cluster import clients, repair_files
-from runbook.cluster.commands import COMPONENTS, in_run, script
+from runbook.cluster.commands import in_run, script
+from runbook.model.services import CLIENTS, COMPONENTS
 from runbook.model.step import Action, Probe, Target
 from runbook.procedures.etcd.repair import etcd, host, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
-from runbook.procedures.etcd.repair.host import CLIENTS
-from runbook.supervisors.static_pods import pods
+from runbook.supervisors.registry import supervisor
 
 RECONNECTS = 30
 """Seconds in which a member with new certificates finds its peers, if they are there."""
@@ -27,16 +27,19 @@ class MendManifest(RepairStep, id="MendManifest"):
     doing = "runbook was editing etcd.yaml"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [host.with_data(n, one) for one in (*host.stop(n, "etcd"), host.edit(n), pods.start(n, "etcd"))]
+        return [
+            host.with_data(n, one)
+            for one in (*supervisor(n).save_and_stop("etcd"), supervisor(n).edit_etcd(), supervisor(n).start("etcd"))
+        ]
 
     def done(self, n: Target) -> Probe:
-        return host.mended(n)
+        return supervisor(n).etcd_mended()
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return host.put_back(n, "etcd")
+        return supervisor(n).put_back("etcd")
 
     def undone(self, n: Target) -> Probe:
-        return host.are_back(n, "etcd")
+        return supervisor(n).are_back("etcd")
 
 
 class StartServices(RepairStep, id="StartServices"):
@@ -48,7 +51,10 @@ class StartServices(RepairStep, id="StartServices"):
     doing = "runbook was starting the kubelet"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [host.with_data(n, one) for one in (host.runtime(n), host.services(n, *COMPONENTS), self.mark(n))]
+        return [
+            host.with_data(n, one)
+            for one in (supervisor(n).start_runtime(), supervisor(n).wake(*COMPONENTS), self.mark(n))
+        ]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)
@@ -65,14 +71,14 @@ class MendForRestore(MendManifest, id="MendForRestore"):
 
     def do(self, n: Target) -> Sequence[Action]:
         return [
-            *host.stop(n, "etcd"),
-            host.edit(n),
-            host.without_data(n, host.edit(n, _alone(n))),
-            pods.start(n, "etcd"),
+            *supervisor(n).save_and_stop("etcd"),
+            supervisor(n).edit_etcd(),
+            host.without_data(n, supervisor(n).edit_etcd(_alone(n))),
+            supervisor(n).start("etcd"),
         ]
 
     def done(self, n: Target) -> Probe:
-        return host.mended(n, _alone(n))
+        return supervisor(n).etcd_mended(_alone(n))
 
 
 def _alone(n: Target) -> str:
@@ -83,7 +89,7 @@ class StartKubelet(StartServices, id="StartKubelet"):
     """Start the container runtime and the kubelet, which a restore needs on every host."""
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [host.runtime(n), host.services(n), self.mark(n)]
+        return [supervisor(n).start_runtime(), supervisor(n).wake(), self.mark(n)]
 
 
 class RenewCertificates(RepairStep, id="RenewCertificates"):
@@ -96,7 +102,11 @@ class RenewCertificates(RepairStep, id="RenewCertificates"):
     doing = "runbook was renewing the certificates"
 
     def do(self, n: Target) -> Sequence[Action]:
-        words = (*repair_files.certificate_places(n.node), in_run(n, "old-certificates"), host.kubelet_renewed(n))
+        words = (
+            *repair_files.certificate_places(n.node),
+            in_run(n, "old-certificates"),
+            repair_files.kubelet_renewed(n),
+        )
         return [script(scripts.RENEW, *words, timeout=n.plan.timeouts.command), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
@@ -127,17 +137,22 @@ class RestartClients(RepairStep, id="RestartClients"):
         ready = clients.kubectl(n, "get", "--raw", "/readyz", timeout=5).words()
         words = (str(RECONNECTS), str(int(wait)), str(len(health)), *health, *ready)
         awaited = replace(script(scripts.AWAIT_API, *words, timeout=wait + 2 * RECONNECTS), waits="the API server")
-        restart = (*host.stop(n, *CLIENTS), pods.start(n, *CLIENTS), host.services(n, "etcd"), awaited)
+        restart = (
+            *supervisor(n).save_and_stop(*CLIENTS),
+            supervisor(n).start(*CLIENTS),
+            supervisor(n).wake("etcd"),
+            awaited,
+        )
         return [*(host.with_data(n, one, otherwise="skip") for one in restart), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)
 
     def clue(self, n: Target) -> Probe:
-        return pods.last_words(n, "kube-apiserver")
+        return supervisor(n).log_tail("kube-apiserver")
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return host.put_back(n, *CLIENTS)
+        return supervisor(n).put_back(*CLIENTS)
 
     def undone(self, n: Target) -> Probe:
-        return host.are_back(n, *CLIENTS)
+        return supervisor(n).are_back(*CLIENTS)

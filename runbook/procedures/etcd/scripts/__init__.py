@@ -39,6 +39,7 @@ OLD = load(__file__, "OLD")
 OURS = load(__file__, "OURS")
 PROVEN = load(__file__, "PROVEN")
 REMOVE = load(__file__, "REMOVE")
+RESTART_KUBELET = load(__file__, "RESTART_KUBELET")
 RESTORE = load(__file__, "RESTORE")
 RESTORED = load(__file__, "RESTORED")
 REVISION_NOW = load(__file__, "REVISION_NOW")
@@ -56,12 +57,9 @@ UNRESTORE = load(__file__, "UNRESTORE")
 UNSWAPPED = load(__file__, "UNSWAPPED")
 UNTAKE = load(__file__, "UNTAKE")
 UNTAKEN = load(__file__, "UNTAKEN")
+WAKE_KUBELET = load(__file__, "WAKE_KUBELET")
 WHILE_OPEN = load(__file__, "WHILE_OPEN")
 
-COMPACTED = Script("COMPACTED", SNAPSHOT_REVISION.replace('"$@" --rev "$at"', '"$@" --rev "$(( at - 1 ))"'))
-LATER_IF_MOVED = Script("LATER_IF_MOVED", LATER.replace('"$3/swapped" ]', '"$3/entered" ]'))
-SWEEP_WITH_PARENT = Script("SWEEP_WITH_PARENT", SWEEP.replace('in "$1" "$2";', 'in "$5" "$1" "$2";'))
-SWEPT_WITH_PARENT = Script("SWEPT_WITH_PARENT", SWEPT.replace('in "$2" "$3";', 'in "$2" "$3" "$5";'))
 
 if not TYPE_CHECKING:  # mypy would accept any name
 

@@ -1,9 +1,9 @@
-# Arguments: data directory, tag, generation directory. Read-only. Prints a message if the data in place is not this
-# run's, and which directories may have it.
+# Arguments: data directory, tag, generation directory, the marker there that says that the data is in place.
+# Read-only. Prints a message if the data in place is not this run's, and which directories may have it.
 
 set -u
 [ -e "$3/old-aside" ] || exit 0
-[ -e "$3/swapped" ] || exit 0
+[ -e "$3/$4" ] || exit 0
 [ ! -e "$3/new-away" ] || exit 0
 [ ! -e "$1/.$2.discarded/member" ] || exit 0
 here=$(stat -c '%i %W' -- "$1/member" 2>/dev/null)

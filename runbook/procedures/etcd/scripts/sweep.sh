@@ -1,9 +1,9 @@
-# Arguments: data directory or "" on a worker, WAL directory or "", run, run directory. Removes only files with this
-# run's ID, of all generations, and an empty workspace. Data is renamed first, so that partly removed data is never
-# taken for complete.
+# Arguments: data directory or "" on a worker, WAL directory or "", run, run directory, the data directory's parent or
+# "". Removes only files with this run's ID, of all generations, and an empty workspace. Data is renamed first, so that
+# partly removed data is never taken for complete.
 
 set -u
-for dir in "$1" "$2"; do
+for dir in "$5" "$1" "$2"; do
   if [ -n "$dir" ]; then
     rm -rf -- "$dir/.$3.trash" || exit 1
     for child in "$dir/.$3".*; do
@@ -15,7 +15,7 @@ for dir in "$1" "$2"; do
     done
   fi
 done
-for dir in "$1" "$2"; do
+for dir in "$5" "$1" "$2"; do
   if [ -n "$dir" ]; then sync -d -- "$dir" || exit 1; fi
 done
 rm -rf -- "$4" || exit 1

@@ -3,7 +3,7 @@
 Everything that is slow or may fail comes first, while the old cluster still serves. Then stop all, swap all, start all:
 no step begins on any host until the one before is done on every host. So the steps can always be undone in reverse
 order. A single node uses the same procedure. Commands and probes are defined in the module before the dot
-(``pods.stop`` in ``pods.py``), the cross-member proof in ``proof.py``, the shell scripts in ``scripts/``.
+(``data.swap`` in ``data.py``), the cross-member proof in ``proof.py``, the shell scripts in ``scripts/``.
 """
 
 from __future__ import annotations

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from runbook.cluster.commands import COMPONENTS
-from runbook.model.step import Action, Effect, Phase, Probe, Step, Target
+from runbook.cluster import ports
+from runbook.model.services import API_SERVER, COMPONENTS, CONTROLLERS, ETCD
+from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Target
 from runbook.procedures.etcd import cluster, data, host, new_directory
 from runbook.procedures.etcd.proof import bump_enough, same_data_everywhere
-from runbook.supervisors.static_pods import pods
-
-CONTROLLERS = ("kube-controller-manager", "kube-scheduler")
+from runbook.supervisors.registry import supervisor
 
 
 class StopApiServers(Step, id="StopApiServers"):
@@ -25,32 +24,32 @@ class StopApiServers(Step, id="StopApiServers"):
     short = "Stop API servers and controllers"
     changes_short = "3 manifests are removed"
     undo_short = "start them again"
-    phase = Phase.OUTAGE
+    phase, service = Phase.OUTAGE, API_SERVER
     effects = (Effect.BEGINS_OUTAGE,)
     after = "the controllers and the API server were stopped; etcd is unchanged and has the {kept} data"
     doing = "runbook was stopping the API server and the controllers"
     undoing = "runbook was starting the API server and the controllers with the {kept} data"
 
     def ready(self, n: Target) -> Probe:
-        before = data.restored(n) & host.locked(n)
+        before = (data.restored(n) if n.runs(ETCD) else NOTHING) & host.locked(n)
         # A rollback may begin while the components are being started: this run has then parked some of the manifests.
         if n.bound.back.number:
-            return before & data.replaceable(n) & pods.unchanged(n)
-        return before & pods.in_place(n, *COMPONENTS)
+            return before & (data.replaceable(n) if n.runs(ETCD) else NOTHING) & supervisor(n).config_unchanged()
+        return before & supervisor(n).enabled(*COMPONENTS)
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [cluster.note_api(n), pods.stop(n, "kube-apiserver", *CONTROLLERS)]
+        return [cluster.note_api(n), *supervisor(n).stop(API_SERVER, *CONTROLLERS)]
 
     def done(self, n: Target) -> Probe:
-        return (pods.stopped(n, "kube-apiserver", *CONTROLLERS) & pods.api_closed(n)).within(10)
+        return (supervisor(n).stopped(API_SERVER, *CONTROLLERS) & ports.api_closed(n)).within(10)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        start_api = [cluster.await_etcd(n), pods.start(n, "kube-apiserver"), cluster.await_api(n)]
+        start_api = [cluster.await_etcd(n), supervisor(n).start(API_SERVER), cluster.await_api(n)]
         # Before the controllers start, because their manifests are what `undone` looks for.
-        return [*start_api, *cluster.remove_discarded(n), pods.start(n, *CONTROLLERS), cluster.wake_kubelet(n)]
+        return [*start_api, *cluster.remove_discarded(n), supervisor(n).start(*CONTROLLERS), cluster.wake_kubelet(n)]
 
     def undone(self, n: Target) -> Probe:
-        return pods.in_place(n, "kube-apiserver", *CONTROLLERS)
+        return supervisor(n).enabled(API_SERVER, *CONTROLLERS)
 
 
 class StopEtcd(Step, id="StopEtcd"):
@@ -65,29 +64,29 @@ class StopEtcd(Step, id="StopEtcd"):
     short = "Stop etcd"
     changes_short = "etcd.yaml is removed"
     undo_short = "start etcd again"
-    phase = Phase.OUTAGE
+    phase, service = Phase.OUTAGE, ETCD
     effects = (Effect.STOPS_ETCD,)
     after = "the control plane was stopped; etcd's data directory has the {kept} data"
     doing = "runbook was stopping etcd"
     undoing = "runbook was starting etcd with the {kept} data"
 
     def ready(self, n: Target) -> Probe:
-        return pods.stopped(n, "kube-apiserver") & pods.api_closed(n) & bump_enough(n)
+        return supervisor(n).stopped(API_SERVER) & ports.api_closed(n) & bump_enough(n)
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [*cluster.keep_discarded(n), cluster.leader_last(n, note=True), pods.stop(n, *COMPONENTS)]
+        return [*cluster.keep_discarded(n), cluster.leader_last(n, note=True), *supervisor(n).stop(*COMPONENTS)]
 
     def done(self, n: Target) -> Probe:
-        return (pods.stopped(n, "etcd") & pods.closed(n, *pods.etcd_ports(n))).within(10)
+        return (supervisor(n).stopped(ETCD) & ports.closed(n, *ports.etcd_ports(n))).within(10)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [pods.start(n, "etcd")]
+        return [supervisor(n).start(ETCD)]
 
     def turn_back(self, n: Target) -> Probe:
-        return pods.listens(n, pods.METRICS_PORT).within(5)
+        return supervisor(n).etcd_serves_peers().within(5)
 
     def undone(self, n: Target) -> Probe:
-        return pods.in_place(n, "etcd")
+        return supervisor(n).enabled(ETCD)
 
 
 class SwapData(Step, id="SwapData"):
@@ -105,7 +104,7 @@ class SwapData(Step, id="SwapData"):
     short = "Swap the data"
     changes_short = "etcd's data directory"
     undo_short = "swap the data back"
-    phase = Phase.OUTAGE
+    phase, service = Phase.OUTAGE, ETCD
     effects = (Effect.REPLACES_DATA,)
     lasts = ("done",)
     after = (
@@ -116,16 +115,16 @@ class SwapData(Step, id="SwapData"):
 
     def ready(self, n: Target) -> Probe:
         # This step also stops an API server that came back: without etcd it cannot have written anything.
-        return pods.stopped(n, "etcd") & pods.closed(n, *pods.etcd_ports(n))
+        return supervisor(n).stopped(ETCD) & ports.closed(n, *ports.etcd_ports(n))
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [pods.stop(n, "etcd", "kube-apiserver"), *new_directory.around_swap(n, data.swap(n))]
+        return [*supervisor(n).stop(ETCD, API_SERVER), *new_directory.around_swap(n, data.swap(n))]
 
     def done(self, n: Target) -> Probe:
         return data.swapped(n)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [pods.stop(n, "etcd", "kube-apiserver"), *new_directory.around_swap_back(n, data.swap_back(n))]
+        return [*supervisor(n).stop(ETCD, API_SERVER), *new_directory.around_swap_back(n, data.swap_back(n))]
 
     def undone(self, n: Target) -> Probe:
         return data.unswapped(n) & new_directory.moved_back(n)
@@ -142,7 +141,7 @@ class StartEtcd(Step, id="StartEtcd"):
     short = "Start etcd"
     changes_short = "etcd.yaml is back"
     undo_short = "stop etcd"
-    phase = Phase.OUTAGE
+    phase, service = Phase.OUTAGE, ETCD
     effects = (Effect.STARTS_ETCD,)
     lasts = ("done",)
     after = "etcd was started with the {new} data and verified on all members; the API server is stopped"
@@ -150,26 +149,26 @@ class StartEtcd(Step, id="StartEtcd"):
     undoing = "runbook was stopping etcd"
 
     def ready(self, n: Target) -> Probe:
-        return data.swapped(n) & pods.stopped(n, "etcd", "kube-apiserver") & pods.api_closed(n)
+        return data.swapped(n) & supervisor(n).stopped(ETCD, API_SERVER) & ports.api_closed(n)
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [pods.start(n, "etcd", unless="kube-apiserver")]
+        return [supervisor(n).start(ETCD, unless=API_SERVER)]
 
     def turn(self, n: Target) -> Probe:
-        return pods.listens(n, pods.METRICS_PORT).within(5)
+        return supervisor(n).etcd_serves_peers().within(5)
 
     def done(self, n: Target) -> Probe:
-        up = pods.in_place(n, "etcd") & pods.runs(n, "etcd") & pods.listens(n, pods.client_port(n))
+        up = supervisor(n).enabled(ETCD) & supervisor(n).running(ETCD) & ports.listens(n, ports.client_port(n))
         return (up & same_data_everywhere(n)).within(n.plan.timeouts.quorum)
 
     def clue(self, n: Target) -> Probe:
-        return pods.last_words(n, "etcd")
+        return supervisor(n).log_tail(ETCD)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [cluster.leader_last(n, note=False), pods.stop(n, "etcd")]
+        return [cluster.leader_last(n, note=False), *supervisor(n).stop(ETCD)]
 
     def undone(self, n: Target) -> Probe:
-        return (pods.stopped(n, "etcd") & pods.closed(n, *pods.etcd_ports(n))).within(10)
+        return (supervisor(n).stopped(ETCD) & ports.closed(n, *ports.etcd_ports(n))).within(10)
 
 
 class StartApiServers(Step, id="StartApiServers"):
@@ -183,7 +182,7 @@ class StartApiServers(Step, id="StartApiServers"):
     short = "Start the API servers"
     changes_short = "1 manifest is back"
     undo_short = "restore the old data (discards new writes)"
-    phase = Phase.OUTAGE
+    phase, service = Phase.OUTAGE, API_SERVER
     effects = (Effect.EXPOSES_DATA, Effect.ENDS_OUTAGE)
     lasts = ("done",)
     after = "etcd and the API server were started with the {new} data; the controllers are stopped"
@@ -194,25 +193,25 @@ class StartApiServers(Step, id="StartApiServers"):
         return same_data_everywhere(n, brief=True).within(n.plan.timeouts.quorum)
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [pods.start(n, "kube-apiserver")]
+        return [supervisor(n).start(API_SERVER)]
 
     def done(self, n: Target) -> Probe:
         up = (
-            pods.in_place(n, "kube-apiserver")
-            & pods.runs(n, "kube-apiserver")
-            & pods.api_listens(n)
+            supervisor(n).enabled(API_SERVER)
+            & supervisor(n).running(API_SERVER)
+            & ports.api_listens(n)
             & cluster.api_ready(n)
         )
         return up.within(n.plan.timeouts.api_server)
 
     def clue(self, n: Target) -> Probe:
-        return pods.last_words(n, "kube-apiserver")
+        return supervisor(n).log_tail(API_SERVER)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [pods.stop(n, "kube-apiserver")]
+        return supervisor(n).stop(API_SERVER)
 
     def undone(self, n: Target) -> Probe:
-        return (pods.stopped(n, "kube-apiserver") & pods.api_closed(n)).within(10)
+        return (supervisor(n).stopped(API_SERVER) & ports.api_closed(n)).within(10)
 
 
 class StartControllers(Step, id="StartControllers"):
@@ -221,7 +220,7 @@ class StartControllers(Step, id="StartControllers"):
     short = "Start the controllers"
     changes_short = "2 manifests are back"
     undo_short = "stop them"
-    phase = Phase.OUTAGE
+    phase, service = Phase.OUTAGE, API_SERVER
     effects = (Effect.STARTS_CONTROLLERS,)
     lasts = ("done",)
     after = "the control plane was started with the {new} data"
@@ -233,16 +232,16 @@ class StartControllers(Step, id="StartControllers"):
         return (cluster.api_ready(n) & cluster.secrets_readable(n)).within(30)
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [pods.start(n, *CONTROLLERS)]
+        return [supervisor(n).start(*CONTROLLERS)]
 
     def done(self, n: Target) -> Probe:
-        return (pods.in_place(n, *CONTROLLERS) & pods.runs(n, *CONTROLLERS)).within(n.plan.timeouts.stop)
+        return (supervisor(n).enabled(*CONTROLLERS) & supervisor(n).running(*CONTROLLERS)).within(n.plan.timeouts.stop)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [pods.stop(n, *CONTROLLERS)]
+        return supervisor(n).stop(*CONTROLLERS)
 
     def undone(self, n: Target) -> Probe:
-        return pods.stopped(n, *CONTROLLERS).within(5)
+        return supervisor(n).stopped(*CONTROLLERS).within(5)
 
 
 OUTAGE: tuple[Step, ...] = (

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.cluster import kept_server
-from runbook.cluster.commands import COMPONENTS, STATIC_PODS, in_run
+from runbook.cluster.commands import in_run
 from runbook.model.check import CheckStep
+from runbook.model.services import COMPONENTS, ETCD
 from runbook.model.step import Action, Effect, Phase, Probe, Step, Target, Upload
 from runbook.procedures.etcd import check_lists, data, host, new_directory, old_data, source
-from runbook.supervisors.static_pods import pods
+from runbook.supervisors.registry import supervisor
 
 STAGED = ("snapshot.db", "snapshot.db.proven", "snapshot.json", "living.json", "tools", *kept_server.KEPT)
 """The files that `StageSnapshot` leaves on a host."""
@@ -72,16 +73,16 @@ class SaveManifests(Step, id="SaveManifests"):
     after = "the manifests were saved; the old cluster is unchanged"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [Upload(in_run(n, "plan.yaml"), n.plan.text_sha256, content=n.plan.text), pods.save(n)]
+        return [Upload(in_run(n, "plan.yaml"), n.plan.text_sha256, content=n.plan.text), supervisor(n).save_config()]
 
     def done(self, n: Target) -> Probe:
-        return pods.in_place(n, *COMPONENTS) & host.same_file(n, "plan.yaml", n.plan.text_sha256)
+        return supervisor(n).enabled(*COMPONENTS) & host.same_file(n, "plan.yaml", n.plan.text_sha256)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [pods.unsave(n)]
+        return [supervisor(n).unsave_config()]
 
     def undone(self, n: Target) -> Probe:
-        return host.absent(n, *(f"manifests/{name}" for name in STATIC_PODS))
+        return host.absent(n, *(f"manifests/{name}" for name in supervisor(n).config_files()))
 
 
 class SnapshotKeptData(Step, id="SnapshotKeptData"):
@@ -94,7 +95,7 @@ class SnapshotKeptData(Step, id="SnapshotKeptData"):
 
     short = "Make a snapshot of the data to restore"
     undo_short = "remove the snapshot"
-    phase = Phase.PREPARE
+    phase, service = Phase.PREPARE, ETCD
     effects = (Effect.MAKES_SNAPSHOT,)
     in_restore = False
     after = "the {kept} cluster is unchanged; one host has a snapshot of the {new} data"
@@ -141,7 +142,7 @@ class StageSnapshot(Step, id="StageSnapshot"):
     short = "Copy the snapshot to the hosts"
     changes_short = "files in run's directory"
     undo_short = "remove the snapshot"
-    phase = Phase.PREPARE
+    phase, service = Phase.PREPARE, ETCD
     effects = (Effect.STAGES_SNAPSHOT,)
     lasts = ("undone",)
     after = "the snapshot was copied; the {kept} cluster is unchanged"
@@ -172,7 +173,7 @@ class RestoreAside(Step, id="RestoreAside"):
     short = "Restore next to the current data"
     changes_short = "a new hidden directory"
     undo_short = "remove the restored data"
-    phase = Phase.PREPARE
+    phase, service = Phase.PREPARE, ETCD
     effects = (Effect.RESTORES_DATA,)
     lasts = ("undone",)
     after = "the snapshot was restored next to the current data; the {kept} cluster is unchanged"

@@ -14,6 +14,7 @@ SOURCE_OF = load(__file__, "repair_sources")
 
 ARE_BACK = _script("ARE_BACK")
 EDIT = _script("EDIT", EDITED)
+FORGET_RETIRED = _script("FORGET_RETIRED")
 KEEP = _script("KEEP", SOURCE_OF)
 MENDED = _script("MENDED", EDITED)
 PUT_BACK = _script("PUT_BACK")

@@ -1,7 +1,7 @@
 hosts:
   m2:
-    answers:
-      cat -- /etc/kubernetes/manifests/etcd.yaml:
+    manifests:
+      etcd.yaml:
         replace:
           registry.k8s.io/etcd:3.5.24-0: registry.k8s.io/etcd@sha256:00
   all:

@@ -1,0 +1,42 @@
+"""Find the lab to which a known-hosts file belongs, and enter its network."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+from pathlib import Path
+
+ROOT = Path("/run/runbook-lab")
+"""Has a directory for each lab."""
+KNOWN_HOSTS, HOLDER = "known_hosts", "holder.pid"
+"""Files in that directory. The second has the ID and the start time of the process that holds the lab's namespaces."""
+_CLONE_NEWNET = 0x40000000
+
+
+def is_known_hosts(path: Path) -> bool:
+    """Return True if this is the path of a lab's known-hosts file. The lab need not be running."""
+    return path.name == KNOWN_HOSTS and path.parent.parent == ROOT
+
+
+def holder_of(known_hosts: Path) -> int | None:
+    """Return the holder's process ID if this known-hosts file is that of a running lab; else None."""
+    real = Path(os.path.realpath(known_hosts))
+    if not is_known_hosts(real):
+        return None
+    try:
+        pid, start = real.with_name(HOLDER).read_text().split()
+        fields = Path(f"/proc/{int(pid)}/stat").read_text().rpartition(")")[2].split()
+    except (FileNotFoundError, ProcessLookupError, ValueError):
+        return None
+    return int(pid) if fields[0] not in "ZX" and fields[19] == start else None  # the ID may be another process's by now
+
+
+def enter(holder: int) -> None:
+    """Move the calling thread, and the threads and processes that it starts later, into the holder's network."""
+    file = os.open(f"/proc/{holder}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        if ctypes.CDLL(None, use_errno=True).setns(file, _CLONE_NEWNET) < 0:  # os.setns needs Python 3.12
+            number = ctypes.get_errno()
+            raise OSError(number, f"enter the net namespace of process {holder}: {os.strerror(number)}")
+    finally:
+        os.close(file)

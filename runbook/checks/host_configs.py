@@ -1,0 +1,27 @@
+"""The hosts' configuration, for the checks that judge it. They all ask the same command, which runs only once."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from runbook.cluster.host_config import HostConfig, MemberConfig
+from runbook.model.check import Answers, heard
+from runbook.model.plan import Node, Plan
+from runbook.model.step import Binding, Command, Result, Target
+from runbook.supervisors.registry import supervisor
+
+
+def read_config(n: Target) -> Command:
+    """Return the question for the host's configuration."""
+    return supervisor(n).read_config()
+
+
+def config_of(plan: Plan, node: Node, result: Result) -> HostConfig:
+    """Parse a host's answer to :func:`read_config`."""
+    return supervisor(Target(plan, Binding(), node)).parse_config(result)
+
+
+def member_configs(plan: Plan, answers: Answers, index: int = 0) -> Mapping[str, MemberConfig]:
+    """Return each member's settings, if readable. ``index`` is the place of :func:`read_config` in ``asks``."""
+    found = {node.name: config_of(plan, node, results[index]).member for node, results in heard(answers, plan.members)}
+    return {name: member for name, member in found.items() if member}

@@ -1,0 +1,157 @@
+"""How a host's etcd and API server are configured, whichever supervisor runs them.
+
+This is what the checks, ``init``, triage and the backups know about a host. Only a supervisor reads the files.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+from runbook.model.plan import ApiServer, Paths
+
+ETCD_PREFIX = "/registry"
+"""The default of the API server's ``--etcd-prefix``."""
+FALSE = frozenset({"0", "f", "F", "FALSE", "false", "False"})
+"""The values that Go's ``strconv.ParseBool`` takes for false."""
+
+
+@dataclass(frozen=True)
+class Setting:
+    """One setting. ``by``: how it is written (``--name``, ``ETCD_NAME``, ``name in FILE``).
+
+    ``filled`` is a reference in it that only the supervisor can resolve.
+    """
+
+    value: str
+    by: str
+    filled: str = ""
+
+    @property
+    def variable(self) -> bool:
+        """Whether an environment variable sets it."""
+        return self.by.startswith("ETCD_")
+
+
+def is_true(text: str) -> bool:
+    """Whether a boolean flag's value switches it on. A value that Go does not accept counts as on."""
+    return text not in FALSE
+
+
+@dataclass(frozen=True, kw_only=True)
+class ServiceConfig:
+    """The settings of one service, by the names of its flags, in whatever form each is written."""
+
+    origin: str
+    """The file on the host that configures the service."""
+    settings: Mapping[str, Setting]
+    readable: bool = True
+    """False if the file starts another program, such as a shell, so that the service's settings are unknown."""
+    on_host: Callable[[str], str | None] = field(default=lambda path: path, compare=False)
+    """Returns the host's path for a path as the service sees it; None if the host does not have that file."""
+    mounts: tuple[tuple[str, str], ...] = ()
+    """Directories that the service sees under another path: that path, and the host's."""
+    image: str = ""
+    version: str = ""
+    """As far as the configuration shows it, such as ``3.5.16-0``."""
+
+    @property
+    def file_name(self) -> str:
+        """The name of ``origin``, for messages."""
+        return posixpath.basename(self.origin)
+
+    def flag(self, name: str, default: str = "") -> str:
+        """Return one setting."""
+        found = self.settings.get(name)
+        return found.value if found else default
+
+    def urls(self, name: str) -> tuple[str, ...]:
+        """Return a setting that is a list of URLs."""
+        return tuple(url.strip() for url in self.flag(name).split(",") if url.strip())
+
+    def file(self, name: str) -> str:
+        """Return the host's path of the file that a setting names; "" if it is not set, or not on the host."""
+        return (self.on_host(path) or "") if (path := self.flag(name)) else ""
+
+
+@dataclass(frozen=True, kw_only=True)
+class MemberConfig(ServiceConfig):
+    """The settings of an etcd member."""
+
+    config_file: str = ""
+    """The host's path of ``--config-file``."""
+    user: int | None = None
+    group: int | None = None
+    """The numeric user and group of the process; None if none is named, which means root."""
+    forces_new_cluster: bool = False
+    dangers: tuple[str, ...] = ()
+    """Settings that discard or hide data at every start."""
+    unclear: tuple[str, ...] = ()
+    """Settings that could not be read, or that etcd refuses."""
+
+    @property
+    def name(self) -> str:
+        """The member's name; etcd's own default is ``default``."""
+        return self.flag("name", "default")
+
+    @property
+    def peer_urls(self) -> tuple[str, ...]:
+        """The peer URLs that it advertises."""
+        return self.urls("initial-advertise-peer-urls")
+
+    @property
+    def client_urls(self) -> tuple[str, ...]:
+        """The client URLs that it advertises."""
+        return self.urls("advertise-client-urls")
+
+    @property
+    def data_dir(self) -> str | None:
+        """The host's path of the data; None if the setting is missing, or the data is not on the host."""
+        return self.file("data-dir") or None
+
+    @property
+    def wal_dir(self) -> str | None:
+        """The host's path of ``--wal-dir``; "" without that setting, None if the log is not on the host."""
+        return (self.file("wal-dir") or None) if self.flag("wal-dir") else ""
+
+    @property
+    def initial_cluster(self) -> dict[str, tuple[str, ...]]:
+        """Name → peer URLs of the members when this one joined.
+
+        etcd reads the setting only before its first start; later it may contain anything, even quotes.
+        """
+        found: dict[str, list[str]] = {}
+        for entry in self.flag("initial-cluster").split(","):
+            name, equals, url = entry.partition("=")
+            if equals:
+                found.setdefault(name.strip(" \t\r\n'\""), []).append(url.strip(" \t\r\n'\""))
+        return {name: tuple(urls) for name, urls in found.items()}
+
+    def is_client_pair(self, paths: Paths) -> bool:
+        """Return True if the plan's certificate and key are a client's: both differ from etcd's own."""
+        own = self.file("cert-file"), self.file("key-file")
+        return all(own) and paths.etcd_cert != own[0] and paths.etcd_key != own[1]
+
+
+@dataclass(frozen=True, kw_only=True)
+class ApiServerConfig(ServiceConfig):
+    """The settings of an API server."""
+
+    listens: ApiServer | None = None
+    """None if its flags do not say in a valid way where it listens."""
+
+    @property
+    def etcd_prefix(self) -> str:
+        """The prefix of its keys in etcd, without a slash at the end."""
+        return self.flag("etcd-prefix", ETCD_PREFIX).rstrip("/")
+
+
+@dataclass(frozen=True)
+class HostConfig:
+    """A service is None if the host does not have it, or if its configuration cannot be parsed."""
+
+    member: MemberConfig | None = None
+    api: ApiServerConfig | None = None
+    services: tuple[str, ...] = ()
+    """The names of all that the supervisor runs on the host, such as the holder of a virtual IP."""

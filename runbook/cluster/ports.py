@@ -1,0 +1,81 @@
+"""Probes for the ports of etcd and the API server on a host."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+from runbook.base.text import printable
+from runbook.base.untrusted import whole
+from runbook.cluster import clients
+from runbook.model.step import Command, Probe, Result, Target, probe
+
+
+def client_port(n: Target) -> int:
+    """The port on which this host's member listens for clients."""
+    return clients.client_port(n.node)
+
+
+def peer_port(n: Target) -> int:
+    """The port on which this host's member listens for peers."""
+    return clients.peer_port(n.node)
+
+
+def etcd_ports(n: Target) -> tuple[int, int]:
+    """Both ports."""
+    return client_port(n), peer_port(n)
+
+
+def api_closed(n: Target) -> Probe:
+    """Nothing listens where the API server does. A load balancer may have the same port on another address."""
+    return closed(n, n.node.api_server.secure_port, at=n.node.api_server.collides)
+
+
+def api_listens(n: Target) -> Probe:
+    """Something listens where the API server does."""
+    return listens(n, n.node.api_server.secure_port, at=n.node.api_server.collides)
+
+
+def closed(n: Target, *ports: int, at: Callable[[str], bool] = bool) -> Probe:
+    """Nothing listens on these ports of the host. ``at`` selects the addresses that count."""
+
+    def judge(result: Result) -> str:
+        held = _listening(result, at)
+        if held is None:
+            return f"ss failed: {result.tail()}"
+        mine = [port for port in ports if port in held]
+        who = ", ".join(dict.fromkeys(name for port in mine for name in held[port]))
+        return f"something still listens on port {', '.join(map(str, mine))}{f': {who}' if who else ''}" if mine else ""
+
+    says = f"port{'s' if len(ports) > 1 else ''} {', '.join(map(str, ports))} closed"
+    return probe(says, Command(("ss", "-Hltnp"), n.plan.timeouts.command), judge)
+
+
+def listens(n: Target, port: int, at: Callable[[str], bool] = bool) -> Probe:
+    """Something listens on the port. This is quick, while a question to the server itself may take long to fail."""
+
+    def judge(result: Result) -> str:
+        held = _listening(result, at)
+        if held is None:
+            return f"ss failed: {result.tail()}"
+        return "" if port in held else f"nothing listens on port {port}"
+
+    return probe(f"port {port} open", Command(("ss", "-Hltn"), n.plan.timeouts.command), judge)
+
+
+_PROCESS = re.compile(r'\("([^"]*)",pid=(\d+),')
+
+
+def _listening(result: Result, at: Callable[[str], bool]) -> dict[int, list[str]] | None:
+    """Return the ports in the output of ``ss -Hltn``, with the processes that ``-p`` adds; None if it failed."""
+    if not result.ok:
+        return None
+    found: dict[int, list[str]] = {}
+    for line in result.out.splitlines():
+        words = line.split()
+        port = whole(words[3].rsplit(":", 1)[-1], 5) if len(words) > 3 else None
+        if port is not None and at(words[3].rpartition(":")[0]):
+            found.setdefault(port, []).extend(
+                f"{printable(name)} (process {pid})" for name, pid in _PROCESS.findall(line)
+            )
+    return found

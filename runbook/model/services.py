@@ -1,0 +1,13 @@
+"""The services of a control plane, by the names of their programs."""
+
+ETCD = "etcd"
+API_SERVER = "kube-apiserver"
+CONTROLLERS = ("kube-controller-manager", "kube-scheduler")
+CLIENTS = (API_SERVER, *CONTROLLERS)
+"""The API server, and the controllers that use it."""
+COMPONENTS = (ETCD, *CLIENTS)
+KUBE_SYSTEM = "kube-system"
+"""The namespace of their pods."""
+
+STATIC_POD = "static-pod"
+"""The value of ``runsAs`` for services that the kubelet runs from manifests."""

@@ -1,0 +1,157 @@
+"""What steps and repairs need from whatever runs a host's services."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from runbook.cluster.host_config import HostConfig
+from runbook.model.step import Command, Probe, Result, Target
+
+
+@dataclass(frozen=True)
+class Supervisor(ABC):
+    """Commands and probes for the services of one host in one run, without I/O.
+
+    Services have the names of ``runbook.model.services``. Every command can be repeated after an interruption at any
+    point. A run keeps a copy of each service's configuration, and stops a service only while that copy is identical.
+    """
+
+    n: Target
+
+    # The configuration.
+
+    @abstractmethod
+    def read_config(self) -> Command:
+        """Return the read-only command that prints the configuration. It needs no run, and may have a sequel."""
+
+    @abstractmethod
+    def parse_config(self, result: Result) -> HostConfig:
+        """Parse the answer to :meth:`read_config`; whatever cannot be read is left out."""
+
+    @abstractmethod
+    def config_files(self, *services: str) -> tuple[str, ...]:
+        """Return the names of the files that configure these services, or all services of the host."""
+
+    @abstractmethod
+    def save_config(self) -> Command:
+        """Save durable copies of all those files, in the directory ``manifests`` of the run."""
+
+    @abstractmethod
+    def unsave_config(self) -> Command:
+        """Remove the copies of the files that are in place."""
+
+    @abstractmethod
+    def config_unchanged(self) -> Probe:
+        """No file in place differs from its copy."""
+
+    @abstractmethod
+    def config_present(self) -> Probe:
+        """All files are in place, and none differs from a copy that the run still has."""
+
+    @abstractmethod
+    def read_config_and_copies(self) -> Command:
+        """Print a line for each file: its name, its content and its copy's, in base64, or ``-`` if missing."""
+
+    @abstractmethod
+    def accept_config(self, name: str, sha256: str) -> Command:
+        """Make the file in place, which must have this SHA-256, the run's copy."""
+
+    @abstractmethod
+    def follow_data(self) -> Command:
+        """For ``strategy: new-directory``: make the stopped etcd use the directory that now has the data."""
+
+    @abstractmethod
+    def has_data_in(self, directory: str) -> Probe:
+        """At its next start, etcd reads its data from this directory."""
+
+    # Stop and start.
+
+    @abstractmethod
+    def stop(self, *services: str) -> Sequence[Command]:
+        """Stop those of the services that the host runs, wait for their end, and keep them from starting again."""
+
+    @abstractmethod
+    def stopped(self, *services: str) -> Probe:
+        """None of them runs, and nothing will start one."""
+
+    @abstractmethod
+    def start(self, *services: str, unless: str = "") -> Command:
+        """Let the services start. Fail if somebody has let the service ``unless`` start."""
+
+    @abstractmethod
+    def enabled(self, *services: str) -> Probe:
+        """The services are meant to run, with the configuration that the run has saved."""
+
+    @abstractmethod
+    def running(self, *services: str) -> Probe:
+        """A process of each service runs."""
+
+    @abstractmethod
+    def etcd_serves_peers(self) -> Probe:
+        """The member has started far enough to answer its peers, so the next one can start without a delay."""
+
+    @abstractmethod
+    def log_tail(self, name: str) -> Probe:
+        """Object with the end of the service's log, if the service has ended. It decides nothing."""
+
+    @abstractmethod
+    def keep_etcd_server(self, destination: str, series: str) -> Command:
+        """Copy an etcd server to this path, for a rollback. With a ``series``, such as "3.5", no other will do."""
+
+    # For a person, when a rollback cannot continue.
+
+    @abstractmethod
+    def stop_by_hand(self) -> Sequence[str]:
+        """Return lines for a root shell that stop etcd and the API server."""
+
+    @abstractmethod
+    def start_by_hand(self) -> Sequence[str]:
+        """Return the lines of one shell command that starts all services with their saved configuration."""
+
+    @abstractmethod
+    def restore_config_by_hand(self, files: Sequence[str]) -> Sequence[str]:
+        """Return lines for a root shell that replace these files by their copies."""
+
+    # For repairs, which find a host in any state.
+
+    @abstractmethod
+    def start_runtime(self) -> Command:
+        """Start what the supervisor needs in order to answer, but none of the services."""
+
+    @abstractmethod
+    def save_and_stop(self, *services: str) -> list[Command]:
+        """Save the configuration as it is now, and stop the services."""
+
+    @abstractmethod
+    def put_back(self, *services: str) -> list[Command]:
+        """Undo :meth:`save_and_stop`, but never let etcd force a new cluster."""
+
+    @abstractmethod
+    def are_back(self, *services: str) -> Probe:
+        """The services that were enabled before :meth:`save_and_stop` are enabled again."""
+
+    @abstractmethod
+    def edit_etcd(self, members: str = "") -> Command:
+        """Remove force-new-cluster from the stopped etcd's settings, and make it join these members, if any."""
+
+    @abstractmethod
+    def etcd_mended(self, members: str = "") -> Probe:
+        """The member is enabled, and will not force a new cluster. Without data, it joins these members, if any."""
+
+    @abstractmethod
+    def wake(self, *services: str) -> Command:
+        """Make the supervisor run what is enabled, without a delay if one of these services does not run."""
+
+    @abstractmethod
+    def undo_wake(self) -> Command:
+        """Stop the supervisor if :meth:`wake` has found it stopped."""
+
+    @abstractmethod
+    def retire(self) -> Command:
+        """Keep the stopped services' configuration beyond the run, where a later repair finds it."""
+
+    @abstractmethod
+    def forget_retired(self) -> Command:
+        """Remove what :meth:`retire` has kept."""

@@ -1,0 +1,41 @@
+"""Lines for a root shell that stop and start static pods, for a host on which a rollback cannot continue."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+
+from runbook.model.step import Target
+
+
+def stop(n: Target) -> Sequence[str]:
+    """Return the lines that stop etcd and the API server, if their manifests are saved."""
+    manifests, run_dir = shlex.quote(n.node.paths.manifests), shlex.quote(n.run_dir)
+    saved = f"{run_dir}/manifests/etcd.yaml {run_dir}/manifests/kube-apiserver.yaml"
+    return [
+        f"if ls {saved}; then mkdir -p {run_dir}/by-hand",
+        f"  mv {manifests}/etcd.yaml {manifests}/kube-apiserver.yaml {run_dir}/by-hand/   # missing files are fine",
+        "else echo 'the saved manifests are missing: STOP, and change nothing on this host'; fi",
+        "crictl ps --name '^(etcd|kube-apiserver)$'   # must list nothing; else: crictl stop ID",
+        "crictl pods --state ready --name '^(etcd|kube-apiserver)-'   # must list nothing; else: crictl stopp ID",
+    ]
+
+
+def start(n: Target) -> Sequence[str]:
+    """Return the lines of one command that puts all saved manifests back."""
+    manifests, run_dir = shlex.quote(n.node.paths.manifests), shlex.quote(n.run_dir)
+    one = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync -d {manifests}/".${{f##*/}}"'
+    return [
+        f"for f in {run_dir}/manifests/*.yaml; do {one} &&",
+        f'  mv -T {manifests}/".${{f##*/}}" {manifests}/"${{f##*/}}"; done',
+    ]
+
+
+def give_back(n: Target, names: Sequence[str]) -> Sequence[str]:
+    """One line for a root shell per manifest, which puts the saved copy back atomically for the kubelet."""
+    place, saved = shlex.quote(n.node.paths.manifests), shlex.quote(f"{n.run_dir}/manifests")
+    return [
+        f"cp -a {saved}/{name} {place}/.{name}.{n.bound.run} && sync -d {place}/.{name}.{n.bound.run} && "
+        f"mv -T {place}/.{name}.{n.bound.run} {place}/{name} && sync -d {place}"
+        for name in map(shlex.quote, names)
+    ]

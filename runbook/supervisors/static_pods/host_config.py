@@ -1,0 +1,53 @@
+"""Turn a host's static pods into the configuration that does not depend on a supervisor."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig
+from runbook.model.services import API_SERVER, ETCD
+from runbook.supervisors.static_pods import etcd_pod
+from runbook.supervisors.static_pods.manifest_files import File
+from runbook.supervisors.static_pods.pod_manifest import StaticPod
+
+
+def of_files(found: Mapping[str, File], directory: str, moved: StaticPod | None = None) -> HostConfig:
+    """Return the configuration in a manifests directory. ``moved`` stands in for an etcd.yaml that is not there."""
+    pods = {name: file.pod for name, file in found.items()}
+    etcd, api = pods.get("etcd.yaml", moved), pods.get("kube-apiserver.yaml")
+    return HostConfig(
+        member(etcd, directory) if etcd else None,
+        api_server(api, directory) if api else None,
+        tuple(pod.name for pod in pods.values() if pod),
+    )
+
+
+def member(pod: StaticPod, directory: str) -> MemberConfig:
+    """Return the settings of etcd's pod."""
+    return MemberConfig(
+        **_shared(pod, directory, ETCD),
+        config_file=pod.config_file or "",
+        user=pod.user,
+        group=pod.group,
+        forces_new_cluster=bool(etcd_pod.forces_new_cluster(pod)),
+        dangers=tuple(etcd_pod.destroys(pod)),
+        unclear=tuple(etcd_pod.unknown(pod)),
+    )
+
+
+def api_server(pod: StaticPod, directory: str) -> ApiServerConfig:
+    """Return the settings of the API server's pod."""
+    return ApiServerConfig(**_shared(pod, directory, API_SERVER), listens=pod.api_server)
+
+
+def _shared(pod: StaticPod, directory: str, program: str) -> dict[str, Any]:
+    return {
+        "origin": f"{directory}/{program}.yaml",
+        "settings": pod.settings,
+        "readable": pod.main.program == program,
+        "on_host": pod.on_host,
+        "mounts": tuple(pod.mounted()),
+        "image": pod.image,
+        "version": pod.version,
+    }

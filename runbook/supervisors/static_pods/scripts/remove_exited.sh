@@ -1,0 +1,10 @@
+# Arguments: components. Removes their exited containers: after a crash loop, the kubelet would wait up to five minutes
+# after the last exit before it starts a container of the same manifest again.
+
+set -eu
+for name in "$@"; do
+  for id in $(crictl ps -a -q --state exited --label io.kubernetes.pod.namespace=kube-system \
+    --label "io.kubernetes.container.name=$name"); do
+    crictl rm "$id" > /dev/null || :
+  done
+done

@@ -1,0 +1,307 @@
+"""The supervisor of static pods: commands and probes for their manifests, containers and sandboxes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from runbook.base import untrusted
+from runbook.base.untrusted import whole
+from runbook.base.waits import WAITS
+from runbook.cluster import ports, repair_files
+from runbook.cluster.commands import in_run, look, script, silent
+from runbook.cluster.host_config import HostConfig
+from runbook.cluster.tools import with_crictl
+from runbook.model import data_places
+from runbook.model.services import COMPONENTS, KUBE_SYSTEM
+from runbook.model.step import NOTHING, Command, Probe, Result, Target, probe
+from runbook.supervisors.base import Supervisor
+from runbook.supervisors.static_pods import (
+    by_hand,
+    container_logs,
+    crictl,
+    host_config,
+    manifest_files,
+    repair_scripts,
+    scripts,
+)
+
+PORTS = {"kube-controller-manager": 10257, "kube-scheduler": 10259}
+"""Ports of the components without data: once the port is closed, a short grace period loses nothing."""
+BOOT = 90
+"""Seconds after a boot in which a kubelet without an API server may still start its static pods."""
+LISTENING = 10.0
+"""Seconds for crictl to report on a container that has ended."""
+BOOTED = 110.0
+"""Seconds after a boot by which a host's static pods have started. A kubelet that finds no API server when it starts
+runs no pods for about 78 s ("Skipping pod synchronization")."""
+LATE_START = "without an API server, the kubelet starts static pods only after about 80 s"
+CUT = "----\n"
+"""The separator between two answers of one script."""
+METRICS_PORT = 2381
+"""The metrics port of kubeadm's etcd. It is opened last, so once it is open, the member serves its peers."""
+
+
+class StaticPods(Supervisor):
+    """A service runs while its manifest is in the kubelet's directory. A run parks it in its own to stop it."""
+
+    def read_config(self) -> Command:
+        """Read the whole manifests directory."""
+        return manifest_files.read_all(self.n)
+
+    def parse_config(self, result: Result) -> HostConfig:
+        """Parse the manifests of etcd and the API server."""
+        return host_config.of_files(manifest_files.readable(result) or {}, self.n.node.paths.manifests)
+
+    def config_files(self, *services: str) -> tuple[str, ...]:
+        """Each manifest is named after its component."""
+        return tuple(f"{name}.yaml" for name in self._own(services or COMPONENTS))
+
+    @property
+    def _places(self) -> tuple[str, str]:
+        """The kubelet's manifest directory, and the directory of this run's copies."""
+        return self.n.node.paths.manifests, in_run(self.n, "manifests")
+
+    @property
+    def _wait(self) -> float:
+        return self.n.plan.timeouts.command
+
+    def _own(self, services: Sequence[str]) -> tuple[str, ...]:
+        return tuple(filter(self.n.runs, services))
+
+    def save_config(self) -> Command:
+        """Save durable copies of the manifests in the run's directory."""
+        return script(scripts.SAVE, *self._places, *self.config_files(), timeout=self._wait)
+
+    def unsave_config(self) -> Command:
+        """Remove the copies of all manifests that are in place."""
+        return script(scripts.UNSAVE, *self._places, *self.config_files(), timeout=self._wait)
+
+    def stop(self, *services: str) -> Sequence[Command]:
+        """Compare manifests with their copies, remove them, and wait until the pods are gone.
+
+        If the kubelet does not stop the pods, the container runtime does. For etcd, the pod is then watched until the
+        kubelet has reread its manifests: data never moves while etcd may start again.
+        """
+        if not (services := self._own(services)):
+            return []
+        limit = max(self.n.plan.timeouts.stop, WAITS.kubelet_relist + 8)
+        relist = WAITS.kubelet_relist if "etcd" in services else 0
+        api = self.n.node.api_server
+        sockets = {**PORTS, "kube-apiserver": api.socket if api.bind_address else api.secure_port}
+        words = [f"{name}/{sockets[name]}" if name in sockets else name for name in services]
+        parts = (scripts.KEEP_LOGS, scripts.PARK, scripts.AWAIT_STOPPED, scripts.REMOVE_EXITED)
+        asked = (*parts, *self._places, str(int(limit)), str(relist), *words)
+        stopped = "etcd" if "etcd" in services else "the pods"  # the others are only kept from restarting
+        waits = f"{stopped} to stop (can take 30 s; do not restart the kubelet)"
+        return [
+            with_crictl(
+                self.n, replace(script(scripts.STOP, *asked, timeout=limit + BOOT + 60 * len(services)), waits=waits)
+            )
+        ]
+
+    def start(self, *services: str, unless: str = "") -> Command:
+        """Put manifests back, each atomically; ``unless``: a manifest that must not be in place yet."""
+        return script(scripts.START, *self._places, self.n.bound.run, unless, *services, timeout=self._wait)
+
+    def enabled(self, *services: str) -> Probe:
+        """The manifests are in the kubelet's directory, and identical to the saved copies."""
+        files = self.config_files(*services)
+        says = f"{', '.join(files)} in the kubelet's directory, unchanged"
+        return look(says, scripts.IN_PLACE, *self._places, *files, timeout=self._wait)
+
+    def config_unchanged(self) -> Probe:
+        """No manifest in place differs from its saved copy; missing ones are ignored."""
+        says, wait = "the manifests are unchanged since they were saved", self._wait
+        return look(says, scripts.UNCHANGED, *self._places, *self.config_files(), timeout=wait, judge=silent)
+
+    def read_config_and_copies(self) -> Command:
+        """Print each manifest, in place and as saved."""
+        return script(scripts.BOTH, *self._places, *self.config_files(), timeout=self._wait, changes=False)
+
+    def accept_config(self, name: str, sha256: str) -> Command:
+        """Save the manifest in place, which must have this SHA-256. The former copy is kept next to it."""
+        return script(scripts.ACCEPT, *self._places, sha256, name, timeout=self._wait)
+
+    def config_present(self) -> Probe:
+        """All manifests are in the kubelet's directory, and none differs from a copy that this run still has."""
+        says, wait = "all manifests are in the kubelet's directory", self._wait
+        return look(says, scripts.THERE, *self._places, *self.config_files(), timeout=wait)
+
+    def stopped(self, *services: str) -> Probe:
+        """The manifests are parked, no container runs, and the kubelet does not want the pods any more."""
+
+        def judge(result: Result) -> str:
+            if result.code == 1:
+                return silent(result)
+            if not result.ok:
+                return f"crictl failed: {result.tail()}"
+            listed, _, boxes = result.out.partition(CUT)
+            try:
+                return _left(self.n, services, crictl.containers(listed), crictl.sandboxes(boxes))
+            except untrusted.ParseError as error:
+                return str(error)
+
+        if not (services := self._own(services)):
+            return NOTHING
+        says = f"{', '.join(services)} stopped: manifest removed, no container, no pod"
+        ask = script(scripts.STOPPED, *self._places, *services, timeout=self._wait)
+        return probe(says, with_crictl(self.n, ask), judge)
+
+    def running(self, *services: str) -> Probe:
+        """A container of each component runs. After a boot, this waits until the kubelet starts static pods."""
+
+        def judge(result: Result) -> str:
+            if not result.ok:
+                return f"crictl failed: {result.tail()}"
+            try:
+                seen = [c for c in crictl.containers(result.out.partition(CUT)[0]) if c.namespace == KUBE_SYSTEM]
+            except untrusted.ParseError as error:
+                return str(error)
+            missing = [name for name in services if name not in {c.name for c in seen if c.running}]
+            if not missing:
+                return ""
+            said = f"{', '.join(missing)} {'is' if len(missing) == 1 else 'are'} not running"
+            if _booting(result):
+                return f"{said} yet: the host has just booted, and {LATE_START}"
+            never = [name for name in missing if name not in {c.name for c in seen}]
+            why = (
+                f", and the kubelet has created no container for {', '.join(never)}: see the kubelet's log"
+                if never
+                else ""
+            )
+            return f"{said}{why}"
+
+        says = f"{', '.join(services)} run{'s' if len(services) == 1 else ''}"
+        ask = script(scripts.RUNNING, timeout=self._wait)
+        return probe(says, with_crictl(self.n, ask), judge, more=_booting)
+
+    def log_tail(self, name: str) -> Probe:
+        """Report how the component's newest exited container ended, with the end of its log; nothing if none exited.
+
+        Containers that exited before this run stopped the component are gone (``scripts.REMOVE_EXITED``), and so are
+        their logs. The saved end of such logs is reported if it shows the cause. If crictl fails, this reports nothing:
+        another probe asks whether the component runs, and reports the failure.
+        """
+        ask = script(
+            scripts.LAST_WORDS, name, in_run(self.n, "logs"), timeout=min(LISTENING, self._wait), changes=False
+        )
+        return probe(
+            f"the end of {name}'s log", with_crictl(self.n, ask), lambda result: container_logs.of(name, result.out)
+        )
+
+    def etcd_serves_peers(self) -> Probe:
+        """The metrics port is open."""
+        return ports.listens(self.n, METRICS_PORT)
+
+    def keep_etcd_server(self, destination: str, series: str) -> Command:
+        """Copy the plan's server, the running container's, or that of the image."""
+        words, wait = (destination, self.n.plan.tools.etcd, series), self.n.plan.timeouts.restore
+        return with_crictl(self.n, script(scripts.KEEP_SERVER, *words, timeout=wait, optional=not series))
+
+    def follow_data(self) -> Command:
+        """Edit the hostPath in the saved etcd.yaml."""
+        n = self.n
+        pattern = data_places.host_path_pattern(n.node.paths.data_dir, n.bound.run)
+        words = (in_run(n, "manifests"), pattern, data_places.new_directory(n), n.bound.run)
+        return script(scripts.EDIT_HOST_PATH, *words, timeout=n.plan.timeouts.command)
+
+    def has_data_in(self, directory: str) -> Probe:
+        """The saved etcd.yaml has this hostPath."""
+        saved, pattern = in_run(self.n, "manifests/etcd.yaml"), data_places.host_path_pattern(directory)
+        ask = Command(("grep", "-cE", "--", pattern, saved), self._wait)
+        wrong = f"{saved} does not have the hostPath {directory}"
+        return probe("etcd.yaml names the data directory", ask, lambda r: "" if r.out.strip() == "1" else wrong)
+
+    def stop_by_hand(self) -> Sequence[str]:
+        """Move the two manifests away, and look for their containers."""
+        return by_hand.stop(self.n)
+
+    def start_by_hand(self) -> Sequence[str]:
+        """Put all saved manifests back."""
+        return by_hand.start(self.n)
+
+    def restore_config_by_hand(self, files: Sequence[str]) -> Sequence[str]:
+        """Put these saved manifests back."""
+        return by_hand.give_back(self.n, files)
+
+    # For repairs.
+
+    def start_runtime(self) -> Command:
+        """Start the container runtime if it is stopped."""
+        return with_crictl(self.n, script(repair_scripts.RUNTIME, timeout=self._wait))
+
+    def save_and_stop(self, *services: str) -> list[Command]:
+        """Save the manifests as they are now, so that a correction during a halt is kept, and stop their pods."""
+        words = (*self._places, repair_files.moved_manifest(self.n.plan, self.n.name), *self.config_files(*services))
+        return [self.start_runtime(), script(repair_scripts.KEEP, *words, timeout=self._wait), *self.stop(*services)]
+
+    def edit_etcd(self, members: str = "") -> Command:
+        """Remove force-new-cluster from the stopped etcd's settings, and make it join these members, if any."""
+        words = (self._places[1], repair_files.config_file(self.n.plan, self.n.name), members)
+        return script(repair_scripts.EDIT, *words, timeout=self._wait)
+
+    def etcd_mended(self, members: str = "") -> Probe:
+        """etcd.yaml is in place, and will not force a new cluster. Without data, it joins these members, if any."""
+        words = (
+            f"{self.n.node.paths.manifests}/etcd.yaml",
+            repair_files.config_file(self.n.plan, self.n.name),
+            repair_files.wal(self.n.node),
+        )
+        says = "etcd.yaml is in place, without force-new-cluster"
+        return look(says, repair_scripts.MENDED, *words, members, timeout=self._wait)
+
+    def put_back(self, *services: str) -> list[Command]:
+        """force-new-cluster never comes back: at etcd's start, it would drop all other members."""
+        words = (scripts.START, *self._places, self.n.bound.run, *services)
+        return [
+            *([self.edit_etcd()] if "etcd" in services else []),
+            script(repair_scripts.PUT_BACK, *words, timeout=self._wait),
+        ]
+
+    def are_back(self, *services: str) -> Probe:
+        """The manifests that this run has parked are in place again."""
+        says = "the parked manifests are back"
+        return look(says, repair_scripts.ARE_BACK, *self._places, *services, timeout=self._wait)
+
+    def retire(self) -> Command:
+        """Leave the parked manifests where a later repair finds them."""
+        return script(repair_scripts.RETIRE, *self._places, timeout=self._wait)
+
+    def forget_retired(self) -> Command:
+        """Remove what :meth:`retire` has left."""
+        files = (f"{self.n.node.paths.manifests}/.{name}.yaml.removed" for name in COMPONENTS)
+        return script(repair_scripts.FORGET_RETIRED, *files, timeout=self._wait)
+
+    def wake(self, *services: str) -> Command:
+        """Start the kubelet, or restart it if one of these components does not run."""
+        words = (repair_files.kubelet_renewed(self.n), repair_files.kubelet_started(self.n), *services)
+        return with_crictl(self.n, script(repair_scripts.SERVICES, *words, timeout=self._wait))
+
+    def undo_wake(self) -> Command:
+        """Stop the kubelet if :meth:`wake` has found it stopped."""
+        return script(repair_scripts.STOP_KUBELET, repair_files.kubelet_started(self.n), timeout=self._wait)
+
+
+def _left(
+    n: Target, names: Sequence[str], containers: Sequence[crictl.Container], sandboxes: Sequence[crictl.Sandbox]
+) -> str:
+    """Describe the containers and pods of these components that are left on the host; "" if there are none."""
+    found = []
+    for name in names:
+        alive = [c.id[:13] for c in containers if c.running and (c.name, c.namespace) == (name, KUBE_SYSTEM)]
+        if alive:
+            found.append(f"{name} still runs: {', '.join(alive)}")
+        # Match by label or by kubeadm's pod name: the manifest may lack the label, or the node may have another name.
+        ready = [s for s in sandboxes if s.ready and s.namespace == KUBE_SYSTEM]
+        pods = [s for s in ready if s.component == name or s.pod == f"{name}-{n.node.name}"]
+        if pods and not alive:
+            shown = ", ".join(f"{s.pod} ({s.id[:13]})" for s in pods)
+            found.append(f"the kubelet still keeps the pod of {name} ready: {shown}")
+    return "; ".join(found)
+
+
+def _booting(result: Result) -> float:
+    """Seconds until static pods must have started on a host that has just booted; 0 on others."""
+    up = whole(result.out.rpartition(CUT)[2].strip())
+    return 0.0 if up is None else max(0.0, BOOTED - up)

@@ -1,0 +1,67 @@
+"""The steps know a host's services only through its supervisor, and tell members from API hosts."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from unittest import mock
+
+import pytest
+
+from runbook.base.shell import Script
+from runbook.model.check import CheckStep
+from runbook.model.plan import Node, RunsAs
+from runbook.model.services import CLIENTS, ETCD
+from runbook.model.step import NOTHING, Command, Step, Target
+from runbook.procedures.registry import RESTORE, for_plan
+from runbook.supervisors import registry
+from runbook.supervisors.base import Supervisor
+from runbook.supervisors.static_pods import blank_host
+from tests.fake.sessions import BOUND, plan
+from tests.support import repair_plans
+
+MEMBERS = tuple(replace(node, services=(ETCD,)) for node in plan().nodes)
+APART = replace(plan(), nodes=(*MEMBERS, Node("api1", "api1", (), (), services=CLIENTS)))
+TARGETS = [Target(APART, BOUND, node) for node in APART.nodes]
+
+
+def words(step: Step, n: Target) -> list[str]:
+    asked = [q.ask for probe in (step.ready(n), step.done(n), step.undone(n), step.clue(n)) for q in probe.questions]
+    return [
+        word for one in (*step.do(n), *step.way_back(n), *asked) if isinstance(one, Command) for word in one.words()
+    ]
+
+
+def test_each_step_acts_on_the_hosts_of_its_service_and_all_hosts_are_locked() -> None:
+    hosts = {step.id(): " ".join(n.name for n in step.hosts(TARGETS, ())) for step in RESTORE.steps}
+    assert {hosts[step] for step in ("RestoreAside", "StopEtcd", "SwapData", "StartEtcd")} == {"m1 m2 m3"}
+    assert {hosts[step] for step in ("StopApiServers", "StartApiServers", "StartControllers")} == {"api1"}
+    assert {hosts[step] for step in ("LockHosts", "SaveManifests")} == {"m1 m2 m3 api1"}
+    assert (APART.members, APART.api_hosts) == (MEMBERS, APART.nodes[3:])
+    assert APART.initial_cluster == plan().initial_cluster
+
+
+def test_a_host_saves_and_stops_only_its_own_services() -> None:
+    member, api = TARGETS[0], TARGETS[3]
+    assert [w for w in words(RESTORE.step("SaveManifests"), member) if w.startswith("kube-")] == []
+    assert [w for w in words(RESTORE.step("StopEtcd"), member) if w.startswith("kube-")] == []
+    assert "etcd.yaml" not in words(RESTORE.step("SaveManifests"), api)
+
+
+@pytest.mark.parametrize("entries", ["", "restart: m1; renewCertificates: m1; replace: m2", "remove: m3"])
+def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    other, command = mock.create_autospec(Supervisor, instance=True), Command(("other",))
+    for name in Supervisor.__abstractmethods__:
+        returns = getattr(Supervisor, name).__annotations__["return"]
+        answers = {"Command": command, "Probe": NOTHING}
+        getattr(other, name).return_value = answers.get(returns, [command] if "Command" in returns else ["other"])
+    monkeypatch.setitem(registry.SUPERVISORS, "other", lambda _: other)
+    made = replace(repair_plans.plan(entries) if entries else plan(), runs_as=RunsAs("other", "other"))
+    targets = [Target(made, BOUND, node) for node in made.nodes]
+    steps = [step for step in for_plan(made).steps if not isinstance(step, CheckStep)]
+    sent = {word for step in steps for n in step.hosts(targets, ()) for word in words(step, n)}
+    assert "other" in sent
+    # etcdctl may come from etcd's image, whatever runs the services.
+    # Issuing the files of a blank host is kubeadm's work.
+    sent -= {value for value in vars(blank_host).values() if isinstance(value, Script)}
+    about_pods = {getattr(word, "name", word) for word in sent if "crictl" in word or "etcd.yaml" in word}
+    assert about_pods <= {"tools.RUN", "GATHER_TOOLS"}
