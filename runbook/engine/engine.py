@@ -85,7 +85,7 @@ class Engine(LiveRun):
         if kept:
             self.run.go("stick" if self.back.number else "halt", kept)
             done = (
-                f"the {self.back.data[0]} data is in place and verified"
+                f"the {self.back.incoming} data is in place and verified"
                 if self.back.number
                 else f"{self.procedure.achieved} and verified"
             )

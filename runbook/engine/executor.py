@@ -39,10 +39,9 @@ class Executor:
     """The hosts of one run; implements :class:`runbook.engine.lifecycle.Crew`.
 
     ``trouble`` has the errors of the last step's failed commands, by host. ``unsettled`` are hosts on which a command
-    of this run may still be running. ``calm`` are hosts on which none can be: this engine has settled them, and knows
-    the end of every command that it has started since. ``bare`` are hosts that had no directory of the run when last
-    claimed. ``nodes`` are the nodes that take part: all but the absent ones, or only the one that catches up
-    (``bound.joining``).
+    of this run may still be running. On ``idle_hosts`` none can be: this engine has settled them, and knows the end of
+    every command that it has started since. ``hosts_without_run_dir`` had no directory of the run when last claimed.
+    ``nodes`` take part: all but the absent ones, or only the one that catches up (``bound.joining``).
     """
 
     def __init__(self, context: RunContext, plan: Plan, bound: Binding, steps: Sequence[Step] = ()) -> None:
@@ -52,11 +51,11 @@ class Executor:
         self.bind(bound)
         self.trouble: dict[str, View] = {}
         self.unsettled: set[str] = set()
-        self.calm: set[str] = set()
-        self.bare: frozenset[str] = frozenset()
+        self.idle_hosts: set[str] = set()
+        self.hosts_without_run_dir: frozenset[str] = frozenset()
         self.findings: list[Finding] = []
-        self.shown = RecentAnswers(self.clock)
-        self.open = KnownNotDone(self.clock)
+        self.recent_answers = RecentAnswers(self.clock)
+        self.known_not_done = KnownNotDone(self.clock)
         self._cleared = ""
         """The step before which the members' logs have just been read."""
 
@@ -91,7 +90,7 @@ class Executor:
         probes = {n.name: step.done(n) for n in targets}
         at: dict[str, float] = {}
         views = ask_until(self.hosts, probes, self.clock, set(self.trouble), at)
-        self.shown.keep({h: probes[h] for h, view in views.items() if view.verdict is Verdict.YES}, at)
+        self.recent_answers.keep({h: probes[h] for h, view in views.items() if view.verdict is Verdict.YES}, at)
         clues = self._clues({n.name: step.clue(n) for n in targets if views[n.name].verdict is Verdict.NO})
         return {h: self._with_trouble(h, view, clues.get(h, ())) for h, view in views.items()}
 
@@ -101,10 +100,10 @@ class Executor:
         return {h: view.reasons for h, view in views.items() if view.verdict is Verdict.NO}
 
     def _may_start(self, step: Step, targets: Sequence[Target]) -> Views:
-        ready = {n.name: self.shown.rest(n.name, step.ready(n)) for n in targets}
+        ready = {n.name: self.recent_answers.rest(n.name, step.ready(n)) for n in targets}
         views, may = ask_before(self.hosts, {n.name: step.done(n) for n in targets}, ready)
         open_ = [h for h, view in views.items() if view.verdict is Verdict.NO]
-        self.open.keep(step, [h for h in open_ if h in self.calm])
+        self.known_not_done.keep(step, [h for h in open_ if h in self.idle_hosts])
         may |= ask_until(self.hosts, {h: ready[h] for h in open_ if h not in may}, self.clock)
         views |= {h: READY if view.verdict is Verdict.YES else view for h, view in may.items()}
         if all(view.verdict in (Verdict.YES, Verdict.READY) for view in views.values()):
@@ -176,7 +175,7 @@ class Executor:
         self.trouble, self.unsettled = {}, set()
         if not any(todo.values()):
             return
-        known = self.open.hosts(step)
+        known = self.known_not_done.hosts(step)
         settled = self._settle(todo)
         asked = ask_once(self.hosts, {name: step.done(targets[name]) for name in settled if name not in known})
         open_ = {h: todo[h] for h in settled if h in known or asked[h].verdict is Verdict.NO}
@@ -215,7 +214,7 @@ class Executor:
 
     def _settle(self, todo: Mapping[str, Sequence[Action]]) -> list[str]:
         """Wait for commands that an earlier engine or a lost session left running; return the hosts without any."""
-        restless = [host for host in todo if host not in self.calm]
+        restless = [host for host in todo if host not in self.idle_hosts]
         if not restless:
             return list(todo)
         longest = max((a.timeout for actions in todo.values() for a in actions), default=0.0)
@@ -224,7 +223,7 @@ class Executor:
             if not result.ok:
                 self.trouble[host] = failure(result)
                 self.unsettled.add(host)
-        return [host for host in todo if host in self.calm]
+        return [host for host in todo if host in self.idle_hosts]
 
     def claim(self, hosts: Sequence[str], wait: float) -> dict[str, Result]:
         """Settle the hosts, and claim them for this engine's epoch.
@@ -234,10 +233,12 @@ class Executor:
         """
         results = self.hosts.settle(hosts, wait)
         self._readable(results)
-        self.bare = frozenset(host for host, result in results.items() if result.code == NO_DIRECTORY)
-        results |= dict.fromkeys(self.bare, Result(0))  # without a directory, no command of the run can be running
+        self.hosts_without_run_dir = frozenset(host for host, result in results.items() if result.code == NO_DIRECTORY)
+        results |= dict.fromkeys(
+            self.hosts_without_run_dir, Result(0)
+        )  # without a directory, no command of the run can be running
         settled = {host for host, result in results.items() if result.ok}
-        self.calm = (self.calm - set(hosts)) | settled
+        self.idle_hosts = (self.idle_hosts - set(hosts)) | settled
         self.copies.deaf -= settled
         answered = settled | {host for host, result in results.items() if result.code == SUPERSEDED}
         self.copies.compare([host for host in self.copies.names if host in answered])
@@ -325,18 +326,18 @@ class Executor:
         """Run and journal actions; failures go into ``trouble``. Raises HostLocked if a newer engine has the run."""
         if not actions:
             return {}
-        self.shown.forget()
+        self.recent_answers.forget()
         self._superseded(self.copies.share())
         self._behind()
         number = self.bound.back.number
         which = f"{step.id()}@{number}" if number else step.id()
         key = f"{which}.{what}.{self.journal.epoch}.{len(self.journal.lines)}"
-        results = self.hosts.act(actions, key, _Witness(self.journal, step.id(), self.calm, self._generation()))
+        results = self.hosts.act(actions, key, _Witness(self.journal, step.id(), self.idle_hosts, self._generation()))
         for host, result in results.items():
             if result.ok:
                 self.copies.deaf.discard(host)
             else:
-                self.calm.discard(host)
+                self.idle_hosts.discard(host)
                 self.trouble[host] = failure(result)
         self._superseded(results)
         return results
@@ -398,10 +399,10 @@ class KnownNotDone:
 
 
 class _Witness:
-    """Journals each action before it starts and after it ends. If an end is unknown, the host is not calm."""
+    """Journals each action before it starts and after it ends. If an end is unknown, the host is not idle_hosts."""
 
-    def __init__(self, journal: Journal, step: str, calm: set[str], generation: Mapping[str, int]) -> None:
-        self.journal, self.step, self.calm, self.generation = journal, step, calm, generation
+    def __init__(self, journal: Journal, step: str, idle_hosts: set[str], generation: Mapping[str, int]) -> None:
+        self.journal, self.step, self.idle_hosts, self.generation = journal, step, idle_hosts, generation
 
     def begins(self, host: str, key: str, action: Action) -> None:
         """Journal the action's start. If that fails, the action does not start."""
@@ -411,7 +412,7 @@ class _Witness:
     def ended(self, host: str, key: str, action: Action, result: Result) -> None:
         """Journal the exit code and the end of the output, if there was any; after a failure always."""
         if result.unknown:  # also after an optional action, which does not end the sequence: it may still run
-            self.calm.discard(host)
+            self.idle_hosts.discard(host)
         said = output(result)
         last: dict[str, object] = {"said": said} if said or not result.ok else {}
         if not result.ok and (why := failure(result).saw) != said and (said or cause(result)):

@@ -39,8 +39,8 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
             reference="removal-incomplete",
             **after,
         )
-    owing = [] if past.closed else [name for name in past.absent if past.holds(name)]
-    without = dict.fromkeys(owing, "absent") | left
+    pending = [] if past.closed else [name for name in past.absent if past.holds(name)]
+    without = dict.fromkeys(pending, "absent") | left
     live.journal.append(Event.CLOSED, {"without": without} if without else {})
 
 
@@ -58,7 +58,11 @@ def _removed(
 
     If the run was closed without some hosts, remove its locks there too.
     """
-    free = {h: n for h, n in targets.items() if settled[h].ok and not (past.closed and h in live.executor.bare)}
+    free = {
+        h: n
+        for h, n in targets.items()
+        if settled[h].ok and not (past.closed and h in live.executor.hosts_without_run_dir)
+    }
     locks = {h: live.procedure.lock.way_back(n) for h, n in free.items() if past.closed}
     todo = {h: [*locks.get(h, ()), *live.procedure.sweep(n)] for h, n in free.items()}
     return {**settled, **live.executor.carry_out(live.procedure.lock, todo, "sweep")}

@@ -52,7 +52,7 @@ def _to_ask(live: LiveRun, past: Replay, targets: Mapping[str, Target]) -> Seque
     begun = {line.get("host") for line in past.lines if ".sweep." in line.get("key", "")}
     left_out = {*past.absent, *_consented(past)}
     nodes = [n for n in targets.values() if isinstance(n.place, Node) and n.name not in left_out]
-    gone = {n.name: live.procedure.swept(n) for n in nodes if n.name in live.executor.bare}
+    gone = {n.name: live.procedure.swept(n) for n in nodes if n.name in live.executor.hosts_without_run_dir}
     gone |= {n.name: live.procedure.emptied(n) for n in nodes if n.name in begun}
     nothing = {host for host, view in ask_once(live.hosts, gone).items() if view.verdict is Verdict.YES}
     return [n for n in nodes if n.name not in nothing]
@@ -80,7 +80,7 @@ def _refused(past: Replay, run: str, views: Mapping[str, View], *, old: bool) ->
         if past.began(Effect.REPLACES_DATA)
         else "the data that the run still keeps"
     )
-    new, aside = past.back.data
+    new, aside = past.back.incoming, past.back.outgoing
     kept = discarded if old else f"the {aside} data"
     cluster = "the old cluster" if old else f"the {new} cluster"
     if past.repairs:

@@ -35,7 +35,11 @@ class RunLock:
         if not self.begun:
             return []
         self.executor.claim([n.name for n in self.executor.nodes], self.executor.plan.timeouts.restore)
-        return [n for n in self.executor.nodes if n.name in self.executor.bare and self.run.state in FINISHED]
+        return [
+            n
+            for n in self.executor.nodes
+            if n.name in self.executor.hosts_without_run_dir and self.run.state in FINISHED
+        ]
 
     def hold(self) -> None:
         """Lock the hosts again if the lock step was already done. Raises HostLocked if another run has locked one."""

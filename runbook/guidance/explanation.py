@@ -7,7 +7,7 @@ from typing import Any
 
 from runbook.guidance import repairs
 from runbook.guidance.outage import last_seen, serving, stopped
-from runbook.guidance.run_commands import awaited, owing
+from runbook.guidance.run_commands import awaited, catch_up_command
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release, program_source
@@ -53,18 +53,18 @@ def _pending(past: Replay) -> list[str]:
     if _only_checks_pending(past):
         return [f"{names}: only the last checks are pending, and `runbook resume` runs them"]
     they, are = ("it", "is") if len(past.absent) == 1 else ("they", "are")
-    later = owing(past, past.run)
+    later = catch_up_command(past, past.run)
     return [f"{names} {are} absent: once {they} {are} back, type `{later}` to run the pending steps there", OLD_ALONE]
 
 
-def owed(past: Replay) -> list[str]:
+def absent_node_notes(past: Replay) -> list[str]:
     """Return notes on the absent nodes, one sentence each."""
     pending = [] if past.repairs else _pending(past)
     if not pending or _only_checks_pending(past):
         return pending
     names = ", ".join(past.absent)
     they, them, are = ("it", "it", "is") if len(past.absent) == 1 else ("they", "them", "are")
-    later = owing(past, past.run)
+    later = catch_up_command(past, past.run)
     spare = len(past.header.get("nodes", ())) - len(past.absent) - 1 > len(past.header.get("nodes", ())) // 2
     return [
         "; ".join(pending),
@@ -172,7 +172,7 @@ def _returned(past: Replay) -> list[str]:
 
 
 def _data(past: Replay) -> str:
-    state, kept = past.steps.get(past.step_that(Effect.REPLACES_DATA), StepState.PENDING), past.back.data[1]
+    state, kept = past.steps.get(past.step_that(Effect.REPLACES_DATA), StepState.PENDING), past.back.outgoing
     if state in FINISHED:
         return ASIDE.format(kept=kept)
     if state in (StepState.PENDING, StepState.BLOCKED, StepState.UNDONE):

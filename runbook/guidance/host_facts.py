@@ -32,7 +32,7 @@ State = tuple[str, str, str]
 
 def worded(said: str, back: Generation = FORWARD) -> str:
     """Fill in which data this generation puts in place, and which it keeps."""
-    new, kept = back.data
+    new, kept = back.incoming, back.outgoing
     return said.format(new=new, kept=kept)
 
 

@@ -48,7 +48,7 @@ def total(past: Replay) -> str:
 
 def last_seen(past: Replay) -> str:
     """Describe when `finish` or the run last saw the cluster serve. The current state may differ."""
-    which = "old" if past.state == "rolled-back" else past.back.data[0]
+    which = "old" if past.state == "rolled-back" else past.back.incoming
     if past.not_serving:
         hosts = ", ".join(past.not_serving)
         return f"the {which} cluster is not confirmed to work on {hosts}, and `runbook finish --accept` accepted that"

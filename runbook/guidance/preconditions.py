@@ -114,7 +114,7 @@ def _no_consent(past: Replay, run: str) -> UsageError:
     back = [step for step in sentences["next"] if step.verb == "rollback"]
     sentences["next"] = (*back, *(step for step in sentences["next"] if step.verb not in ("rollback", "report")))
     return UsageError(
-        f"the API servers were started on the {past.back.data[0]} data: a rollback discards all writes since then, so "
+        f"the API servers were started on the {past.back.incoming} data: a rollback discards all writes since then, so "
         "it needs --discard-writes; this command changed nothing",
         reference="consent-needed",
         **sentences,
@@ -172,7 +172,7 @@ def finish(past: Replay, run: str, *, accept: bool) -> str:
         )
     if past.absent and not accept and not past.finishing:
         sentences = next_steps.remembered(past, run)
-        sentences["next"] = (run_commands.owing(past, run), NextStep(f"runbook finish {run} --accept"))
+        sentences["next"] = (run_commands.catch_up_command(past, run), NextStep(f"runbook finish {run} --accept"))
         raise UsageError(
             f"{run} has pending steps on {', '.join(past.absent)}: they cannot run after `runbook finish`",
             reference="absent-node-behind",

@@ -36,7 +36,7 @@ def superseded(adopt: str, run: str) -> tuple[NextStep, ...]:
     return ask, NextStep(adopt, "only if that machine is lost: takes the run back to this machine")
 
 
-def owing(past: Replay, run: str) -> NextStep:
+def catch_up_command(past: Replay, run: str) -> NextStep:
     """The command that lets absent nodes catch up."""
     if past.state == "rolled-back" and not past.back.number:
         return NextStep(back(past, run).command)
@@ -92,7 +92,9 @@ def _open(past: Replay, run: str) -> tuple[NextStep, ...]:
     removes = "removes the old data, so a rollback is no longer possible"
     if past.absent and past.state in ("complete", "rolled-back"):
         names, complete = ", ".join(past.absent), past.state == "complete"
-        gives = NextStep(owing(past, run), f"once {answering(list(past.absent))}: runs the pending steps there")
+        gives = NextStep(
+            catch_up_command(past, run), f"once {answering(list(past.absent))}: runs the pending steps there"
+        )
         closes = NextStep(
             f"runbook finish {run} --accept", f"closes the run without {names}{(f': {removes}' if complete else '')}"
         )

@@ -52,9 +52,14 @@ class Generation:
     """The node that the responder named with ``--from``, so that a resumed rollback takes it too."""
 
     @property
-    def data(self) -> tuple[str, str]:
-        """Names for messages: the data that is put in place, and the data that is set aside."""
-        return (RESTORED, OLD) if self.to == RESTORED else (OLD, RESTORED)
+    def incoming(self) -> str:
+        """The name, for messages, of the data that the steps put in place."""
+        return RESTORED if self.to == RESTORED else OLD
+
+    @property
+    def outgoing(self) -> str:
+        """The name of the data that they set aside."""
+        return OLD if self.to == RESTORED else RESTORED
 
     def dir(self, run_dir: str) -> str:
         """Return this generation's directory on a host, with its snapshot, figures and markers."""

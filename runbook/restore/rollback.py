@@ -105,7 +105,7 @@ def _check_source(past: Replay, back: GoBack, run: str) -> None:
 
 def _thrown_away(past: Replay, written: discarded_writes.Writes) -> str:
     """Describe the effects of a rollback that restores, for the question."""
-    new, kept = past.back.data
+    new, kept = past.back.incoming, past.back.outgoing
     since = stamp(past.outage_to.isoformat()) if past.outage_to else "the API servers were started"
     said = [
         f"{'Roll back' if kept == OLD else 'Return'} to the {kept} data?",

@@ -35,7 +35,7 @@ class RollbackData(Generations):
         if source in absent and not self._staged():
             self.refused(
                 "the host with the snapshot is absent",
-                f"{source} does not answer, but the rollback was to use its copy of the {live.back.data[0]} data; "
+                f"{source} does not answer, but the rollback was to use its copy of the {live.back.incoming} data; "
                 "start the rollback again: it will use another host's copy",
                 self.typed(),
             )
@@ -72,7 +72,7 @@ class RollbackData(Generations):
 
     def _elected(self, kept: rollback_source.KeptData) -> rollback_source.Source:
         """Hold the election, and journal each host's figures. Raises Refused, and Halted if a silent host matters."""
-        live, data = self.live, self.live.back.data[0]
+        live, data = self.live, self.live.back.incoming
         named, outcome, refusal = live.options.source or live.back.named, None, ""
         if live.options.older and not named and not kept.real:
             named = next(iter(kept.wiped), "")
@@ -90,7 +90,7 @@ class RollbackData(Generations):
 
     def _no_source(self, kept: rollback_source.KeptData, named: str, *, disagree: bool) -> NoReturn:
         """Raises Refused with each host's figures, and the choices that are left."""
-        data = self.live.back.data[0]
+        data = self.live.back.incoming
         figures = "".join(f"\n  {name}: {shown}" for name, shown in kept.figures().items())
         back = self.typed()
         usable = [d.name for d in kept.disks if d.log and d.name in kept.real and d.name not in kept.unusable]
@@ -166,11 +166,11 @@ class RollbackData(Generations):
             return log
         cut = read_logs(live.hosts, {winner: replace(kept_data.log_place(n), upto=known)})[winner]
         if isinstance(cut, Silent):
-            self._stuck({winner: cut}, f"the write-ahead log of the {live.back.data[0]} data could not be read")
+            self._stuck({winner: cut}, f"the write-ahead log of the {live.back.incoming} data could not be read")
         if isinstance(cut, str):
             self.refused(
                 "the log cannot be read",
-                f"the write-ahead log of the {live.back.data[0]} data on {winner} cannot be read: {cut}",
+                f"the write-ahead log of the {live.back.incoming} data on {winner} cannot be read: {cut}",
             )
         return cut
 
@@ -180,7 +180,7 @@ class RollbackData(Generations):
         n = next(n for n in live.executor.nodes if n.name == live.back.source)
         answer = live.hosts.ask({n.name: [live.procedure.snapshot_stats(n)]})[n.name][0]
         if answer.unknown:
-            self._stuck({n.name: answer.tail()}, f"the snapshot of the {live.back.data[0]} data could not be read")
+            self._stuck({n.name: answer.tail()}, f"the snapshot of the {live.back.incoming} data could not be read")
         try:
             made = kept_data.figures(answer)
         except ParseError as error:

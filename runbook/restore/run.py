@@ -54,7 +54,7 @@ def start(
     """
     if restore.plan.repair:
         return _repair(restore, listener, consent)
-    with supply.at_hand(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
+    with supply.local_snapshot(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
         if not consent:
             return _begin(restore, here, listener())
         verdict = checked(here, restore.bound, measure=not here.restore.snapshot.node)

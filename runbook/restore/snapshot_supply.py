@@ -50,7 +50,7 @@ if TYPE_CHECKING:
 _UNREADABLE = ("snapshot-unavailable", "snapshot-invalid", "member-data-unreadable", "hosts-unknown")
 
 
-class _Amiss(Exception):
+class SnapshotUnavailable(Exception):
     """The snapshot is not available: ``saw`` is the cause, ``do`` the fix, and ``next`` the commands for it."""
 
     def __init__(self, saw: str, do: str, next_: Sequence[NextStep] = (), reference: str = "") -> None:
@@ -80,7 +80,7 @@ def located(plan: Plan, again: str, stream: TextIO) -> Plan:
 
 
 def _warnings(store: Store, source: Snapshot, found: Found) -> tuple[ChoiceWarning, ...]:
-    """Return the warnings of the selection, which may have been made earlier. Raises _Amiss."""
+    """Return the warnings of the selection, which may have been made earlier. Raises SnapshotUnavailable."""
     with _told(_place(source)):
         return source.warnings or tuple(choice_warnings.about(store, parse_reference(source.source), found))
 
@@ -103,7 +103,7 @@ def _described(found: Found) -> str:
 
 
 @contextlib.contextmanager
-def at_hand(plan: Plan, again: str, stream: TextIO | None) -> Iterator[Plan]:
+def local_snapshot(plan: Plan, again: str, stream: TextIO | None) -> Iterator[Plan]:
     """Yield the plan with its snapshot on this machine until the block ends; show the progress on ``stream``.
 
     Downloads nothing if this machine cannot log in to the hosts: the next request to them reports that. Raises Refused
@@ -117,11 +117,11 @@ def at_hand(plan: Plan, again: str, stream: TextIO | None) -> Iterator[Plan]:
 
 @contextlib.contextmanager
 def for_checks(plan: Plan, stream: TextIO) -> Iterator[Plan]:
-    """Like :func:`at_hand`, but record a failure in the plan, so that the checks report it with all other findings."""
+    """Like :func:`local_snapshot`, but record a failure in the plan, for the checks to report with their findings."""
     with contextlib.ExitStack() as held:
         try:
             plan = plan if missing_files(plan) or plan.repair else _fetched(plan.restore, held, stream)
-        except _Amiss as error:
+        except SnapshotUnavailable as error:
             plan = replace(
                 plan.restore,
                 snapshot=replace(plan.restore.snapshot, trouble=json.dumps({"saw": error.saw, "do": error.do})),
@@ -133,7 +133,7 @@ def recovered(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO) -> 
     """Build the plan's snapshot for a command that starts no run; it lasts while ``held`` is open. Raises Refused."""
     try:
         return _fetched(plan, held, stream).snapshot
-    except _Amiss as error:
+    except SnapshotUnavailable as error:
         own_advice = error.do != ERRORS[error.reference][1]
         raise Refused(str(error) if own_advice else error.saw, reference=error.reference) from error
 
@@ -179,7 +179,7 @@ class Supply:
                 return self._again(plan, stream)
             named = replace(plan, snapshot=replace(source, name=name))
             return _fetched(named, self._held, stream, self.sha256)
-        except _Amiss as error:
+        except SnapshotUnavailable as error:
             after = next_steps.remembered(self.past, self.past.run)
             after["next"] = (*error.next, NextStep(self.again, "after fixing the problem"), *after["next"][1:])
             raise Halted(
@@ -187,7 +187,7 @@ class Supply:
             ) from error
 
     def _again(self, plan: RestorePlan, stream: TextIO | None) -> RestorePlan:
-        """Return the plan with the snapshot that the run has built. Raises _Amiss."""
+        """Return the plan with the snapshot that the run has built. Raises SnapshotUnavailable."""
         source, account = plan.snapshot, self.past.header.get(RECOVERED, {})
         with _building():
             found = recovered_snapshot.from_a_host(plan, Binding(self.past.run, self.sha256), self._held)
@@ -195,21 +195,21 @@ class Supply:
             found = _fetched(replace(plan, snapshot=recovered_snapshot.pinned(source, account)), self._held, stream)
         if inspect_source(found.snapshot).sha256 != self.sha256:
             back = NextStep(f"runbook rollback {self.past.run}", "then start a new run")
-            raise _Amiss("the members' data has changed since the run began", "start a new run", (back,))
+            raise SnapshotUnavailable("the members' data has changed since the run began", "start a new run", (back,))
         return replace(plan, snapshot=replace(source, path=found.snapshot.path, account=json.dumps(account)))
 
 
 @contextlib.contextmanager
 def _building() -> Iterator[None]:
-    """Turn the errors of a recovery from a write-ahead log into _Amiss."""
+    """Turn the errors of a recovery from a write-ahead log into SnapshotUnavailable."""
     try:
         yield
     except Refused as error:
-        raise _Amiss(error.message, ERRORS[error.reference][1], reference=error.reference) from error
+        raise SnapshotUnavailable(error.message, ERRORS[error.reference][1], reference=error.reference) from error
     except StoreTrouble as error:
-        raise _Amiss(error.what, error.do) from error
+        raise SnapshotUnavailable(error.what, error.do) from error
     except (OSError, SourceTrouble) as error:
-        raise _Amiss(f"cannot build the snapshot: {error}", "no partial copy was kept") from error
+        raise SnapshotUnavailable(f"cannot build the snapshot: {error}", "no partial copy was kept") from error
 
 
 def _from_store(
@@ -218,7 +218,7 @@ def _from_store(
     """Build on the newest base that has the moment: with its followed log, or else with the hosts' log."""
     with _building():
         bases = restoring.bases(_open(replace(plan, snapshot=source)), plan.name, how.until, source.name)
-    failures: list[_Amiss] = []
+    failures: list[SnapshotUnavailable] = []
     for base in bases:
         name, log = base.sidecar.name, None
         if base.segments or how.until in ("", str(base.sidecar.revision)):
@@ -228,7 +228,7 @@ def _from_store(
             chosen = replace(plan.snapshot, base=replace(source, name=name))
             built = _built(replace(plan, snapshot=chosen), how, held, stream, log)
             return replace(built, snapshot=replace(built.snapshot, base=source))
-        except _Amiss as error:
+        except SnapshotUnavailable as error:
             failures.append(error)
             if error.reference not in restoring.TOO_NEW:
                 break
@@ -236,7 +236,7 @@ def _from_store(
     if bases[0].faulty:
         warning = restoring.not_good(bases[0].faulty)
         saw, do = [*saw, warning.saw], f"{do.removesuffix('.')}; also {warning.do}"
-    raise _Amiss("; ".join(saw), do, failures[0].next, failures[0].reference)
+    raise SnapshotUnavailable("; ".join(saw), do, failures[0].next, failures[0].reference)
 
 
 def _built(
@@ -254,10 +254,10 @@ def _built(
 
 @contextlib.contextmanager
 def _refusing(again: str) -> Iterator[None]:
-    """Turn _Amiss into Refused: nothing has been started."""
+    """Turn SnapshotUnavailable into Refused: nothing has been started."""
     try:
         yield
-    except _Amiss as error:
+    except SnapshotUnavailable as error:
         raise Refused(
             f"spec.snapshot.from: {error}",
             reference=error.reference,
@@ -269,7 +269,7 @@ def _refusing(again: str) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _told(place: Place, name: str = "", opened: str = "") -> Iterator[None]:
-    """Turn errors of a store and of the snapshot ``name`` into _Amiss.
+    """Turn errors of a store and of the snapshot ``name`` into SnapshotUnavailable.
 
     ``opened`` describes the decryption key, for the message.
     """
@@ -278,20 +278,20 @@ def _told(place: Place, name: str = "", opened: str = "") -> Iterator[None]:
     try:
         yield
     except StoreTrouble as error:
-        raise _Amiss(error.what, error.do, another if isinstance(error, NoneFits) else ()) from error
+        raise SnapshotUnavailable(error.what, error.do, another if isinstance(error, NoneFits) else ()) from error
     except SnapshotDamaged as error:
-        raise _Amiss(error.message, "nothing was sent to any host", another) from error
+        raise SnapshotUnavailable(error.message, "nothing was sent to any host", another) from error
     except Unsealable as error:
         do = "the file or its sidecar was changed, or the key is wrong: use another snapshot, or the right key"
-        raise _Amiss(f"{where}: {error}{opened}", do, another) from error
+        raise SnapshotUnavailable(f"{where}: {error}{opened}", do, another) from error
     except Unavailable as error:
-        raise _Amiss(error.message, "install the OpenSSH client, which verifies the signature") from error
+        raise SnapshotUnavailable(error.message, "install the OpenSSH client, which verifies the signature") from error
     except NoKey as error:
-        raise _Amiss(
+        raise SnapshotUnavailable(
             str(error), f"set spec.snapshot.identityFile or {IDENTITY} to a file with a private key"
         ) from error
     except OSError as error:
-        raise _Amiss(f"cannot download {where}: {error}", "no partial copy was kept") from error
+        raise SnapshotUnavailable(f"cannot download {where}: {error}", "no partial copy was kept") from error
 
 
 def _open(plan: RestorePlan) -> Store:
@@ -307,7 +307,7 @@ def _place(source: Snapshot) -> Place:
 
 
 def _found(store: Store, plan: RestorePlan) -> Found:
-    """Return the snapshot that the plan names, or the one that it means now. Raises _Amiss."""
+    """Return the snapshot that the plan names, or the one that it means now. Raises SnapshotUnavailable."""
     source = plan.snapshot
     reference = parse_reference(source.source)
     if source.name:
@@ -319,7 +319,7 @@ def _found(store: Store, plan: RestorePlan) -> Found:
             raise NoneFits(saw, f"it may be forged; {_signed_instead(store, source.signed_by)}")
     if source.sha256 and found.sha256 and found.sha256 != source.sha256:
         saw = f"{store.url}/{found.name}: its sidecar has the sha256 {found.sha256}, but the plan has {source.sha256}"
-        raise _Amiss(saw, "correct spec.snapshot.from or spec.snapshot.sha256")
+        raise SnapshotUnavailable(saw, "correct spec.snapshot.from or spec.snapshot.sha256")
     return found
 
 
@@ -334,17 +334,17 @@ def _signed_instead(store: Store, keys: Sequence[str]) -> str:
 
 
 def _fetched(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | None, bound: str = "") -> RestorePlan:
-    """Return the plan with its snapshot on this machine while ``held`` is open. Raises _Amiss."""
+    """Return the plan with its snapshot on this machine while ``held`` is open. Raises SnapshotUnavailable."""
     source = plan.snapshot
     if source.recovery and not source.fetched:
         if source.base and source.recovery.from_store:
             return _from_store(plan, source.base, source.recovery, held, stream)
         try:
             return _built(plan, source.recovery, held, stream)
-        except _Amiss as error:
+        except SnapshotUnavailable as error:
             if error.reference in _UNREADABLE and (meant := as_a_store(source.source)):
                 saw = f"{error.saw}; if this is a store of snapshots, write {meant}"
-                raise _Amiss(saw, error.do, error.next, error.reference) from error
+                raise SnapshotUnavailable(saw, error.do, error.next, error.reference) from error
             raise
     if source.store is None or source.fetched:
         return plan
@@ -366,10 +366,10 @@ def _fetched(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | Non
 
 
 def _same(where: str, sha256: str, bound: str) -> None:
-    """Raise _Amiss if the run would continue with a different snapshot."""
+    """Raise SnapshotUnavailable if the run would continue with a different snapshot."""
     if bound and sha256 and sha256 != bound:
         saw = f"{where} now has the sha256 {sha256}, but this run started with {bound}"
-        raise _Amiss(saw, "the file was replaced: put the original back, or start a new run")
+        raise SnapshotUnavailable(saw, "the file was replaced: put the original back, or start a new run")
 
 
 def _identities(source: Snapshot, found: Found, where: str) -> tuple[list[Any], str]:
@@ -380,7 +380,7 @@ def _identities(source: Snapshot, found: Found, where: str) -> tuple[list[Any], 
     own = os.environ.get(IDENTITY, "")
     file = Path(own).expanduser() if own else source.identity_file
     if file is None:
-        raise _Amiss(
+        raise SnapshotUnavailable(
             f"{where} is encrypted for {keys}, and no private key was given to decrypt it",
             f"set spec.snapshot.identityFile or {IDENTITY} to the file with the private key",
             (NextStep(f"export {IDENTITY}=FILE", "FILE: an age identity (AGE-SECRET-KEY-…), or an SSH private key"),),
@@ -390,7 +390,7 @@ def _identities(source: Snapshot, found: Found, where: str) -> tuple[list[Any], 
             return identities_of(file), f" (encrypted for {keys}; the private key is from {file})"
         except OSError as error:
             what = IDENTITY if own else "spec.snapshot.identityFile"
-            raise _Amiss(
+            raise SnapshotUnavailable(
                 f"{where} is encrypted, and the key file {file} ({what}) cannot be read: {error.strerror}",
                 "correct the path or its permissions",
                 (NextStep(f"ls -l {shlex.quote(str(file))}"),),

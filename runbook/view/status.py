@@ -128,7 +128,7 @@ def text(document: Mapping[str, Any], past: Replay) -> str:
         *_labelled("repair", [str(repair) for repair in past.repairs]),
         *_labelled("outage", [] if past.repairs else [_outage(document, past)]),
         *((f"on {', '.join(hosts)}", said) for said, hosts in _by_state(document, past).items()),
-        *_labelled("absent", explanation.owed(past)),
+        *_labelled("absent", explanation.absent_node_notes(past)),
         *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),
         *_labelled("means", explanation.statements(past)),
         *_labelled("other runs", [f"{o['run']} ({o['state']}): runbook status {o['run']}" for o in document["others"]]),

@@ -222,7 +222,7 @@ class FakeHost(Files):
             remote_reader.LIST: self._list_log,
             remote_reader.PIECE: self._piece_of_log,
             remote_database.PIECE: self._piece_of_database,
-            pod_scripts.BOTH: self._both,
+            pod_scripts.READ_WITH_COPIES: self._both,
             scripts.WHILE_OPEN: self._once_allowed,
             clients.ONCE_ALLOWED: self._once_allowed,
             clients.WITHOUT_ETCD: self._once_allowed,

@@ -18,7 +18,7 @@ from runbook.model.backup_plan import Backup
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result
 from runbook.planfile.load import load
-from runbook.restore.snapshot_supply import at_hand
+from runbook.restore.snapshot_supply import local_snapshot
 from tests.support.backup_plan import NODES, backup
 from tests.support.members import Json, Member
 from tests.support.store import IDENTITY, PUBLIC, Shelf
@@ -95,7 +95,7 @@ class Site:
 
     def build(self, query: str = "latest") -> Json:
         """Build the snapshot for ``Member.restored``, and return the account."""
-        with at_hand(self.plan(query), "again", None) as plan:
+        with local_snapshot(self.plan(query), "again", None) as plan:
             shutil.copy(plan.snapshot.path, self.members[0].box.directory / "built.db")
             account: Json = json.loads(plan.snapshot.account)
             return account

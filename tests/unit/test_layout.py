@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 import sys
 
 from tests.support.source import PACKAGE, functions, modules
@@ -29,3 +30,29 @@ def test_a_host_of_the_lab_needs_only_the_standard_library_and_yaml() -> None:
                 imported.add((name, str(node.module)))
     others = {(name, module) for name, module in imported if module.partition(".")[0] not in sys.stdlib_module_names}
     assert others == {("lab/guest/kubelet.py", "yaml")}
+
+
+POD_COMMAND = re.compile(r"^(crictl|etcd\.yaml)$|^crictl |\(crictl |/etcd\.yaml")
+KNOW_STATIC_PODS = (
+    *("supervisors/static_pods/", "checks/static_pods/", "lab/", "drill/"),
+    # docs/dev/architecture.md says what these need them for. Add none.
+    *("cluster/tools.py", "cluster/find_tool.sh", "cluster/run_tool.sh", "discovery/", "triage/", "diagnose/"),
+    *("checks/repair/", "checks/scripts/", "checks/preflight/etcd_tools.py", "checks/preflight/snapshot_integrity.py"),
+    *("checks/verify/etcd.py", "checks/verify/workloads.py", "backup/member_choice.py"),
+)
+
+
+def test_only_their_supervisor_has_commands_for_static_pods() -> None:
+    """A message may speak of etcd.yaml. A command that has it, or crictl, would fail under another supervisor."""
+    found = set()
+    for name, tree in modules().items():
+        texts = (
+            node.value for node in ast.walk(tree) if isinstance(node, ast.Constant) and isinstance(node.value, str)
+        )
+        found |= {name for text in texts if POD_COMMAND.search(text)}
+    for path in PACKAGE.rglob("*.sh"):
+        code = "\n".join(line for line in path.read_text().splitlines() if not line.lstrip().startswith("#"))
+        if re.search(r"crictl|[/$]etcd\.yaml|\.yaml\"? \]", code):
+            found.add(path.relative_to(PACKAGE).as_posix())
+    assert "supervisors/static_pods/scripts/await_stopped.sh" in found
+    assert sorted(name for name in found if not name.startswith(KNOW_STATIC_PODS)) == []

@@ -10,10 +10,10 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from runbook.base.shell import load
 from runbook.base.text import listed, printable
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.host_configs import member_configs
-from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
@@ -27,7 +27,7 @@ METRICS_PORT = 2381
 SETTLING = 15.0
 """Seconds for a container to restart: its process may change between two queries."""
 
-LOOK = shell("listening_processes", "listeners.LOOK")
+LOOK = load(__file__, "listening_processes", "listeners.LOOK")
 
 RUNTIMES = ("containerd.service", "docker.service", "crio.service", "cri-docker.service", "kubelet.service")
 

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from runbook.base.shell import load
 from runbook.checks.commands import is_node, script, ssh_command
-from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Binding, Command, Target
 from runbook.supervisors.static_pods.manifest_files import FOUR
 
-REPLACED = shell("replaced_links", "manifest_links.REPLACED")
+REPLACED = load(__file__, "replaced_links", "manifest_links.REPLACED")
 
 
 class ManifestLinks(Check, id="ManifestLinks"):

@@ -136,7 +136,7 @@ def replaceable(n: Target) -> Probe:
 def _no_later(n: Target, data_dir: str, tag: str, directory: str) -> Probe:
     says, marker = "no later run has replaced this run's data", "entered" if n.plan.moves else "swapped"
     words = (data_dir, tag, directory, marker)
-    return look(says, scripts.LATER, *words, timeout=n.plan.timeouts.command, judge=silent)
+    return look(says, scripts.DATA_REPLACED, *words, timeout=n.plan.timeouts.command, judge=silent)
 
 
 def kept(n: Target) -> Probe:
@@ -150,7 +150,7 @@ def ours(n: Target) -> Probe:
     """The data in place is the directory that this run put there."""
     return look(
         "etcd's data directory has this run's data",
-        scripts.OURS,
+        scripts.DATA_IS_RESTORED,
         *swap_words(n, data_places.after_swap(n)),
         timeout=n.plan.timeouts.command,
     )
@@ -159,7 +159,7 @@ def ours(n: Target) -> Probe:
 def old(n: Target) -> Probe:
     """The data in place is older than the run."""
     says = "etcd's data directory has the data from before the run"
-    return look(says, scripts.OLD, *swap_words(n, data_places.before_swap(n)), timeout=n.plan.timeouts.command)
+    return look(says, scripts.DATA_IS_OLD, *swap_words(n, data_places.before_swap(n)), timeout=n.plan.timeouts.command)
 
 
 def swept(n: Target) -> Probe:

@@ -25,7 +25,7 @@ def by_hand(n: Target) -> Sequence[str]:
         *supervisor(n).stop_by_hand(),
         *(_directory_back(n) if n.plan.moves else _data_back(n)),
         f"if {swapped}; then",
-        f"  echo 'the data directory of etcd still has the {n.bound.back.data[0]} data: STOP'",
+        f"  echo 'the data directory of etcd still has the {n.bound.back.incoming} data: STOP'",
         f"else {start}",
         *more,
         f"fi   # last, once every host has its old data back; run {run} is then undone here",
@@ -72,7 +72,7 @@ def _data_back(n: Target) -> Sequence[str]:
 def put_back(n: Target) -> Sequence[str]:
     """Lines that put old data back after somebody has moved it; the rollback does the rest."""
     data, run = shlex.quote(data_places.after_swap(n)), n.data_tag
-    old, here = f"{shlex.quote(data_places.hidden(n))}/.{run}.old", f"{data}/member is the {n.bound.back.data[0]} data"
+    old, here = f"{shlex.quote(data_places.hidden(n))}/.{run}.old", f"{data}/member is the {n.bound.back.incoming} data"
     return [
         f"find / {data} -xdev -type d -path '*/member/snap'   # finds the old data, but {here}",
         f"mkdir -p -m 700 {old}",

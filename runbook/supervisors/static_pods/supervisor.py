@@ -117,7 +117,7 @@ class StaticPods(Supervisor):
 
     def read_config_and_copies(self) -> Command:
         """Print each manifest, in place and as saved."""
-        return script(scripts.BOTH, *self._places, *self.config_files(), timeout=self._wait, changes=False)
+        return script(scripts.READ_WITH_COPIES, *self._places, *self.config_files(), timeout=self._wait, changes=False)
 
     def accept_config(self, name: str, sha256: str) -> Command:
         """Save the manifest in place, which must have this SHA-256. The former copy is kept next to it."""
@@ -126,7 +126,7 @@ class StaticPods(Supervisor):
     def config_present(self) -> Probe:
         """All manifests are in the kubelet's directory, and none differs from a copy that this run still has."""
         says, wait = "all manifests are in the kubelet's directory", self._wait
-        return look(says, scripts.THERE, *self._places, *self.config_files(), timeout=wait)
+        return look(says, scripts.MANIFESTS_PRESENT, *self._places, *self.config_files(), timeout=wait)
 
     def stopped(self, *services: str) -> Probe:
         """The manifests are parked, no container runs, and the kubelet does not want the pods any more."""

@@ -96,7 +96,7 @@ def of_outage(past: Replay, outages: int, *, down: bool) -> list[str]:
         return []
     took = duration(between(past.outage_from, past.outage_to))
     if past.back.number and past.began(Effect.EXPOSES_DATA):
-        return [f"▲▲▲ OUTAGE ENDS after {took}: every API server is ready, with the {past.back.data[0]} data"]
+        return [f"▲▲▲ OUTAGE ENDS after {took}: every API server is ready, with the {past.back.incoming} data"]
     if past.state != "outage":  # an API server that was not ready before the run is not waited for
         return [f"▲▲▲ THIS RUN'S OUTAGE ENDS after {took}: the old API servers were started again, as before the run"]
     but = f" except on {', '.join(past.absent)}" if past.absent else ""

@@ -187,7 +187,7 @@ class Tracker:
 
     def _source(self, line: Line) -> list[str]:
         self._learned()
-        said = [f"the {self.past.back.data[0]} data comes from {line['source']}"]
+        said = [f"the {self.past.back.incoming} data comes from {line['source']}"]
         if why := line.get("unverified"):
             said.append(f"  ! its database was not compared with the log or another member: {why}")
         if self.past.only_copy:
@@ -195,13 +195,13 @@ class Tracker:
         return said
 
     def _election(self, line: Line) -> list[str]:
-        return [f"the {self.past.back.data[0]} data on {name}: {shown}" for name, shown in line["figures"].items()]
+        return [f"the {self.past.back.incoming} data on {name}: {shown}" for name, shown in line["figures"].items()]
 
     def _generation(self, line: Line) -> list[str]:
         self._learned()
         back = self.past.back
         lifted = f"its revision, {back.revision}, is raised by {back.bump}, above all revisions that clients have seen"
-        return [f"the snapshot of the {back.data[0]} data has the sha256 {line['sha256']}; {lifted}"]
+        return [f"the snapshot of the {back.incoming} data has the sha256 {line['sha256']}; {lifted}"]
 
     def _state(self, line: Line) -> list[str]:
         if "back_to" in line:

@@ -193,7 +193,7 @@ def _of_generations(past: Replay, data_dirs: str, of_run: str) -> list[str]:
     for back in [earlier.back for earlier in past.earlier[1:]] + [past.back]:
         if back is not past.back or past.began(Effect.REPLACES_DATA):
             name = f".{tag(past.run, back.number)}.old"
-            left.append(f"{name} in {data_dirs}: the {back.data[1]} data, moved aside by the rollback")
+            left.append(f"{name} in {data_dirs}: the {back.outgoing} data, moved aside by the rollback")
     if past.discarded_on:
         left.append(f"{of_run}/discarded.db on {past.discarded_on}: a snapshot of the restored data, if etcd answered")
     return left

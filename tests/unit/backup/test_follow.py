@@ -17,7 +17,7 @@ from runbook.backup.follow import service
 from runbook.base.errors import RunbookError
 from runbook.cluster.identity import Identity
 from runbook.restore.recovered_snapshot import pinned
-from runbook.restore.snapshot_supply import at_hand, located
+from runbook.restore.snapshot_supply import local_snapshot, located
 from runbook.snapshots.followed import segment
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.files import Files
@@ -73,14 +73,14 @@ def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: S
     etcd, follower = site.members[0], site.follow()
     deleted = etcd.delete(KEY)
     follower.round()
-    with at_hand(plan := site.plan("latest"), "again", None) as built:
+    with local_snapshot(plan := site.plan("latest"), "again", None) as built:
         data, account = built.snapshot.path.read_bytes(), json.loads(built.snapshot.account)
         assert built.digest() == plan.digest()
     etcd.call("kv/compaction", revision=(last := etcd.put("later")), physical=True)
     time.sleep(1)
     site.follow(follow=AT_ONCE)
     assert (site.build()["revision"], site.build()["base"]) == (last, site.files(".age")[1].name)
-    with at_hand(replace(plan, snapshot=pinned(plan.snapshot, account)), "again", None) as again:
+    with local_snapshot(replace(plan, snapshot=pinned(plan.snapshot, account)), "again", None) as again:
         assert again.snapshot.path.read_bytes() == data
     assert site.build("until=before-delete:configmap/shop/a")["revision"] == deleted - 1
     assert failure(lambda: site.build("until=1")) == (3, "moment-outside-window")
