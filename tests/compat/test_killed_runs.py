@@ -73,6 +73,14 @@ def test_a_killed_rollback_is_completed(responder, phase, laptop):
     responder.rolled_back()
 
 
+def test_the_release_does_not_continue_a_run_of_today(responder):
+    responder.kill_at(("run", responder.plan, "--yes"), lambda line: line.get("step") == "SwapData")
+    refused = responder.released(SECOND, "resume", "--output", "json", code=2)
+    assert '"other-version"' in refused.stdout + refused.stderr
+    responder.runbook("resume")
+    responder.restored()
+
+
 def test_a_killed_finish_is_completed(responder):
     responder.released(SECOND, "run", responder.plan, "--yes")
     responder.killed(SECOND, ("finish", "--yes"), {"event": "finishing"})

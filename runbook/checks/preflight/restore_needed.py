@@ -98,7 +98,7 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
         do = (
             "restore only to undo a mistake, such as deleted objects. To get one object back without an outage: "
             "`runbook snapshot extract`. To replace one member instead: "
-            "`etcdctl member remove`, then `kubeadm join --control-plane`"
+            "`runbook triage` writes a repair plan that loses nothing"
         )
         return self.warns("", saw, do, {"state": "healthy" if known else "unknown"})
 

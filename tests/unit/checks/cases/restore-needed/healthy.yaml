@@ -2,4 +2,4 @@ hosts: {}
 finds:
 - host: plan
   severity: warns
-  do: kubeadm join --control-plane
+  do: runbook triage
