@@ -38,7 +38,12 @@ case $target in
     ;;
 esac
 part lab session -n 4 --dist loadfile -m lab
-[ "$target" != test-long ] || part real make --no-print-directory real
+if [ "$target" = test-long ]; then
+  part real make --no-print-directory real
+  part real-1.31 make --no-print-directory real KUBERNETES=1.31.4 \
+    S="plain rollback destroyed corrupt_member reset_host expired last_disk"
+  part real-1.29 make --no-print-directory real KUBERNETES=1.29.4 S="plain rollback destroyed"
+fi
 
 [ "$(id -u)" = 0 ] && [ "$(uname)" = Linux ] ||
   echo "make $target: the tests on the lab were left out, because it needs root on Linux"

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from runbook.base.text import listed
 from runbook.model.repair import JOINING, NOSPACE, Repair, Verb
+from runbook.supervisors.static_pods.blank_host import RESET
 from runbook.triage.decision import Kind, to_investigate, to_renew, to_replace, to_restart
 from runbook.triage.diagnosis import held_back
 from runbook.triage.facts import ETCD, KUBELET, RUNTIME, Cluster, Member
@@ -29,7 +30,7 @@ def _entry(verb: Verb, m: Member, then_start: tuple[str, ...] = ()) -> Repair:
     return Repair(verb, m.name, moved, m.config_file, then_start=then_start)
 
 
-def _obstacles(m: Member) -> Iterator[str]:
+def _obstacles(m: Member, *, joins: bool = False) -> Iterator[str]:
     """Yield what a person must do before the member's pods can run."""
     paths = m.node.paths
     if m.silent:
@@ -37,7 +38,7 @@ def _obstacles(m: Member) -> Iterator[str]:
         yield f"bring {m.name} ({m.node.host}) back: {advice}"
     if m.full:
         yield f"free space on the disk of {paths.data_dir} on {m.name}; delete none of etcd's files"
-    if missing := [f"{pod}.yaml" for pod in m.no_manifest if (pod != ETCD or m.bare) and not m.blank]:
+    if missing := [f"{pod}.yaml" for pod in m.no_manifest if (pod != ETCD or m.bare) and not (joins and m.blank)]:
         yield f"move {listed(missing)} back to {paths.manifests} on {m.name}"
     if dangers := m.dangers[m.forces_new_cluster :]:
         yield f"correct {m.config_file or 'etcd.yaml'} on {m.name}: {'; '.join(dangers)}"
@@ -85,7 +86,7 @@ def _replace(c: Cluster) -> Work:
     failed, in_list = to_replace(c), {entry.id for entry in c.roster}
     gone = [m for m in failed if m.silent or (m.bare and not m.blank)]
     back = [m for m in failed if m not in gone]
-    if obstacles := [work for m in back for work in _obstacles(m)]:
+    if obstacles := [work for m in back for work in _obstacles(m, joins=True)]:
         return Work(by_hand=obstacles)
     leaving = sorted((m for m in back if m.id in in_list), key=lambda m: not m.answers)
     waiting = tuple(m.name for m in held_back(c))
@@ -120,7 +121,7 @@ def after_investigation(c: Cluster) -> Work:
 
 def _new_host(m: Member) -> str:
     if m.bare or not m.started:
-        return f"to make {m.node.host} a control plane again, run `kubeadm reset` there, and then triage or {JOIN}"
+        return f"triage or {JOIN} can make {m.node.host} a control plane again after {RESET}"
     return f"delete the node {m.name}, and add a new host with {JOIN}"
 
 

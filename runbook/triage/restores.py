@@ -15,6 +15,7 @@ from runbook.discovery.init import Request, plan_from
 from runbook.discovery.observations import Seen
 from runbook.discovery.output_file import free_name, write
 from runbook.model.plan import BY_TRIAGE
+from runbook.supervisors.static_pods.blank_host import RESET
 from runbook.triage.by_hand import by_hand
 from runbook.triage.decision import Way
 from runbook.triage.facts import Data, names
@@ -76,7 +77,7 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[Seen]) ->
     steps.append(NextStep(preview_command(made.draft, there, name), "shows what is lost; changes nothing"))
     steps.append(NextStep(run_command(made.draft, there, name)))
     if unfit := gone - {m.node.host for m in cluster.members if m.blank}:
-        steps.append(by_hand(f"run `kubeadm reset` on {listed(sorted(unfit))}, which cannot join as it is"))
+        steps.append(by_hand(f"{listed(sorted(unfit))} can only join again after {RESET}"))
     if left_out or gone:
-        steps.append(by_hand("to grow the cluster again, run the repair plan that the result of the restore names"))
+        steps.append(by_hand("to grow the cluster again, run the repair plan that the result names, or else triage"))
     return replace(way, steps=tuple(steps))

@@ -14,6 +14,7 @@ from runbook.base.waits import WAITS
 from runbook.lab import Lab
 from runbook.model.plan import Timeouts
 from runbook.model.reason import BUMP_TOO_SMALL
+from runbook.model.step import Step
 from runbook.procedures.etcd.steps.outage import StartEtcd, StopApiServers, StopEtcd, SwapData
 from runbook.procedures.etcd.steps.prepare import LockHosts
 from runbook.procedures.etcd.steps.verify import RestartKubelets
@@ -152,38 +153,29 @@ def test_the_leader_stops_last(walk: Walk, monkeypatch: pytest.MonkeyPatch) -> N
     assert "leadership transfer starting" not in logs, "no follower was left to hand over to"
 
 
-def test_members_start_in_turn(walk: Walk, capsys: pytest.CaptureFixture[str]) -> None:
+def start_in_turn(walk: Walk, step: Step, actions, turn) -> None:
+    """Each member passes the turn on before the next one has started, so no turn is waited out."""
+    for n in walk.targets(step):
+        assert turn(n).questions
+        succeeded(walk.rig.act({n.name: actions(n)}, f"{step.id()}.turn"))
+        said(walk.rig.wait({n.name: turn(n).within(120)}))
+
+
+def test_members_start_in_turn(walk: Walk) -> None:
     """Members that start in the same moment wait for each other's answer in etcd's initial corrupt check."""
     step = walk.to(StartEtcd)
-    took = {}
-    for turns in (True, False):
-        began = time.monotonic()
-        walk.do(step, turns=turns)
-        said(walk.rig.wait(walk.probes(step.done, step)))
-        took[turns] = time.monotonic() - began
-        walk.undo(step)
-        said(walk.rig.wait(walk.probes(step.undone, step)))
-    with capsys.disabled():
-        print(f"\n  etcd started and proven on three hosts: in turn {took[True]:.1f} s, at once {took[False]:.1f} s")
-    assert took[True] < 20
-    assert took[True] < took[False] + 3, "taking turns must not cost what it saves"
+    start_in_turn(walk, step, step.do, step.turn)
+    said(walk.rig.wait(walk.probes(step.done, step)))
+    walk.take_back(step)
 
 
-def test_the_old_members_start_in_turn_too(walk: Walk, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_old_members_start_in_turn_too(walk: Walk) -> None:
     """A rollback ends the outage as soon as they serve: until then nobody else does."""
     step = walk.to(StopEtcd)
-    took = {}
-    for turns in (True, False):
-        walk.do(step)
-        said(walk.rig.wait(walk.probes(step.done, step)))
-        began = time.monotonic()
-        walk.undo(step, turns=turns)
-        assert on_all([n.name for n in walk.rig.nodes], lambda host: keys_of(walk.lab, host))
-        took[turns] = time.monotonic() - began
-    with capsys.disabled():
-        print(f"\n  etcd started again on three hosts: in turn {took[True]:.1f} s, at once {took[False]:.1f} s")
-    assert took[True] < 20
-    assert took[True] < took[False] + 3, "taking turns must not cost what it saves"
+    walk.do(step)
+    said(walk.rig.wait(walk.probes(step.done, step)))
+    start_in_turn(walk, step, step.undo, step.turn_back)
+    assert on_all([n.name for n in walk.rig.nodes], lambda host: keys_of(walk.lab, host))
 
 
 # --- kubelets that have not seen an API server: they delete no pods for the rest of this lab's life ---

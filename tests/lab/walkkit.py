@@ -117,16 +117,16 @@ class Walk:
         said(self.rig.wait(self.probes(step.done, step)))
         self.at += 1
 
-    def do(self, step: Step, *, turns: bool = True) -> None:
+    def do(self, step: Step) -> None:
         """Its actions alone, in turn where the step says so."""
-        self._act(step, "do", step.do, step.turn if turns else None)
+        self._act(step, "do", step.do, step.turn)
 
     def _act(
         self,
         step: Step,
         what: str,
         actions: Callable[[Target], object],
-        turn: Callable[[Target], Probe] | None,
+        turn: Callable[[Target], Probe],
     ) -> None:
         todo: dict[str, Sequence[Action]] = {}
         turns: dict[str, Probe] = {}
@@ -134,7 +134,7 @@ class Walk:
             mine = actions(n)
             assert isinstance(mine, Sequence)
             todo[n.name] = mine
-            if turn and turn(n).questions:
+            if turn(n).questions:
                 turns[n.name] = turn(n)
         for group in [[name] for name in todo] if turns else [list(todo)]:
             succeeded(self.rig.act({name: todo[name] for name in group}, f"{step.id()}.{what}"))
@@ -148,9 +148,9 @@ class Walk:
         self.spent = self.spent or isinstance(step, SwapData)
         assert self.scene(step) == self.scenes[self.at], f"{step.id()} was undone, and not all is as it was"
 
-    def undo(self, step: Step, *, turns: bool = True) -> None:
+    def undo(self, step: Step) -> None:
         """What takes it back, alone, in turn where the step says so."""
-        self._act(step, "undo", step.undo, step.turn_back if turns else None)
+        self._act(step, "undo", step.undo, step.turn_back)
 
     def scene(self, step: Step) -> dict[str, Any]:
         """What must be the same before a step and after its undo, by host."""

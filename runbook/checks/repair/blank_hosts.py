@@ -18,6 +18,7 @@ from runbook.model.repair import Verb
 from runbook.model.step import Binding, Command, Result, Target
 from runbook.supervisors.static_pods import blank_host, pod_manifest
 
+KUBEADMS_OWN = "/etc/kubernetes"
 BY_HAND = "remove the member if etcd still lists it, and use `kubeadm join --control-plane`"
 
 
@@ -38,7 +39,8 @@ class BlankHosts(Check, id="BlankHosts"):
             each = (blank_host.adapting(n.plan, n.node, at) for at in newcomers.values())
             return [script(blank_host.DONOR_LACKS, *places, *words, *kubectl) for words in each]
         if n.name in newcomers:
-            return [script(blank_host.IS_BLANK, *places), ask("kubeadm", "version"), ask("ip", "-o", "addr")]
+            kubelet = ask("systemctl", "show", "kubelet", "-p", "LoadState")
+            return [script(blank_host.IS_BLANK, *places), ask("kubeadm", "version"), kubelet, ask("ip", "-o", "addr")]
         return ()
 
     def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
@@ -48,29 +50,33 @@ class BlankHosts(Check, id="BlankHosts"):
         for index, name in enumerate(repair_order.newcomers(plan.repair)):
             if name == donor or not {name, donor} <= asked.keys():
                 continue
-            blank, kubeadm, addresses = asked[name]
+            blank, *own = asked[name]
             if not blank.ok:
                 yield self.ok(name, "the host needs no files from another one")
                 continue
             node, given = plan.node(name), asked[donor][index]
-            faults = [*_of_newcomer(node, kubeadm, addresses)] or [*_of_donor(plan, donor, node, given)]
+            faults = [*_of_newcomer(node, *own)] or [*_of_donor(plan, donor, node, given)]
             yield from (self.blocks(name, f"the host has none of kubeadm's files, and {saw}", do) for saw, do in faults)
             if not faults:
                 more = "".join(f", {printable(file)}" for file in _parts(given)[1].splitlines())
                 saw = f"the host has none of kubeadm's files: it gets the CAs with their keys{more} and the manifests"
-                yield self.warns(name, f"{saw} from {donor}", "kubeadm issues the rest; a rollback removes them again")
+                yield self.warns(name, f"{saw} from {donor}", "if you give the repair up, remove those keys there")
 
 
 def _parts(result: Result) -> list[str]:
     return [part.strip("\n") for part in result.out.split("\n#runbook\n")]
 
 
-def _of_newcomer(node: Node, kubeadm: Result, addresses: Result) -> Iterator[tuple[str, str]]:
+def _of_newcomer(node: Node, kubeadm: Result, kubelet: Result, addresses: Result) -> Iterator[tuple[str, str]]:
     if not kubeadm.ok:
         yield (
             f"kubeadm does not run there: {kubeadm.tail(1)}",
             "install kubeadm and the kubelet in the cluster's version",
         )
+    if "not-found" in kubelet.out:
+        yield "it has no kubelet", "install the kubelet in the cluster's version"
+    if blank_host.places(node)[-1] != KUBEADMS_OWN:
+        yield f"the cluster's certificates are not below {KUBEADMS_OWN}", BY_HAND
     wanted = url_address(blank_host.address(node))
     if wanted is None:
         yield "kubeadm needs an IP address", "write the host's address into peerURLs"

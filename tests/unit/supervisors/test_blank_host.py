@@ -14,6 +14,7 @@ from runbook.lab.manifests import manifests
 from runbook.lab.pki import ClusterPki
 from runbook.supervisors.static_pods import blank_host, pod_manifest
 
+pytestmark = pytest.mark.slow
 MEMBERS = "m1=https://10.0.1.1:2380,m3=https://10.0.1.12:2380"
 CLUSTER = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration"
 KUBECTL = f'case $* in *kubeadm-config*) echo "{CLUSTER}" ;; esac'
@@ -31,7 +32,7 @@ class Hosts:
         more = (
             f"encryption-provider-config={self.encryption}",
             f"audit-log-path={home}/audit",
-            "oidc=https://10.0.1.100",
+            "oidc=https://10.0.1.1:5556",
         )
         flags = "".join(f"    - --{flag}\n" for flag in more)
         pods["kube-apiserver.yaml"] = pods["kube-apiserver.yaml"].replace("    - --secure", f"{flags}    - --secure")
@@ -67,6 +68,9 @@ class Hosts:
     def issue(self, fails: int = 0) -> int:
         return self.sh(blank_host.ISSUE_FILES, *self.places, self.pack, self.work, fails=fails).returncode
 
+    def undo(self) -> int:
+        return self.sh(blank_host.UNISSUE, self.pack, self.work, self.home / "saved", self.places[0]).returncode
+
     def has_files(self) -> bool:
         return self.sh(blank_host.HAS_FILES, *self.places, self.work).returncode == 0
 
@@ -94,7 +98,7 @@ def test_a_blank_host_gets_the_shared_files_and_hidden_manifests_for_its_own_add
     )
     flags = ("name", "listen-peer-urls", "initial-cluster", "initial-cluster-state")
     assert list(map(etcd.flag, flags)) == ["m3", "https://10.0.1.12:2380", MEMBERS, "existing"]
-    assert (api.flag("advertise-address"), api.flag("oidc")) == ("10.0.1.12", "https://10.0.1.100")
+    assert (api.flag("advertise-address"), api.flag("oidc")) == ("10.0.1.12", "https://10.0.1.1:5556")
     init, cluster = yaml.safe_load_all((hosts.work / "kubeadm.yaml").read_text())
     assert init["apiVersion"] == cluster["apiVersion"]
     assert (init["localAPIEndpoint"]["advertiseAddress"], init["nodeRegistration"]["name"]) == ("10.0.1.12", "m3")
@@ -104,7 +108,7 @@ def test_a_host_with_its_files_is_not_touched(hosts: Hosts) -> None:
     before = hosts.files()
     hosts.packed()
     assert (hosts.has_files(), hosts.issue()) == (True, 0)
-    assert hosts.sh(blank_host.UNISSUE, hosts.pack, hosts.work, hosts.home / "saved").returncode == 0
+    assert hosts.undo() == 0
     assert hosts.files() == before
 
 
@@ -113,7 +117,7 @@ def test_the_undo_removes_what_a_failed_kubeadm_has_left_and_spares_what_was_the
     hosts.reset()
     hosts.encryption.write_text("key")
     assert (hosts.issue(fails=1), hosts.issue(fails=1), hosts.has_files()) == (1, 1, False)
-    assert hosts.sh(blank_host.UNISSUE, hosts.pack, hosts.work, hosts.home / "saved").returncode == 0
+    assert hosts.undo() == 0
     assert hosts.files() == {"encryption.yaml": b"key"}
 
 
@@ -128,4 +132,34 @@ def test_another_encryption_key_on_the_host_is_neither_used_nor_overwritten(host
 @pytest.mark.parametrize("missing", ["pki/sa.key", "pki/etcd/ca.key", "manifests/kube-scheduler.yaml"])
 def test_a_donor_that_lacks_a_file_gives_nothing(hosts: Hosts, missing: str) -> None:
     (hosts.top / missing).unlink()
-    assert hosts.packed().returncode != 0
+    done = hosts.packed()
+    assert (done.returncode != 0, done.stdout) == (True, "")
+
+
+@pytest.mark.parametrize("then", [Hosts.undo, Hosts.issue])
+@pytest.mark.parametrize("role", ["control plane", "worker"])
+def test_a_host_that_was_joined_by_hand_during_a_halt_keeps_its_files(hosts: Hosts, role: str, then) -> None:
+    hosts.packed()
+    hosts.reset()
+    assert hosts.issue(fails=1) == 1
+    theirs = ["pki/ca.crt", "kubelet.conf"]
+    if role == "worker":
+        hosts.reset()
+    else:
+        theirs.append("manifests/etcd.yaml")
+    for name in theirs:
+        (hosts.top / name).write_text("by hand")
+    assert then(hosts) == 0
+    assert [(hosts.top / name).read_text() for name in theirs] == ["by hand"] * len(theirs)
+    assert not list(hosts.places[0].glob(".*"))
+
+
+def test_a_file_is_found_in_a_volume_with_another_path_on_the_host(hosts: Hosts) -> None:
+    api = hosts.places[0] / "kube-apiserver.yaml"
+    text = api.read_text().replace(str(hosts.encryption), "/inside/the/pod/encryption.yaml")
+    api.write_text(text.replace(" path: /etc/ssl/certs", f" path: {hosts.home}"))
+    hosts.encryption.chmod(0o644)
+    hosts.packed()
+    hosts.reset()
+    assert hosts.issue() == 0
+    assert (hosts.encryption.read_text(), hosts.encryption.stat().st_mode & 0o777) == ("key", 0o600)

@@ -45,7 +45,8 @@ class IssueFiles(RepairStep, id="IssueFiles"):
         return look("the host has kubeadm's files", blank_host.HAS_FILES, *words, timeout=n.plan.timeouts.command)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [script(blank_host.UNISSUE, _pack(n), _work(n), in_run(n, "manifests"), timeout=n.plan.timeouts.command)]
+        words = (_pack(n), _work(n), in_run(n, "manifests"), n.node.paths.manifests)
+        return [script(blank_host.UNISSUE, *words, timeout=n.plan.timeouts.command)]
 
     def undone(self, n: Target) -> Probe:
         ask = Command(("test", "!", "-e", _work(n), "-a", "!", "-e", _pack(n)), n.plan.timeouts.command)

@@ -24,22 +24,38 @@ is_blank() {
   done
   { shared_files; issued_files; } | while IFS= read -r file; do [ ! -e "$file" ] || exit 1; done
 }
-# Prints the other small files that the manifests name, such as an EncryptionConfiguration.
-mounted_files() {
-  for pod in $PODS; do
-    sed -n "/log-path=\|log-file=/d; s|^ *- [\"']*--[a-z-]*=\(/[^\"']*\).*|\1|p; s|^ *path: *\(/.*\)|\1|p" "$manifests/$pod"
-  done | sort -u | while IFS= read -r file; do
+in_manifests() { for pod in $PODS; do sed -n "$1" "$manifests/$pod"; done | sort -u; }
+worth_copying() {
+  while IFS= read -r file; do
     case $file in *.log) continue ;; esac
     [ -f "$file" ] && [ "$(wc -c < "$file")" -le 1000000 ] || continue
     { shared_files; issued_files; } | grep -qxF -- "$file" || printf '%s\n' "$file"
-  done
+  done | sort -u
+}
+volumes() { in_manifests 's|^ *path: *\(/.*\)|\1|p'; }
+mounted_files() { volumes | worth_copying; }
+# Prints the other small files that flags name, such as an EncryptionConfiguration. A flag has the container's path, so
+# each of its endings is tried in each volume.
+named_files() {
+  in_manifests "/log-path=\|log-file=/d; s|^ *- [\"']*--[a-z-]*=\(/[^\"']*\).*|\1|p" | while IFS= read -r file; do
+    printf '%s\n' "$file"
+    [ ! -f "$file" ] || continue
+    volumes | while IFS= read -r volume; do
+      ending=$file
+      while [ "${ending#*/}" != "$ending" ]; do
+        ending=${ending#*/}
+        printf '%s\n' "$volume/$ending"
+      done
+    done
+  done | worth_copying
 }
 # Arguments: a manifest's name, this host's address, the newcomer's address, its name, the members that it joins. Prints
-# the manifest for the newcomer. A copy keeps the edits by hand, which kubeadm's own manifests would lack.
+# the manifest for the newcomer. A copy keeps the edits by hand, which kubeadm's own manifests would lack. Only the
+# host's own addresses change: an issuer of tokens, for example, must be the same on all hosts.
 adapted() {
+  own_lines='advertise-\|listen-\|bind-address=\|^ *host: \|--etcd-servers=[^,]*$'
   if [ "$1" = etcd.yaml ]; then edited "$manifests/$1" manifest "$5"; else cat -- "$manifests/$1"; fi |
-    sed -e "/--initial-cluster=\|--etcd-servers=.*,/!s/\b$(printf %s "$2" | sed 's/\./\\./g')\b/$3/g" \
-      -e "s/^\( *- [\"']*--name=\)[^\"']*/\1$4/"
+    sed -e "/$own_lines/s/\b$(printf %s "$2" | sed 's/\./\\./g')\b/$3/g" -e "s/^\( *- [\"']*--name=\)[^\"']*/\1$4/"
 }
 # Arguments: a ConfigMap in kube-system, its key, then kubectl with its flags. Prints nothing if it does not exist.
 config_map() {

@@ -12,9 +12,11 @@ if ! said=$(config_map kubeadm-config ClusterConfiguration "$@" 2>&1); then
   printf 'an API server that answers (%s)\n' "$(printf '%s\n' "$said" | tail -n 1)"
 elif ! printf '%s\n' "$said" | grep -q '^apiVersion:'; then
   echo "the ClusterConfiguration in the ConfigMap kubeadm-config"
+elif printf '%s\n' "$said" | grep '^certificatesDir:' | grep -qvxF "certificatesDir: $pki"; then
+  echo "$pki as the certificatesDir of the ConfigMap kubeadm-config"
 fi
 end
-mounted_files 2> /dev/null
+{ named_files; mounted_files; } 2> /dev/null | sort -u
 end
 for pod in etcd.yaml kube-apiserver.yaml; do
   adapted "$pod" "$own" "$address" "$node" "$members" 2> /dev/null

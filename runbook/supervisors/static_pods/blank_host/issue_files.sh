@@ -5,17 +5,22 @@
 
 set -eu
 pack=$1 work=$2
-[ -d "$work" ] || is_blank || { rm -f -- "$pack"; exit 0; }
+take_back "$manifests" "$work"
+is_blank || { rm -rf -- "$pack" "$work"; exit 0; }
 mkdir -p -m 700 -- "$work"
-take_back "$work"
-target() { if [ "$1" = manifest ]; then printf '%s\n' "$manifests/.$2.removed"; else printf '%s\n' "$2"; fi; }
+target() {
+  case $1 in
+    manifest) printf '%s\n' "$manifests/.$2.removed" ;;
+    config) printf '%s\n' "$work/$2" ;;
+    *) printf '%s\n' "$2" ;;
+  esac
+}
 {
   issued_files
-  while read -r kind _ data path; do
-    [ "$kind" != config ] || continue
-    target "$kind" "$path"
-    [ "$kind" = manifest ] || [ ! -e "$path" ] || [ ":$(base64 -w 0 < "$path")" = "$data" ] ||
-      { echo "$path differs from the file on the serving member; move it away" >&2; exit 1; }
+  while read -r kind data path; do
+    [ "$kind" = config ] || target "$kind" "$path"
+    [ "$kind" != equal ] || [ ! -e "$path" ] || [ ":$(base64 -w 0 < "$path")" = "$data" ] ||
+      { echo "$path differs from the file on the serving member; correct it, or move it away" >&2; exit 1; }
   done < "$pack"
   printf '/var/lib/kubelet/%s\n' config.yaml instance-config.yaml kubeadm-flags.env pki
 } > "$work/wanted"
@@ -25,19 +30,21 @@ done < "$work/wanted" > "$work/created.part"
 sync -d -- "$work/created.part"
 mv -T -- "$work/created.part" "$work/created"
 sync -d -- "$work" "${work%/*}"
-while read -r kind mode data path; do
-  if [ "$kind" = config ]; then file=$work/$path; else file=$(target "$kind" "$path"); fi
+while read -r kind data path; do
+  file=$(target "$kind" "$path")
   [ "$kind" = config ] || [ ! -e "$file" ] || continue
   (umask 022 && mkdir -p -- "${file%/*}")
   (umask 077 && printf %s "${data#:}" | base64 -d > "$file.part")
-  chmod "$mode" -- "$file.part"
+  # On the donor, a directory may be all that protects a file.
+  case $file in "$pki"/*.crt | "$of_etcd"/*.crt) chmod 644 -- "$file.part" ;; esac
   mv -T -- "$file.part" "$file"
+  [ "$kind" != manifest ] || sync -d -- "$manifests"
 done < "$pack"
 kubeadm init phase certs all --config "$work/kubeadm.yaml"
 for name in admin kubelet controller-manager scheduler; do
   kubeadm init phase kubeconfig "$name" --config "$work/kubeadm.yaml"
 done
+rm -f -- "$pack"
 sync
 touch -- "$work/done"
 sync -d -- "$work"
-rm -f -- "$pack"

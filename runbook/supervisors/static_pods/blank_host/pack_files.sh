@@ -1,11 +1,18 @@
 # Runs on the donor; see blank_host.sh. Further arguments: those of `adapted` without the manifest, then kubectl with its
-# flags. Prints a line for each file that the newcomer needs: kind, mode, content in base64, path. Read-only.
+# flags. Prints a line for each file that the newcomer needs: kind, content in base64, path. etcd.yaml is the first.
+# After a failure it prints nothing, because such output may be logged. Read-only.
 # shellcheck disable=SC2154 # blank_host.sh sets the variables
 
 set -eu
 own=$1 address=$2 node=$3 members=$4
 shift 4
-line() { printf '%s 600 :%s %s\n' "$1" "$(base64 -w 0)" "$2"; }
+line() { printf '%s :%s %s\n' "$1" "$(base64 -w 0)" "$2"; }
+files() {
+  while IFS= read -r file; do
+    content=$(base64 -w 0 < "$file")
+    printf '%s :%s %s\n' "$1" "$content" "$file"
+  done
+}
 cluster=$(config_map kubeadm-config ClusterConfiguration "$@")
 kubelet=$(config_map kubelet-config kubelet "$@")
 version=$(printf '%s\n' "$cluster" | sed -n 's/^apiVersion: *//p')
@@ -13,7 +20,13 @@ version=$(printf '%s\n' "$cluster" | sed -n 's/^apiVersion: *//p')
 socket=$(cat /var/lib/kubelet/kubeadm-flags.env /var/lib/kubelet/instance-config.yaml 2> /dev/null |
   sed -n 's|.*ndpoint[=:] *"*\(unix://[^ "]*\).*|\1|p' | head -n 1)
 port=$(sed -n 's/^ *- .*--secure-port=\([0-9]*\).*/\1/p' "$manifests/kube-apiserver.yaml")
-line config kubeadm.yaml << CONFIG
+pack() {
+  for pod in $PODS; do
+    text=$(adapted "$pod" "$own" "$address" "$node" "$members")
+    [ -n "$text" ]
+    printf '%s\n' "$text" | line manifest "$pod"
+  done
+  line config kubeadm.yaml << CONFIG
 apiVersion: $version
 kind: InitConfiguration
 localAPIEndpoint: {advertiseAddress: "$address", bindPort: ${port:-6443}}
@@ -25,13 +38,8 @@ $cluster${kubelet:+
 ---
 $kubelet}
 CONFIG
-{ shared_files; mounted_files; } | while IFS= read -r file; do
-  mode=$(stat -L -c %a -- "$file") content=$(base64 -w 0 < "$file")
-  [ -n "$mode" ]
-  printf 'file %s :%s %s\n' "$mode" "$content" "$file"
-done
-for pod in $PODS; do
-  text=$(adapted "$pod" "$own" "$address" "$node" "$members")
-  [ -n "$text" ]
-  printf '%s\n' "$text" | line manifest "$pod"
-done
+  { shared_files; named_files; } | files equal
+  mounted_files | files mounted
+}
+whole=$(pack)
+printf '%s\n' "$whole"

@@ -1,10 +1,21 @@
-# Defines `take_back DIRECTORY`, which removes the files that issue_files.sh has listed there. None of them was on the
-# host before.
+# Defines `take_back MANIFESTS DIRECTORY`, which removes the files that issue_files.sh has listed in that directory. None
+# of them was on the host before. The hidden etcd.yaml comes first and goes last. If it is gone, or a manifest is in
+# place, somebody has set the host up by hand meanwhile, and those files are theirs.
 
 take_back() {
-  [ -e "$1/created" ] || return 0
+  [ -e "$2/created" ] || return 0
+  ours=$1/.etcd.yaml.removed
+  for file in "$1/etcd.yaml" "$1"/kube-apiserver.yaml "$1"/kube-controller-manager.yaml "$1"/kube-scheduler.yaml; do
+    [ ! -e "$file" ] || rm -f -- "$ours"
+  done
   while IFS= read -r file; do
-    rm -rf -- "$file" "$file.part"
-  done < "$1/created"
+    rm -f -- "$file.part"
+    case $file in
+      "$ours") ;;
+      "$1"/.*.removed) rm -f -- "$file" ;;
+      *) [ ! -e "$ours" ] || rm -rf -- "$file" ;;
+    esac
+  done < "$2/created"
   sync
+  rm -f -- "$ours" "$2/created"
 }

@@ -1,10 +1,10 @@
-# Arguments: the output of pack_files.sh, the directory of issue_files.sh, the saved manifests. Makes the host blank
-# again. `finish` would hide the saved manifests in the kubelet's directory, so they go too.
+# Arguments: the output of pack_files.sh, the directory of issue_files.sh, the saved manifests, the kubelet's
+# directory. Makes the host blank again. `finish` would hide the saved manifests there, so they go too.
 
 set -eu
 rm -f -- "$1"
 [ -d "$2" ] || exit 0
 rm -f -- "$2/done"
 sync -d -- "$2"
-take_back "$2"
+take_back "$4" "$2"
 rm -rf -- "$3" "$2"
