@@ -11,6 +11,7 @@ from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, Repair
 from runbook.model.step import Target
 
+RESET = "`kubeadm reset`, which also deletes etcd's data on that host: copy it first"
 CERTIFICATES = load(__file__, "renewable")
 
 

@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from runbook.base.text import listed
+from runbook.cluster.repair_files import RESET
 from runbook.model.repair import JOINING, NOSPACE, Repair, Verb
-from runbook.supervisors.static_pods.blank_host import RESET
 from runbook.triage.decision import Kind, to_investigate, to_renew, to_replace, to_restart
 from runbook.triage.diagnosis import held_back
 from runbook.triage.facts import ETCD, KUBELET, RUNTIME, Cluster, Member

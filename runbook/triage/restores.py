@@ -10,12 +10,12 @@ from pathlib import Path
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed
+from runbook.cluster.repair_files import RESET
 from runbook.discovery.draft import Source, preview_command, run_command
 from runbook.discovery.init import Request, plan_from
 from runbook.discovery.observations import Seen
 from runbook.discovery.output_file import free_name, write
 from runbook.model.plan import BY_TRIAGE
-from runbook.supervisors.static_pods.blank_host import RESET
 from runbook.triage.by_hand import by_hand
 from runbook.triage.decision import Way
 from runbook.triage.facts import Data, names

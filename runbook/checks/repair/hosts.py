@@ -90,7 +90,7 @@ def _in_the_way(node: Node, verbs: set[Verb], lacks: dict[str, list[str]]) -> It
         if verbs == {Verb.REMOVE}:
             do = "to remove only the member, take the node out of spec.nodes"
         elif joins:
-            do += f"; if they are lost, the repair issues all files again after {blank_host.RESET}"
+            do += f"; if they are lost, the repair issues all files again after {repair_files.RESET}"
         yield f"{node.paths.manifests} lacks {listed(files)}", do
     if "log" in lacks and Verb.RESTART in verbs and not joins:
         saw = f"{repair_files.wal(node)} has no write-ahead log, so etcd might start an empty cluster"

@@ -12,8 +12,6 @@ from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, LEAVING
 from runbook.supervisors.static_pods.repair_scripts import EDITED
 
-RESET = "`kubeadm reset`, which also deletes etcd's data on that host: copy it first"
-
 
 def _script(name: str, functions: str = "") -> Script:
     return Script(f"repair.{name}", functions + load(__file__, name))
