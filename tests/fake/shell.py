@@ -97,9 +97,15 @@ class _Assign:
     word: Word
 
     def run(self, shell: Shell, tested: bool) -> Step:
-        yield from ()
         shell.captured = 0
-        shell.names[self.name] = shell.join(self.word)
+        only = self.word.parts[0] if len(self.word.parts) == 1 else None
+        if isinstance(only, Captured) and only.text.startswith("sh "):  # a whole script can be stopped half-way too
+            inner = shell.subshell(only.text)
+            shell.captured = yield from inner.run()
+            shell.err += inner.err
+            shell.names[self.name] = "".join(inner.out).rstrip("\n")
+        else:
+            shell.names[self.name] = shell.join(self.word)
         if shell.captured and shell.strict and not tested:
             raise _Exit(shell.captured)
         return shell.captured
@@ -463,8 +469,12 @@ class Shell:
             return self.args[int(name) - 1] if int(name) <= len(self.args) else None
         return self.names.get(name)
 
+    def subshell(self, text: str) -> Shell:
+        """The shell of ``$(text)``."""
+        return Shell(text, list(self.args), self.programs, names=dict(self.names), held=self.held)
+
     def _captured(self, text: str) -> str:
-        inner = Shell(text, list(self.args), self.programs, names=dict(self.names), held=self.held)
+        inner = self.subshell(text)
         run = inner.run()
         try:
             while True:
