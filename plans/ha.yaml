@@ -91,6 +91,7 @@ spec:
   restore:
     strategy: swap              # by renaming, within the data directory; or new-directory
     owner: keep                 # keep (owner, mode and security label of the old directory) | user:group
+    startKubelet: false         # true: in a cluster that is down, start stopped kubelets with the restored data
 
   timeouts: {stop: 120s, quorum: 120s, apiServer: 180s, nodesReady: 300s, command: 60s, restore: 30m}
 

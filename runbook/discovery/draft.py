@@ -59,6 +59,7 @@ class Draft:
     paths: Paths = field(default_factory=Paths)
     name: str = "restore"
     owner: str = "keep"
+    start_kubelet: bool = False
     source: Source = field(default_factory=Source)
     bump: int = 1_000_000_000
     tools: dict[str, str] = field(default_factory=dict)

@@ -136,6 +136,8 @@ class Request:
     tools: str = ""
     kind: str = "restore"
     verb: str = "init"
+    start_kubelet: bool = False
+    """Set by triage, which alone knows that the cluster is down. `init` has no option for it."""
     node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
 
     def typed(self) -> str:
@@ -198,6 +200,7 @@ def plan_from(asked: Request, seen: Sequence[Seen], found: Source) -> Made:
     stored = asked.node_reader.read(seen, found.url) if has_workers else StoredNodes()
     draft = judge(seen, found, _resolved(seen), worker_logins.known(seen, stored), stored, asked.tools)
     draft.workers = worker_logins.configured(draft.workers, seen, asked.hosts)
+    draft.start_kubelet = asked.start_kubelet
     if asked.kind == "restore":
         _mind_snapshot(draft, found, seen)
     return (_read_back if asked.kind == "restore" else _backup)(draft, seen, asked)

@@ -47,7 +47,10 @@ def render(draft: Draft, seen: Sequence[Seen], version: str, at: datetime, again
         "controlPlane": {"runsAs": STATIC_POD},
         "tools": tools(draft),
         "paths": paths(draft),
-        "restore": {"owner": Noted(draft.owner, notes("owner"))},
+        "restore": {
+            "owner": Noted(draft.owner, notes("owner")),
+            **({"startKubelet": True} if draft.start_kubelet else {}),
+        },
         "timeouts": {
             "stop": "120s",
             "quorum": "120s",

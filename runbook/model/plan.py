@@ -399,6 +399,7 @@ class RestorePlan(Plan):
     cluster: Cluster = Cluster()
     owner: str = "keep"
     strategy: Literal["swap", "new-directory"] = "swap"
+    start_kubelet: bool = False
 
     @property
     def moves(self) -> bool:
@@ -424,6 +425,8 @@ class RestorePlan(Plan):
         plain = super()._digested()
         if self.strategy == "swap":
             del plain["strategy"]
+        if not self.start_kubelet:
+            del plain["start_kubelet"]
         if (recovery := plain["snapshot"]["recovery"]) and not recovery["member_dir"]:
             del recovery["member_dir"]
         if (base := plain["snapshot"]["base"]) and not base["warnings"]:

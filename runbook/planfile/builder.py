@@ -43,6 +43,7 @@ FIELDS = {
     "identityFile": "identity_file",
     "knownHostsFile": "known_hosts_file",
     "connectTimeout": "connect_timeout",
+    "startKubelet": "start_kubelet",
     "dataDir": "data_dir",
     "walDir": "wal_dir",
     "etcdCA": "etcd_ca",
@@ -92,7 +93,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
         return RepairPlan(**shared, repair=tuple(map(built_repair, spec["repair"])))
     cluster = Cluster(**_fields(spec.get("cluster", {})))
     return RestorePlan(
-        **shared, snapshot=snapshot_of(spec["snapshot"], base), cluster=cluster, **spec.get("restore", {})
+        **shared, snapshot=snapshot_of(spec["snapshot"], base), cluster=cluster, **_fields(spec.get("restore", {}))
     )
 
 

@@ -101,14 +101,14 @@ def _replace(c: Cluster) -> Work:
     return Work([*renewed, *repairs], [_new_host(m) for m in gone])
 
 
-def before_restore(c: Cluster) -> Work:
-    """Return what the hosts of a restore need first. A restore stops and starts its pods through the kubelet."""
-    work = Work()
+def before_restore(c: Cluster, *, starts_kubelets: bool) -> Work:
+    """Return what the hosts of a restore need first. ``starts_kubelets``: the restore itself does that."""
+    work, services = Work(), {RUNTIME} if starts_kubelets else {RUNTIME, KUBELET}
     for m in (m for m in c.members if not (m.silent or m.bare)):
         work.by_hand += _obstacles(m)
         if m.kubelet_certificate:
             work.by_hand.append(f"renew the certificates first: the kubelet on {m.name} cannot start with its own")
-        if m.stray or m.forces_new_cluster or {KUBELET, RUNTIME} & set(m.stopped):
+        if m.stray or m.forces_new_cluster or services & set(m.stopped):
             work.repairs.append(Repair(Verb.PREPARE, m.name, m.stray, m.config_file))
     return work
 

@@ -18,7 +18,7 @@ from runbook.discovery.output_file import free_name, write
 from runbook.model.plan import BY_TRIAGE
 from runbook.triage.by_hand import by_hand
 from runbook.triage.decision import Way
-from runbook.triage.facts import Data, names
+from runbook.triage.facts import KUBELET, Data, names
 from runbook.triage.repair_plans import Writer
 from runbook.triage.repairs import before_restore
 
@@ -51,14 +51,17 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[Seen]) ->
     kept = {word: s for word, s in kept.items() if s.member or not (s.api or s.place.host in gone)}
     file = (out or Path()) / f"{way.id}.yaml"
     file = free_name(file) if os.path.lexists(file) else file
-    init, there = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file), list(kept.values())
+    # While the cluster serves, a kubelet must prove that it starts before anything is stopped.
+    starts = bool(out) and not cluster.quorum and any(KUBELET in m.stopped and not m.bare for m in cluster.members)
+    init = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file, start_kubelet=starts)
+    there = list(kept.values())
     source = cluster.snapshot if way.source == cluster.snapshot.url else Source(way.source)
     made = plan_from(init, there, replace(source, hints=(BY_TRIAGE, *source.hints)))
 
     def again(other: Path) -> str:
         return replace(init, out=other).typed().removesuffix(" --force")
 
-    needed = before_restore(cluster)
+    needed = before_restore(cluster, starts_kubelets=starts)
     steps = list(map(by_hand, needed.by_hand))
     steps += [by_hand(f"make sure that {names(silent)} can never start with the old data")] if left_out else []
     if awaited:

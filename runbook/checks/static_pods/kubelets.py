@@ -34,6 +34,8 @@ class KubeletActive(Check, id="KubeletActive"):
             state = result.out.strip()
             if result.ok and state == "active":
                 yield self.ok(place.name, "active")
+            elif state == "inactive" and isinstance(place, Node) and plan.restore.start_kubelet:
+                yield self.ok(place.name, "stopped; the run starts it once the restored data is in place")
             else:
                 do = f"start the kubelet: {ssh_command(place, 'systemctl', 'start', 'kubelet')}"
                 say = self.blocks if isinstance(place, Node) else self.warns  # a worker runs none of the steps' pods

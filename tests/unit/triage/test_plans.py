@@ -9,7 +9,7 @@ import pytest
 from runbook.discovery import init
 from runbook.discovery.draft import Draft, Source
 from runbook.planfile.load import load, read
-from runbook.triage.decision import decide
+from runbook.triage.decision import Kind, decide
 from runbook.triage.repair_plans import Writer
 from runbook.triage.restores import with_plan
 from tests.unit.discovery.test_init import ALL, Desk
@@ -23,3 +23,20 @@ def test_a_plan_shows_that_triage_chose_its_source(tmp_path: Path, monkeypatch: 
     (asked, seen, _), lost = calls[0], cluster("wiped wiped wiped", snapshot=Source("file:///srv/etcd.db"))
     way = with_plan(decide(lost)[0], Writer(lost, Draft(), tmp_path, str), asked, seen)
     assert load(Path(way.plan)).compared_with_disks
+
+
+@pytest.mark.parametrize(
+    ("states", "starts", "prepared"),
+    [("wiped wiped waits", False, False), ("wiped wiped stopped", True, False), ("up up stopped", False, True)],
+)
+def test_only_the_restore_of_a_dead_cluster_starts_its_kubelets(
+    states: str, starts: bool, prepared: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from
+    monkeypatch.setattr(init, "plan_from", lambda *given: calls.append(given) or plan_from(*given))
+    desk.init(*ALL)
+    c = cluster(states, snapshot=Source("file:///srv/etcd.db"))
+    way = next(way for way in decide(c) if way.id is Kind.SNAPSHOT)
+    way = with_plan(way, Writer(c, Draft(), tmp_path, str), *calls[0][:2])
+    assert load(tmp_path / "snapshot.yaml").restore.start_kubelet == starts
+    assert Path(way.plan).name == ("before-snapshot.yaml" if prepared else "snapshot.yaml")

@@ -102,7 +102,7 @@ def test_no_command_selects_a_container_outside_kube_system() -> None:
 )
 def test_the_engine_prepares_the_hosts_of_a_restore(states: str, expected: str) -> None:
     c = cluster(states)
-    repairs = before_restore(c).repairs
+    repairs = before_restore(c, starts_kubelets=False).repairs
     assert [(one.verb, one.target) for one in repairs] == [(Verb.PREPARE, name) for name in expected.split()]
     if repairs:
         text = repair_plans.render(repairs, c, Draft(), "", datetime.now(UTC))

@@ -152,7 +152,8 @@ class StartEtcd(Step, id="StartEtcd"):
         return data.swapped(n) & supervisor(n).stopped(ETCD, API_SERVER) & ports.api_closed(n)
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [supervisor(n).start(ETCD, unless=API_SERVER)]
+        wake = [supervisor(n).wake()] if n.plan.restore.start_kubelet else []
+        return [supervisor(n).start(ETCD, unless=API_SERVER), *wake]
 
     def turn(self, n: Target) -> Probe:
         return supervisor(n).etcd_serves_peers().within(5)
