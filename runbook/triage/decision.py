@@ -158,7 +158,15 @@ def to_restart(c: Cluster) -> list[Diagnosis]:
     return [found for found in diagnose(c) if not found.remedy]
 
 
+def to_read(c: Cluster) -> list[Member]:
+    """Return the silent members that may have writes which a restore from the other disks would lose."""
+    return [] if c.viable or c.complete else [m for m in c.members if m.silent and not (m.broken or m.serves)]
+
+
 def _restart(c: Cluster) -> Way:
+    if unread := to_read(c):
+        why = f"a restore is needed, but {names(unread)} could not be read, and may have the newest data"
+        return Way(Kind.RESTART, True, why, "the recommended way comes first", "nothing", "until the restore")
     if not c.viable:
         return Way(Kind.RESTART, False, f"without the data of {names(c.broken)}, no quorum can form")
     if not c.down and not any(m.forces_new_cluster for m in c.members):

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from runbook.base.text import listed
 from runbook.cluster.repair_files import RESET
 from runbook.model.repair import JOINING, NOSPACE, Repair, Verb
-from runbook.triage.decision import Kind, to_investigate, to_renew, to_replace, to_restart
+from runbook.triage.decision import Kind, to_investigate, to_read, to_renew, to_replace, to_restart
 from runbook.triage.diagnosis import held_back
 from runbook.triage.facts import ETCD, KUBELET, RUNTIME, Cluster, Member
 
@@ -46,6 +46,8 @@ def _obstacles(m: Member, *, joins: bool = False) -> Iterator[str]:
 
 def _restart(c: Cluster) -> Work:
     """If a quorum first needs a person's work, nothing is started: the run could not be verified."""
+    if unread := to_read(c):
+        return Work(by_hand=[work for m in unread for work in _obstacles(m)])
     stopped = [found.member for found in to_restart(c)]
     waiting = [m for m in stopped if any(_obstacles(m))]
     able = [m for m in c.voting if not (m.broken or m in waiting)]

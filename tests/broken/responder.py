@@ -68,14 +68,15 @@ class Loop:
         return json.loads(self._type("triage", *self.desk.logins(), *backup, "-o", "plans")[1] or "{}")
 
     def _by_hand(self, found: Json, ways: list[Json]) -> bool:
-        """End the physical faults that triage shows, if it asks for a person or has reached no host."""
-        if ways and all(step["command"] for step in ways[0]["steps"]):
+        """End the physical faults that triage shows. A plan that needs no silent host is run first."""
+        waits = not (ways and ways[0]["plan"]) or any("--without" in step["command"] for step in ways[0]["steps"])
+        if ways and ways[0]["id"] == "nothing":
             return False
         members = {member["host"]: member for member in found.get("members", ())}
 
         def shown(fault: Fault) -> bool:
             theirs = [members.get(self.desk.lab.host(name).ip, {"data": "unknown"}) for name in fault.hosts]
-            return not fault.kind.late and any(m["data"] == "unknown" or m["full"] for m in theirs)
+            return not fault.kind.late and any((waits and m["data"] == "unknown") or m.get("full") for m in theirs)
 
         return self._end([fault for fault in self.physical if shown(fault)])
 

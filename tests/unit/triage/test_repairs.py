@@ -33,6 +33,7 @@ def entries(c: Cluster, kind: Kind) -> str:
         ("forced up up", Kind.RESTART, "restart m1"),
         ("stopped silent up", Kind.RESTART, "restart m1"),
         ("stopped silent silent", Kind.RESTART, ""),
+        ("wiped wiped wiped stopped silent", Kind.RESTART, ""),
         ("expired expired stopped", Kind.RENEW, "renewCertificates m1, renewCertificates m2"),
         ("kubelet-expired up up", Kind.RENEW, "renewCertificates m1"),
         ("up up wiped", Kind.REPLACE, "replace m3"),
