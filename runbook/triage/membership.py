@@ -30,6 +30,12 @@ def heard(plan: Plan, draft: Draft, seen: Sequence[Seen]) -> dict[Node, Seen]:
     return found
 
 
+def lacks_nodes(seen: Sequence[Seen]) -> bool:
+    """Return True if a host without etcd.yaml must be judged by the Nodes, and a serving cluster has not listed them."""
+    serves = any(status.leader for s in seen for status in s.statuses)
+    return serves and not any(s.nodes for s in seen) and any(not (s.pod or s.silent) for s in seen)
+
+
 def _registered(seen: Sequence[Seen]) -> dict[str, str]:
     """Return kubeadm's peer URL for each control-plane Node. `kubeadm reset` removes the member, but not the Node."""
     nodes = (node for s in seen for node in s.nodes if node.control_plane and url_address(node.internal))

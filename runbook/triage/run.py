@@ -9,7 +9,7 @@ from pathlib import Path
 from runbook.base.errors import NextStep, Refused
 from runbook.discovery.init import Request, ask_hosts, plan_from
 from runbook.planfile import load as planfile
-from runbook.triage import restores
+from runbook.triage import membership, restores
 from runbook.triage.by_hand import investigation
 from runbook.triage.decision import Kind, Way, decide, warnings
 from runbook.triage.examine import examine, refuse_locked
@@ -25,6 +25,8 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     """
     tell("the first answers of the hosts")
     seen, snapshot = ask_hosts(asked)
+    if membership.lacks_nodes(seen):  # one slow answer is no fault
+        seen, snapshot = ask_hosts(asked)
     refuse_locked(seen)
     # A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others.
     made = plan_from(
@@ -57,6 +59,8 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     known = {m.node.host for m in cluster.members}
     for s in (s for s in seen if s.place.host not in known):
         notes.append(("host-ignored", f"{s.word} is no known member: {s.silent or 'it has no etcd.yaml'}"))
+    if membership.lacks_nodes(seen) and any(not (s.silent or s.place.host in known) for s in seen):
+        notes.append(("nodes-unread", "no API server listed the Nodes, which show whether that host should join again"))
     if snapshot.damage:
         notes.append(("snapshot-doubtful", snapshot.damage))
     return Report(cluster, tuple(map(with_steps, decide(cluster))), tuple(notes))

@@ -16,7 +16,9 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from runbook.checks.preflight import certificates
+from runbook.checks.preflight.members import statuses
 from runbook.cluster.etcd import HashKV
+from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import Draft
 from runbook.discovery.observations import Seen, target
 from runbook.model.plan import Plan
@@ -211,3 +213,12 @@ def test_a_host_without_crictl_is_judged_by_its_processes() -> None:
     said = answers() | {"containers": Result(127, names)}
     assert list(host_state._stopped(said)) == [ETCD]
     assert host_state.may_run_etcd(said | {"containers": Result(127, f"{names}etcd\n")})
+
+
+def test_a_host_without_manifests_is_not_dismissed_because_the_nodes_came_late() -> None:
+    status = {"header": {"cluster_id": 1, "member_id": 1}, "leader": 1}
+    serving = Seen(NODE, statuses=statuses(Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}]))))
+    listed = replace(serving, nodes=(KubeNode("m1", True, "", True, ()),))
+    assert membership.lacks_nodes([serving, Seen(NODE)])
+    assert not membership.lacks_nodes([listed, Seen(NODE)])
+    assert not membership.lacks_nodes([Seen(NODE), Seen(NODE)])
