@@ -33,7 +33,7 @@ def heard(plan: Plan, draft: Draft, seen: Sequence[Seen]) -> dict[Node, Seen]:
 def lacks_nodes(seen: Sequence[Seen]) -> bool:
     """Return True if a host without etcd.yaml must be judged by the Nodes, and a live cluster has not listed them."""
     serves = any(status.leader for s in seen for status in s.statuses)
-    return serves and not any(s.nodes for s in seen) and any(not (s.pod or s.silent) for s in seen)
+    return serves and not any(s.nodes for s in seen) and any(not (s.member or s.silent) for s in seen)
 
 
 def _registered(seen: Sequence[Seen]) -> dict[str, str]:
