@@ -57,6 +57,8 @@ def told(next_: Sequence[str], means: str = "the stored snapshots are unchanged"
     try:
         yield
     except StoreTrouble as error:
+        if error.reason == "later-release":
+            raise Refused(str(error), reference="later-release", true=true, means=means, next=next_) from error
         raise Refused(str(error), reference="store-failed", true=true, means=means, next=next_) from error
     except NotASnapshot as error:
         raise Refused(str(error), reference="snapshot-invalid", true=true, means=means, next=next_) from error

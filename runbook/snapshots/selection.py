@@ -55,7 +55,7 @@ def sidecar_of(store: Store, name: str) -> Sidecar:
     try:
         sidecar = Sidecar.from_json(store.read_small(name + SUFFIX, MAX_BYTES))
     except LaterSidecar as error:
-        raise NoneFits(f"{store.url}/{name} is {error}", formats.UPGRADE) from None
+        raise NoneFits(f"{store.url}/{name} is {error}", formats.UPGRADE, "later-release") from None
     except NoSidecar as error:
         do = "use another snapshot, or unpack this one by hand (age, zstd) and store it with `runbook snapshot push`"
         raise NoneFits(f"{store.url}/{name}{SUFFIX} cannot be read: {error}", do) from None

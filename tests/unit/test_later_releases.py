@@ -172,7 +172,8 @@ def test_a_later_sidecar_is_never_skipped_in_silence(sidecar, laptop, store):
     for words in (("verify", f"{url}?latest=verified"), ("extract", f"{url}?latest", "secret/default/known")):
         assert f"{NEWER} is {later['why']}" in " ".join(laptop.type("snapshot", *words, *laptop.key).stderr.split())
     assert NEWER not in laptop.type("snapshot", "verify", f"{url}?at={TAKEN:%FT%TZ}", *laptop.key).stderr
-    assert later["why"] in laptop.document("snapshot", "verify", f"{url}/{NEWER}", *laptop.key, code=3)["error"]
+    refused = laptop.document("snapshot", "verify", f"{url}/{NEWER}", *laptop.key, code=3)
+    assert (later["why"] in refused["error"], refused["reference"]) == (True, "later-release")
     assert NEWER in laptop.type("snapshot", "prune", backup_plan(laptop, store), "--yes").stderr
     assert (store / NEWER).exists()
     assert json.loads((store / f"{NEWER}.json").read_text()) == sidecar
