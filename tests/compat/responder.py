@@ -29,6 +29,7 @@ class Responder(Row):
     def typed(self, argv, code):
         """Start any program with this state directory; fails if its exit code is another one."""
         env = {**os.environ, "RUNBOOK_STATE_DIR": str(self.home / "state"), "NO_COLOR": "1"}
+        env.pop("PYTHONPATH", None)  # or a released program would import today's code
         options = {"env": env, "cwd": self.home, "stdin": subprocess.DEVNULL, "timeout": 600}
         done = subprocess.run(list(map(str, argv)), capture_output=True, text=True, check=False, **options)
         assert code in (None, done.returncode), f"{argv[-4:]}: exit {done.returncode}\n{done.stdout}\n{done.stderr}"

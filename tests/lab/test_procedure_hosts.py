@@ -166,7 +166,8 @@ def test_members_start_in_turn(walk: Walk) -> None:
     step = walk.to(StartEtcd)
     start_in_turn(walk, step, step.do, step.turn)
     said(walk.rig.wait(walk.probes(step.done, step)))
-    walk.take_back(step)
+    walk.undo(step)
+    said(walk.rig.wait(walk.probes(step.undone, step)))
 
 
 def test_the_old_members_start_in_turn_too(walk: Walk) -> None:
