@@ -31,6 +31,10 @@ FIRST: Named = {
 """`make test` also has a sample of the crash sweep, and the main stories on the lab."""
 
 SECOND: Named = {
+    "broken/test_accidents": (ALL,),
+    "broken/test_damaged_logs": (ALL,),
+    "broken/test_lost_disks": (ALL,),
+    "broken/test_lost_members": (ALL,),
     "compat/test_one_killed_run": ("a_killed_run_of_the_last_release",),
     "lab/test_every_command": (ALL,),
     "lab/test_checks_lab": ("all_are_silent", "one_fault_a_host", "a_living_member", "what_would_be_lost", "encrypted"),

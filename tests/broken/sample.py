@@ -1,0 +1,14 @@
+"""The seeds that CI runs. Each test file has a few, because the tests of one file run in one process."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from tests.broken.generator import incident
+from tests.broken.judge import End
+from tests.broken.trial import trial
+
+
+def assert_ends_healthy(seed: int, home: Path) -> None:
+    verdict, more = trial(seed, home)
+    assert (verdict.end, verdict.passed) == (End.HEALTHY, True), f"{incident(seed)}\n{verdict}\n{more}"

@@ -1,0 +1,16 @@
+"""Seeds with an alarm, a deleted namespace, or a flag that was left behind."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.broken.sample import assert_ends_healthy
+
+pytestmark = pytest.mark.lab
+
+
+@pytest.mark.parametrize("seed", [24, 247])
+def test_the_loop_of_triage_ends_healthy(seed: int, tmp_path: Path) -> None:
+    assert_ends_healthy(seed, tmp_path)

@@ -1,0 +1,16 @@
+"""Seeds in which the only disk is wiped, or its data is renamed."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.broken.sample import assert_ends_healthy
+
+pytestmark = pytest.mark.lab
+
+
+@pytest.mark.parametrize("seed", [14, 42])
+def test_the_loop_of_triage_ends_healthy(seed: int, tmp_path: Path) -> None:
+    assert_ends_healthy(seed, tmp_path)
