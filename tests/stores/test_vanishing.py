@@ -42,7 +42,7 @@ def hit(server: Server, how: str) -> None:
 
 
 @ENDS
-def test_the_server_vanishes_in_an_upload(own: Site, soon: None, how: str) -> None:
+def test_the_server_vanishes_in_an_upload(own: Site, soon: None, how: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """It is told in time; once the server is there again, there is no object, and what was begun can be done again."""
     server, store = own.server, own.open()
     assert server
@@ -59,6 +59,7 @@ def test_the_server_vanishes_in_an_upload(own: Site, soon: None, how: str) -> No
             server.make_bucket()
     else:
         server.freeze(False)
+    set_waits(monkeypatch, store_first_request=30, store_transfer=120, store_silence=60)  # it may be slow now
     again = own.open()
     assert again.entries() == []
     again.write(NAME, pieces(20))

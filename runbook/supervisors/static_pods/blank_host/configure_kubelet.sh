@@ -6,5 +6,7 @@ set -eu
 touch -- "$2"
 sync -d -- "${2%/*}"
 kubeadm init phase kubelet-start --config "$1/kubeadm.yaml"
-sync
+for file in /var/lib/kubelet/*.yaml /var/lib/kubelet/*.env; do
+  [ ! -e "$file" ] || sync -d -- "$file" /var/lib/kubelet
+done
 touch -- "$1/kubelet"

@@ -45,6 +45,9 @@ for name in admin kubelet controller-manager scheduler; do
   kubeadm init phase kubeconfig "$name" --config "$work/kubeadm.yaml"
 done
 rm -f -- "$pack"
-sync
+while IFS= read -r file; do
+  [ ! -e "$file" ] || sync -d -- "$file" "${file%/*}"
+done < "$work/created"
+sync -d -- "$work/kubeadm.yaml" "$pki" "$configs"
 touch -- "$work/done"
 sync -d -- "$work"

@@ -15,7 +15,7 @@ take_back() {
       "$1"/.*.removed) rm -f -- "$file" ;;
       *) [ ! -e "$ours" ] || rm -rf -- "$file" ;;
     esac
+    [ ! -d "${file%/*}" ] || sync -d -- "${file%/*}"
   done < "$2/created"
-  sync
   rm -f -- "$ours" "$2/created"
 }
