@@ -60,7 +60,7 @@ def _parsed(data: bytes) -> Token:
     if not whole:
         raise ValueError("is empty")
     if len(data) > _MOST or b"\n" in whole:
-        raise ValueError("has more than a token: it must have one line")
+        raise ValueError("must have one line, with only the token")
     ca_hash, full, login = b"", whole.startswith(b"K10"), whole.removeprefix(b"K10")
     if full and b"::" in login:
         ca_hash, _, login = login.partition(b"::")

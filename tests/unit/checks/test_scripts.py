@@ -144,7 +144,7 @@ def damage(plan: Snapshot, path: Path) -> str:
     if not result.ok:
         return result.err.strip()
     facts = dict(line.split(" ", 1) for line in result.out.splitlines() if " " in line)
-    return snapshot_integrity._damage(type(PLAN)("p", plan, NODES), facts)
+    return snapshot_integrity._damage(type(PLAN)("p", NODES, snapshot=plan), facts)
 
 
 def test_a_snapshot_on_a_host(tmp_path: Path) -> None:

@@ -170,7 +170,7 @@ def test_halted_says_what_is_owed() -> None:
     life.session("forward", silent=GONE)
     assert isinstance(life.error, Halted)
     golden(life.error.means)
-    assert any(explanation.KEEP_STOPPED in said for said in explanation.owed(replay(life.lines)))
+    assert any(explanation.KEEP_STOPPED in said for said in explanation.absent_node_notes(replay(life.lines)))
     assert life.error.next[0].startswith("runbook resume ")
     life.session("backward", silent=GONE)
     life.session("backward", silent=GONE)

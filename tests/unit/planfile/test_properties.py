@@ -225,6 +225,7 @@ def as_file(plan: Plan) -> str:
     place = spec["snapshot"].pop("store") or {}
     spec["snapshot"]["store"] = {k: v for k, v in place.items() if k in ("endpoint", "region")}
     spec["restore"] = {"owner": plain["owner"]}
+    spec["nodes"] = [{k: v for k, v in node.items() if k != "services"} for node in spec["nodes"]]
     spec["paths"] = value("", asdict(plan.nodes[0].paths))
     spec["workers"] = [{k: v for k, v in w.items() if k != "paths"} for w in spec["workers"]]
     metadata = {"name": plan.name, "ticket": plan.ticket}
