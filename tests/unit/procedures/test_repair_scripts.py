@@ -111,3 +111,12 @@ def test_before_a_restore_an_etcd_without_a_log_may_only_join(tmp_path: Path) ->
         assert sh(scripts.WITHOUT_DATA, wal, "sh", "-c", repair_scripts.EDIT, "runbook", tmp_path, "", MEMBERS) == 0
         assert sh(repair_scripts.MENDED, file, "", wal, MEMBERS) == 0
         assert (pod_manifest.manifest(file.read_text()).flag("initial-cluster-state") == "existing") == bool(before)
+
+
+@pytest.mark.parametrize(("ends", "code"), [(True, 0), (False, 1)])
+def test_a_removed_member_that_ends_with_its_etcdctl_is_no_member(ends: bool, code: int, tmp_path: Path) -> None:
+    (tmp_path / "ss").write_text(f'#!/bin/sh\n[ -e "{tmp_path}/ended" ] || echo LISTEN\n')
+    (tmp_path / "ss").chmod(0o755)
+    etcdctl = ("sh", "-c", f'touch "{tmp_path}/{"ended" if ends else "asked"}"; exit 127', "etcdctl")
+    words = (60 if ends else 1, "m2", "", "https://m1:2379", 2379, *etcdctl)
+    assert sh(scripts.IS_NO_MEMBER, *words, PATH=f"{tmp_path}:{os.environ['PATH']}") == code

@@ -20,10 +20,10 @@ def etcdctl(n: Target, timeout: float = ANSWER) -> tuple[str, ...]:
     return (*clients.etcdctl_words(n, timeout), f"--endpoints={n.node.client_urls[0]}")
 
 
-def on_member(n: Target, text: str, repair: Repair, wait: float, through: str = "") -> Command:
+def on_member(n: Target, text: str, repair: Repair, wait: float, through: str = "", *own: str) -> Command:
     """Return a script for the repair's entry in the member list, which tries for ``wait`` seconds.
 
-    ``through`` is the node whose member is asked, if not the host's own.
+    ``through`` is the node whose member is asked, if not the host's own. ``own`` are the script's own arguments.
     """
     urls = ",".join(membership.peer_urls(n.plan, repair.target))
     words = (
@@ -31,6 +31,7 @@ def on_member(n: Target, text: str, repair: Repair, wait: float, through: str = 
         repair.target,
         urls,
         n.plan.node(through or n.name).client_urls[0],
+        *own,
         *clients.etcdctl_words(n, ANSWER),
     )
     return script(text, *words, timeout=wait + 5 * ANSWER)

@@ -8,7 +8,6 @@ reason.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
 from runbook.cluster import ports, repair_files, tools
 from runbook.cluster.commands import in_run, script
@@ -31,8 +30,7 @@ def _is_no_member(step: RepairStep, n: Target) -> Command:
     """
     wait = 0 if step.repair.verb is Verb.REMOVE else n.plan.timeouts.quorum
     witness = repair_order.witness_of(n.plan, step.at, n.bound.absent)
-    ask = etcd.on_member(n, scripts.IS_NO_MEMBER, step.repair, wait, witness)
-    return replace(ask, argv=("sh", "-c", scripts.IF_RUNNING, "runbook", str(ports.client_port(n)), *ask.argv))
+    return etcd.on_member(n, scripts.IS_NO_MEMBER, step.repair, wait, witness, str(ports.client_port(n)))
 
 
 class TakeSnapshot(RepairStep, id="TakeSnapshot"):

@@ -1,8 +1,13 @@
 # Fails if etcd lists the member; see members.sh. Somebody may have joined the host by hand while the run was halted.
+# The host's own client port comes before etcdctl. Only a running etcd matters, and a removed one may end at any moment.
 # Without an answer, it fails only if it is given time to try again.
 # shellcheck disable=SC2154 # members.sh sets the variables
 
-until look "$@"; do
+port=$1
+shift
+while :; do
+  if open=$(ss -Hltn sport = ":$port") && [ -z "$open" ]; then exit 0; fi
+  if look "$@"; then break; fi
   [ "$patience" != 0 ] || exit 0
   again
 done
