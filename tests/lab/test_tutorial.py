@@ -1,5 +1,6 @@
 """docs/tutorial.md works as printed. With RUNBOOK_RECORD=1, this test writes its output and the README's picture."""
 
+import json
 import os
 import secrets
 import shutil
@@ -11,6 +12,8 @@ import pytest
 
 from runbook.lab import Lab
 from tests.docs import FOLDER
+from tests.lab.conftest import eventually
+from tests.lab.questions import KUBECTL
 from tests.tutorial import page, picture, wording
 from tests.tutorial.shell import Shell
 
@@ -36,6 +39,8 @@ class Reader:
         typed = move.command or move.answer
         for printed, own in self.own.items():
             typed = typed.replace(printed, own)
+        if typed.startswith("runbook triage"):
+            self.wait_for_heartbeats()
         self.shell.type(typed)
         if move.interrupt:
             self.shell.wait(move.interrupt, lambda: self.is_in(move.interrupt))
@@ -48,6 +53,20 @@ class Reader:
             assert self.shell.code() == (130 if move.interrupt else 0), "\n".join([typed, *self.shell.lines()])
         lines = [self.as_printed(line) for line in self.shell.lines()]
         return lines[1:] if move.answer else lines  # without the echo of the answer
+
+    def wait_for_heartbeats(self):
+        """Be as slow as a person. Every 10 s a kubelet writes its Node and its pods again. If one did so for the first
+        time since the accident while `run` asks, the loss would grow, and `run` would ask again."""
+        before = self.versions()
+        eventually("all Nodes and pods are written again", lambda: not before & self.versions(), every=1)
+
+    def versions(self):
+        found = set()
+        for path in ("/api/v1/nodes", "/api/v1/pods"):
+            items = json.loads(self.lab.exec("m1", [*KUBECTL, "get", "--raw", path], check=True).stdout)["items"]
+            assert items
+            found |= {item["metadata"]["resourceVersion"] for item in items}
+        return found
 
     def is_in(self, step):
         """Whether two hosts have got their first command of this step."""
