@@ -55,8 +55,11 @@ class Reader:
         return lines[1:] if move.answer else lines  # without the echo of the answer
 
     def wait_for_heartbeats(self):
-        """Be as slow as a person. Every 10 s a kubelet writes its Node and its pods again. If one did so for the first
-        time since the accident while `run` asks, the loss would grow, and `run` would ask again."""
+        """Be as slow as a person.
+
+        Every 10 s a kubelet writes its Node and its pods again. If one did so for the first time since the accident
+        while `run` asks, the loss would grow, and `run` would ask again.
+        """
         before = self.versions()
         eventually("all Nodes and pods are written again", lambda: not before & self.versions(), every=1)
 
