@@ -1,7 +1,8 @@
 """Arguments of the commands for stored snapshots: plans, stores, identities. ``cli.snapshot`` only parses them.
 
-Each command returns a document for programs and a text for people, and raises only RunbookError: :func:`told` converts
-errors of stores and snapshots into errors that state the consequences and the next steps.
+Each command returns a document for programs and a text for people, and raises only RunbookError:
+:func:`translate_errors` converts errors of stores and snapshots into errors that state the consequences and the next
+steps.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from urllib.parse import quote
 from runbook.base.age_keys import IDENTITY, NoKey, identities_of
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.redaction.typed import masked
-from runbook.model.backup_plan import Backup, Place
+from runbook.model.backup_plan import Backup, StoreLocation
 from runbook.model.plan import Plan
 from runbook.model.snapshot_url import about
 from runbook.planfile import load as planfile
@@ -36,7 +37,7 @@ class Where:
     """A store that was named by a backup plan or by its URL."""
 
     word: str
-    place: Place
+    place: StoreLocation
     store: Store
     backup: Backup | None = None
 
@@ -51,7 +52,7 @@ class Where:
 
 
 @contextlib.contextmanager
-def told(next_: Sequence[str], means: str = "the stored snapshots are unchanged") -> Iterator[None]:
+def translate_errors(next_: Sequence[str], means: str = "the stored snapshots are unchanged") -> Iterator[None]:
     """Convert errors of stores and snapshots to Refused (exit code 3), invalid keys to UsageError (exit code 2)."""
     true = "no incomplete file is left behind, and no host was changed"
     try:
@@ -87,7 +88,7 @@ def where(word: str, tell: Tell, endpoint: str = "", region: str = "") -> Where:
         word = Path(word).resolve().as_uri()
     if "://" not in word:
         backup = backup_of(Path(word), tell)
-        with told([f"runbook validate {shlex.quote(word)}"]):
+        with translate_errors([f"runbook validate {shlex.quote(word)}"]):
             return Where(word, backup.store, open_store(backup.store, backup.hosts, tell), backup)
     fault = store_url(word)
     if word.startswith("host://"):
@@ -100,8 +101,8 @@ def where(word: str, tell: Tell, endpoint: str = "", region: str = "") -> Where:
             means="give a backup plan, or the URL of a store: file:///DIRECTORY, s3://, gs:// or az://BUCKET/PREFIX",
             next=("runbook snapshot list --help",),
         )
-    place = Place(word, endpoint, region)
-    with told([NextStep(about("list", place), "once the problem is fixed")]):
+    place = StoreLocation(word, endpoint, region)
+    with translate_errors([NextStep(about("list", place), "once the problem is fixed")]):
         return Where(word, place, open_store(place, None, tell))
 
 
@@ -110,7 +111,7 @@ class Source:
     """A snapshot as named on the command line, with access to its store and the identities to decrypt it."""
 
     word: str
-    place: Place
+    place: StoreLocation
     hosts: Plan | None
     identities: Sequence[Any]
     tell: Tell
@@ -133,7 +134,7 @@ class Source:
 def source(word: str, plan: Path | None, identity_file: Path | None, endpoint: str, region: str, tell: Tell) -> Source:
     """Resolve options; the command line overrides the plan."""
     backup = backup_of(plan, tell) if plan else None
-    known = backup.store if backup else Place("")
+    known = backup.store if backup else StoreLocation("")
     place = replace(known, endpoint=endpoint or known.endpoint, region=region or known.region)
     keys = identities(identity_file)
     hosts, cluster = (backup.hosts, backup.name) if backup else (None, "")
@@ -146,7 +147,9 @@ def identities(file: Path | None) -> list[Any]:
     if path is None:
         return []
     try:
-        with told([NextStep(f"export {IDENTITY}=FILE", "or --identity-file FILE: another file with a private key")]):
+        with translate_errors(
+            [NextStep(f"export {IDENTITY}=FILE", "or --identity-file FILE: another file with a private key")]
+        ):
             return identities_of(path.expanduser())
     except OSError as error:
         raise UsageError(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Any
 
-from runbook.backup.arguments import Where, told
+from runbook.backup.arguments import Where, translate_errors
 from runbook.base.errors import NextStep
 from runbook.base.text import columns, duration, size, stamp, utc
 from runbook.model.cron import longest_gap
@@ -16,7 +16,7 @@ from runbook.snapshots.selection import aged
 
 def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
     """List the store: a JSON document, a table, and warnings."""
-    with told([NextStep(at.typed("list"), "once the problem is fixed")]):
+    with translate_errors([NextStep(at.typed("list"), "once the problem is fixed")]):
         found = catalogue.read(at.store, now)
     document = {
         "store": at.store.url,

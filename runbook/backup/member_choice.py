@@ -27,7 +27,7 @@ from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig
 from runbook.model import host_lock
 from runbook.model.backup_plan import Backup
 from runbook.model.plan import Node
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import LOCK, Hosts
 
 HEALTHY = 12.0
@@ -76,7 +76,7 @@ class _Heard:
 
 def targets(backup: Backup) -> list[Target]:
     """Return every host of the plan."""
-    return [Target(backup.hosts, Binding(run="snapshots"), node) for node in backup.hosts.nodes]
+    return [Target(backup.hosts, RunInputs(run="snapshots"), node) for node in backup.hosts.nodes]
 
 
 def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:

@@ -14,7 +14,7 @@ from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Plan
 from runbook.model.snapshot_url import SEALED
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from runbook.planfile import load as planfile
 from runbook.runs.directory import state_dir
 from runbook.snapshots import scratch, zipped
@@ -76,7 +76,7 @@ def _copy_cluster(plan: Plan, out: IO[bytes], tell: Tell) -> str:
     """Copy the database of the member that is furthest ahead, and return its name for messages."""
     enter_lab(plan)
     failures = []
-    with host_disks([Target(plan, Binding(), node) for node in plan.nodes]) as disks:
+    with host_disks([Target(plan, RunInputs(), node) for node in plan.nodes]) as disks:
         for disk in sorted(disks, key=lambda disk: (-disk.revision, -disk.applied)):
             try:
                 if disk.silent:

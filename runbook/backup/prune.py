@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from runbook.backup import pruning
-from runbook.backup.arguments import Tell, Where, _no_plan, told
+from runbook.backup.arguments import Tell, Where, _no_plan, translate_errors
 from runbook.base.text import columns, plural, stamp
 from runbook.snapshots import catalogue
 
@@ -20,7 +20,9 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
     now = datetime.now(UTC)
     gone: list[str] = []
     locked: list[str] = []
-    with told([at.typed("list")], "snapshots that were reported as removed are gone; all others are unchanged"):
+    with translate_errors(
+        [at.typed("list")], "snapshots that were reported as removed are gone; all others are unchanged"
+    ):
         listed = catalogue.read(at.store, now)
         for item in listed.unread(backup.name):
             tell(f"warning: {item.name} is kept and not counted: it is {item.why}")

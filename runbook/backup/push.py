@@ -9,13 +9,13 @@ from pathlib import Path
 from urllib.parse import quote
 
 from runbook.backup import metrics
-from runbook.backup.arguments import Tell, Where, told
+from runbook.backup.arguments import Tell, Where, translate_errors
 from runbook.backup.origin import Origin
 from runbook.backup.suspicion import Baseline
 from runbook.backup.verify import PIECE, Proof, _sidecar_of, naming, prove
 from runbook.base.text import size
 from runbook.checks.preflight.data_loss import taken
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.model.snapshot_url import about
 from runbook.snapshots import catalogue, upload
 from runbook.snapshots.format.trailer import NotASnapshot
@@ -39,11 +39,11 @@ def push(
     """
     backup = at.backup
     name = backup.name if backup else cluster
-    with told([at.typed("list")]):
+    with translate_errors([at.typed("list")]):
         at.store.trial()
         listed = catalogue.read(at.store, datetime.now(UTC))
     baseline = Baseline() if new_cluster else Baseline.of(listed, name)
-    with naming(str(file), about("list", Place(f"file://{quote(str(file.absolute().parent))}"))):
+    with naming(str(file), about("list", StoreLocation(f"file://{quote(str(file.absolute().parent))}"))):
         proof = prove(file, str(file), _sidecar_of(file))
     tell(f"{file}: intact, {size(proof.facts.size)}, revision {proof.facts.revision}; storing it in {at.store.url}")
     facts = upload.Facts(  # the file has the cluster version, not the version of the etcd binary
@@ -59,7 +59,7 @@ def push(
     facts = baseline.judged(facts)
     key = load_key(backup.sign) if backup and backup.sign else None
     keys = backup.recipients if backup else tuple(recipients)
-    with told([at.typed("list")]):
+    with translate_errors([at.typed("list")]):
         made = upload.ship(
             at.store, _pieces(file, proof), facts, keys, compress=backup.compress if backup else True, sign=key
         )

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from runbook.backup.arguments import Source, Tell, told
+from runbook.backup.arguments import Source, Tell, translate_errors
 from runbook.base import formats
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.redaction.typed import masked
@@ -237,7 +237,7 @@ def opened(store: Store, found: selection.Found, identities: Sequence[Any], tell
 def naming(word: str, listing: str) -> Iterator[None]:
     """Convert errors so that they name the snapshot as typed and suggest the command that lists the alternatives."""
     look = NextStep(listing, "look for another snapshot")
-    with told([look]):
+    with translate_errors([look]):
         try:
             yield
         except SnapshotDamaged as error:

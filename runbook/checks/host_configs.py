@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from runbook.cluster.host_config import HostConfig, MemberConfig
 from runbook.model.check import Answers, heard
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.registry import supervisor
 
 
@@ -18,7 +18,7 @@ def read_config(n: Target) -> Command:
 
 def config_of(plan: Plan, node: Node, result: Result) -> HostConfig:
     """Parse a host's answer to :func:`read_config`."""
-    return supervisor(Target(plan, Binding(), node)).parse_config(result)
+    return supervisor(Target(plan, RunInputs(), node)).parse_config(result)
 
 
 def member_configs(plan: Plan, answers: Answers, index: int = 0) -> Mapping[str, MemberConfig]:

@@ -23,7 +23,7 @@ from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.sequels import ask_whole
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import longer, timed_out
 from runbook.model.transport import Hosts
 
@@ -54,7 +54,7 @@ def awaited() -> str:
 def inspect(
     checks: CheckList,
     plan: Plan,
-    bound: Binding,
+    bound: RunInputs,
     hosts: Hosts,
     targets: Sequence[Target],
     clock: Clock,
@@ -105,7 +105,7 @@ class _Pass:
 
     hosts: Hosts
     plan: Plan
-    bound: Binding
+    bound: RunInputs
     targets: Sequence[Target]
     silent: dict[str, Result] = field(default_factory=dict)
     """Hosts that did not answer, or not as root, when the connections were opened. They are not queried again."""

@@ -35,4 +35,4 @@ def diagnose(what: str | None, file: Path | None, output: str) -> None:
     if output == "json":
         click.echo(as_json(done.contents.result(done.path, done.octets), 2))
     else:
-        click.echo(visible(done.contents.told(done.path, done.octets)))
+        click.echo(visible(done.contents.summary(done.path, done.octets)))

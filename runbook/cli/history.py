@@ -19,7 +19,7 @@ from runbook.hosts.connecting import enter_lab
 from runbook.model.login_options import LoginOptions
 from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from runbook.planfile import load as planfile
 from runbook.snapshots.recovery.disks import host_disks
 from runbook.snapshots.recovery.history import events, newest_log
@@ -84,7 +84,7 @@ def _print(plan: Plan, wanted: view.Selection, output: str) -> None:
     with contextlib.ExitStack() as held:
         try:
             disk = newest_log(
-                held.enter_context(host_disks([Target(plan, Binding(), node) for node in plan.nodes], WINDOW))
+                held.enter_context(host_disks([Target(plan, RunInputs(), node) for node in plan.nodes], WINDOW))
             )
         except OSError as error:
             raise Refused(f"cannot copy the log: {error}", reference="member-data-unreadable") from error

@@ -21,7 +21,7 @@ from runbook.view.progress import factory
 from runbook.view.report import aftercare
 
 if TYPE_CHECKING:
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
     from runbook.view.progress.listener import Progress
 
 
@@ -35,7 +35,7 @@ def listener_for(output: str) -> Progress:
     return factory.make(output, sys.stderr, sys.stdout, redraws=not is_verbose(), summary=aftercare.document)
 
 
-def ended(past: Replay, word: str, output: str, said: str = "") -> None:
+def ended(past: RunState, word: str, output: str, said: str = "") -> None:
     """Print the result of a command on a run. JSON has a ``result`` line already, unless there was nothing to do.
 
     ``word``: the message if there was nothing to do. ``said``: the outcome, if the state does not describe it.
@@ -48,7 +48,7 @@ def ended(past: Replay, word: str, output: str, said: str = "") -> None:
     _result(coloured(visible(_outcome(past, word, said)), sys.stdout))
 
 
-def _outcome(past: Replay, word: str, said: str) -> str:
+def _outcome(past: RunState, word: str, said: str) -> str:
     """Return the result of a run for people. A bug here must not look like a failure of the run."""
     try:
         return _whole_outcome(past, word, said)
@@ -59,7 +59,7 @@ def _outcome(past: Replay, word: str, said: str) -> str:
         return f"{past.run}: {word or said or past.state}\n{bug}\n{LABELS[-1]}\n  runbook status {past.run}"
 
 
-def _whole_outcome(past: Replay, word: str, said: str) -> str:
+def _whole_outcome(past: RunState, word: str, said: str) -> str:
     down = f"; {outage.outage(past)}" if past.outages and not word else ""
     true = next_steps.remembered(past, past.run)["true"] if word else ""
     after = [] if word or said else aftercare.text(past, known_plan(Run(state_dir() / "runs" / past.run), past))

@@ -16,9 +16,9 @@ from runbook.base.process import polite_end
 from runbook.cli.options import OUTPUT, RUN
 from runbook.cli.output import show
 from runbook.guidance import run_selection
-from runbook.view.board.access import Access
-from runbook.view.board.content import follow
-from runbook.view.board.server import PageServer
+from runbook.view.status_page.access import Access
+from runbook.view.status_page.content import follow
+from runbook.view.status_page.server import PageServer
 
 LOCAL = "127.0.0.1"
 NOTHING = "nothing was changed, and the run is not affected"

@@ -86,7 +86,7 @@ def triage(
         raise click.UsageError(f"-o {out}: {error.strerror}; name a directory that you can write to") from error
     stages, began = ["the hosts"], time.monotonic()
     try:
-        with waiting.told(sys.stderr, lambda: f"waiting for {stages[-1]}, {time.monotonic() - began:.0f} s"):
+        with waiting.notices(sys.stderr, lambda: f"waiting for {stages[-1]}, {time.monotonic() - began:.0f} s"):
             report = run(asked, since, out, _digest, stages.append)
     except Refused as error:
         if not error.true:

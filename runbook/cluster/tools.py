@@ -12,7 +12,7 @@ from typing import Any
 
 from runbook.base.shell import Script, load
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 
 ETCD_TOOLS = ("etcdctl", "etcdutl")
 UPLOADABLE = (*ETCD_TOOLS, "crictl")
@@ -46,25 +46,25 @@ def in_directory(directory: Path) -> tuple[str, ...]:
     return tuple(name for name in UPLOADABLE if name in names)
 
 
-def checksums(bound: Binding) -> dict[str, str]:
+def checksums(bound: RunInputs) -> dict[str, str]:
     """Return the SHA-256 of each tool, "" for one that is not uploaded."""
     return {"etcdctl": bound.etcdctl_sha256, "etcdutl": bound.etcdutl_sha256, "crictl": bound.crictl_sha256}
 
 
-def as_journalled(bound: Binding, header: Mapping[str, Any]) -> Binding:
+def as_journalled(bound: RunInputs, header: Mapping[str, Any]) -> RunInputs:
     """Return the binding with the tools that the first line of a run's journal names."""
     sums = {f"{name}_sha256": header.get(f"{name}_sha256", "") for name in UPLOADABLE}
     return replace(bound, gathers_tools=header.get("gathers_tools") is True, **sums)
 
 
-def uploaded(plan: Plan, bound: Binding) -> tuple[str, ...]:
+def uploaded(plan: Plan, bound: RunInputs) -> tuple[str, ...]:
     """Return the tools that a run uploads; etcd's two as long as the directory has not been read."""
     if not plan.tools.upload:
         return ()
     return tuple(name for name, sha256 in checksums(bound).items() if sha256) or ETCD_TOOLS
 
 
-def of_hosts(plan: Plan, bound: Binding) -> tuple[str, ...]:
+def of_hosts(plan: Plan, bound: RunInputs) -> tuple[str, ...]:
     """Return those of etcd's tools that each host must provide."""
     return tuple(name for name in ETCD_TOOLS if name not in uploaded(plan, bound))
 

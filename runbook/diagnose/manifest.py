@@ -143,7 +143,7 @@ class Contents:
             rows.append(f"  {e.file}: {e.about} ({', '.join(m for m in marks if m)})")
         return ["ALL FILES", *rows]
 
-    def told(self, path: str, octets: int) -> str:
+    def summary(self, path: str, octets: int) -> str:
         """Return the summary for the terminal."""
         hosts = f"{len(self.answered)} of {plural(len(self.hosts), 'host')}"
         run = f" and the run {self.run}" if self.run else ""

@@ -11,11 +11,11 @@ from runbook.base.encoding import decoded
 from runbook.base.errors import RunbookError
 from runbook.guidance import approved_plan, run_selection
 from runbook.model.plan import Plan
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 from runbook.planfile import load as planfile
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from runbook.view import status
 from runbook.view.report import document as report
 
@@ -30,8 +30,8 @@ class Subject:
     name: str
     plan: Plan | None = None
     run: runs.Run | None = None
-    past: Replay | None = None
-    bound: Binding = field(default_factory=Binding)
+    past: RunState | None = None
+    bound: RunInputs = field(default_factory=RunInputs)
     doubts: list[str] = field(default_factory=list)
 
     @property
@@ -71,7 +71,7 @@ def _of_plan(file: Path) -> Subject:
     if mine:
         chosen = next((k for k in mine if k.part_way), mine[0])
         subject.run, subject.past = chosen.run, chosen.past
-        subject.bound = Binding(chosen.run.id)
+        subject.bound = RunInputs(chosen.run.id)
         others = [k.run.id for k in mine if k is not chosen]
         if others:
             subject.doubts.append(f"the archive does not include other open runs of this plan: {', '.join(others)}")
@@ -81,7 +81,7 @@ def _of_plan(file: Path) -> Subject:
 
 
 def _of_run(run: runs.Run) -> Subject:
-    subject = Subject(run.id, run=run, bound=Binding(run.id))
+    subject = Subject(run.id, run=run, bound=RunInputs(run.id))
     try:
         subject.past = replay_run(run)
     except RunbookError as error:
@@ -100,7 +100,7 @@ def _of_run(run: runs.Run) -> Subject:
     return subject
 
 
-def _name(run: runs.Run, past: Replay | None) -> str:
+def _name(run: runs.Run, past: RunState | None) -> str:
     """Return the name of a run's plan; the run's id begins with it."""
     name = past.header.get("plan") if past and past.header else None
     return name if isinstance(name, str) and name else run.id.rsplit("-", 2)[0]
@@ -143,7 +143,7 @@ def _file(place: str, path: Path) -> Piece:
     return Piece(place, str(path), decoded(data, "replace"), cut=size > MOST)
 
 
-def _derived(subject: Subject, place: str, source: str, make: Callable[[Replay], str]) -> Piece:
+def _derived(subject: Subject, place: str, source: str, make: Callable[[RunState], str]) -> Piece:
     if subject.past is None:
         return Piece(place, source, None, "the run's journal is damaged")
     try:

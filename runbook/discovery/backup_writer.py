@@ -7,7 +7,7 @@ from datetime import datetime
 
 from runbook.discovery import plan_writer
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import Seen
+from runbook.discovery.observations import HostSurvey
 from runbook.planfile.schema import BACKUP
 from runbook.planfile.writer import Noted, document
 
@@ -15,7 +15,7 @@ STORE = "file:///var/backups/etcd"
 """Placeholder: ``snapshot save`` could use it, but a store on the responder's machine is rarely what is wanted."""
 
 
-def render(draft: Draft, seen: Sequence[Seen], version: str, at: datetime, name: str) -> str:
+def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime, name: str) -> str:
     """Return the plan's text. ``version`` is the program's, ``name`` that of the file, quoted for a shell."""
     images = {s.member.image for s in seen if s.member}
     spec = {
@@ -51,7 +51,7 @@ def render(draft: Draft, seen: Sequence[Seen], version: str, at: datetime, name:
     )
 
 
-def _head(draft: Draft, seen: Sequence[Seen], version: str, at: datetime, name: str) -> Iterator[str]:
+def _head(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime, name: str) -> Iterator[str]:
     yield from plan_writer.origin(BACKUP, "Takes snapshots of etcd", seen, version, at)
     yield from ("", f"  runbook snapshot save {name}", f"  runbook snapshot schedule {name}", "")
     yield from (f"WARNING: {text}" for text in draft.warnings)

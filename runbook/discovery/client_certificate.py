@@ -60,7 +60,7 @@ def choose(tried: Sequence[Pair], ca: str, member: MemberConfig | None, tls: Res
     return Choice(next((pair for pair in tried[1:] if not _why(pair, ca, member, seen)), None), why)
 
 
-def _why(pair: Pair, ca: str, member: MemberConfig | None, seen: certificates.Seen) -> str:
+def _why(pair: Pair, ca: str, member: MemberConfig | None, seen: certificates.HostCertificates) -> str:
     """Return the objection to a pair, judged by the files alone."""
     if any(seen.texts.get(path) is None for path in pair):
         return "the certificate or its key is missing"

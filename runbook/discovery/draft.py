@@ -14,7 +14,7 @@ from runbook.base.text import listed, printable
 from runbook.checks.commands import ssh_command
 from runbook.cluster import kubernetes
 from runbook.cluster.member_database import Written
-from runbook.discovery.observations import Seen, host_of
+from runbook.discovery.observations import HostSurvey, host_of
 from runbook.model.network_address import is_loopback, url_address
 from runbook.model.plan import ApiServer, Node, Paths, Ssh, Worker, default_client_urls
 from runbook.planfile.locations import etcd_url
@@ -111,7 +111,7 @@ class Known:
     learner: bool = False
 
 
-def run_command(draft: Draft, seen: Sequence[Seen], file: str) -> str:
+def run_command(draft: Draft, seen: Sequence[HostSurvey], file: str) -> str:
     """Return the command that runs the plan, without the silent hosts if a run can continue without them."""
     spare = _spare(draft, seen)
     if not spare and {s.place.host for s in seen if s.silent} & {n.host for n in draft.nodes}:
@@ -119,12 +119,12 @@ def run_command(draft: Draft, seen: Sequence[Seen], file: str) -> str:
     return NextStep(f"runbook run {file}{_without(spare)}", f"if {listed(spare)} stays down" if spare else "")
 
 
-def preview_command(draft: Draft, seen: Sequence[Seen], file: str) -> str:
+def preview_command(draft: Draft, seen: Sequence[HostSurvey], file: str) -> str:
     """Return the command that checks the plan, without the same hosts: a check of a dead host cannot pass."""
     return f"runbook preview --check {file}{_without(_spare(draft, seen))}"
 
 
-def _spare(draft: Draft, seen: Sequence[Seen]) -> list[str]:
+def _spare(draft: Draft, seen: Sequence[HostSurvey]) -> list[str]:
     """Return the nodes that did not answer, if they are a minority."""
     silent = {s.place.host for s in seen if s.silent}
     dead = [n.name for n in draft.nodes if n.host in silent]
@@ -135,7 +135,7 @@ def _without(names: Sequence[str]) -> str:
     return "".join(f" --without {name}" for name in names)
 
 
-def members_of(seen: Sequence[Seen], source: Source) -> list[Known]:
+def members_of(seen: Sequence[HostSurvey], source: Source) -> list[Known]:
     """Return every known member once: from running members; else from etcd.yaml, dead members' data, the snapshot."""
     living = {e.member_id for s in seen for e in (*s.statuses, *s.everyone)}
     by_id: dict[int, Known] = {}
@@ -153,7 +153,7 @@ def members_of(seen: Sequence[Seen], source: Source) -> list[Known]:
     return found
 
 
-def _remembered(seen: Sequence[Seen], source: Source) -> Iterator[Known]:
+def _remembered(seen: Sequence[HostSurvey], source: Source) -> Iterator[Known]:
     """Yield members that files name. Each may have been removed since, or may have joined after the others."""
     for s in seen:
         for w in s.written:
@@ -165,12 +165,12 @@ def _remembered(seen: Sequence[Seen], source: Source) -> Iterator[Known]:
             yield Known(name, urls, (), f"known from {s.name}'s etcd.yaml, as of the time when {s.name} joined")
 
 
-def kube_nodes(seen: Sequence[Seen]) -> list[kubernetes.KubeNode]:
+def kube_nodes(seen: Sequence[HostSurvey]) -> list[kubernetes.KubeNode]:
     """Return the nodes that the first answering API server knows."""
     return list(next((s.nodes for s in seen if s.nodes), ()))
 
 
-def add_nodes(draft: Draft, seen: Sequence[Seen], resolved: Mapping[str, Iterable[str]]) -> None:
+def add_nodes(draft: Draft, seen: Sequence[HostSurvey], resolved: Mapping[str, Iterable[str]]) -> None:
     """Add every member: first those of hosts that answered, then those of silent hosts, as far as the others know them.
 
     ``resolved``: the addresses of silent hosts, by host name.
@@ -218,7 +218,7 @@ def add_nodes(draft: Draft, seen: Sequence[Seen], resolved: Mapping[str, Iterabl
         draft.warn("nodes", f"learners become voting members in a restore: {listed(learners)}")
 
 
-def _places(member: Known, seen: Sequence[Seen]) -> set[str]:
+def _places(member: Known, seen: Sequence[HostSurvey]) -> set[str]:
     """Return a member's possible addresses: the hosts of its URLs, and the API's names and addresses of that node."""
     hosts = {host_of(u) for u in (*member.peer_urls, *member.client_urls)}
     nodes = (n for n in kube_nodes(seen) if n.name == member.name or hosts & set(n.addresses))
@@ -229,12 +229,12 @@ def _held(member: Known, nodes: Iterable[Node | Known]) -> bool:
     return any(n.name == member.name or set(n.peer_urls) & set(member.peer_urls) for n in nodes)
 
 
-def _may_be(s: Seen, member: Known, resolved: Mapping[str, Iterable[str]]) -> bool:
+def _may_be(s: HostSurvey, member: Known, resolved: Mapping[str, Iterable[str]]) -> bool:
     """Whether a silent host may be the only member left. A name that does not resolve is more likely a typo."""
     return bool(member.name and not member.living and tuple(resolved.get(s.word, ())))
 
 
-def _absent(draft: Draft, s: Seen, member: Known, but: str) -> None:
+def _absent(draft: Draft, s: HostSurvey, member: Known, but: str) -> None:
     """Add a silent host, based on the others' information about it."""
     good = all(not etcd_url(u) for u in member.peer_urls)
     client = member.client_urls or (default_client_urls(member.peer_urls) if good else ())
@@ -265,7 +265,11 @@ def _stranger(draft: Draft, m: Known) -> None:
 
 
 def add_workers(
-    draft: Draft, seen: Sequence[Seen], given: Sequence[Seen], known: Mapping[str, bool], stored: StoredNodes
+    draft: Draft,
+    seen: Sequence[HostSurvey],
+    given: Sequence[HostSurvey],
+    known: Mapping[str, bool],
+    stored: StoredNodes,
 ) -> None:
     """Add nodes without the control-plane role, by address; ``given`` are workers on the command line.
 
@@ -302,7 +306,7 @@ def add_workers(
             draft.note(f"worker {host}", f"{node.name}, {node.internal or 'no InternalIP'}{by}{strange}")
 
 
-def no_control_plane(s: Seen) -> str:
+def no_control_plane(s: HostSurvey) -> str:
     """Return why a host that answered is no control plane."""
     return f"no etcd.yaml and no kube-apiserver.yaml in {s.paths.manifests}"
 
@@ -312,7 +316,7 @@ PUT_BACK = 'test -d "$0" && cp -a "$1" "$2" && sync -d "$2" && mv -T "$2" "$3"'
 start an empty cluster."""
 
 
-def _put_aside(draft: Draft, s: Seen) -> None:
+def _put_aside(draft: Draft, s: HostSurvey) -> None:
     """Warn of a misplaced etcd.yaml, with the command that puts it back if that is safe."""
     stray, place = s.looked.words.get("stray", ""), f"{s.paths.manifests}/etcd.yaml"
     text = f"{place} is missing; this plan has the values from {stray}"
@@ -335,7 +339,7 @@ def _api_like(other: Node, node: Node) -> ApiServer:
     return replace(at, bind_address=own if url_address(own) else "")
 
 
-def common(draft: Draft, seen: Sequence[Seen]) -> None:
+def common(draft: Draft, seen: Sequence[HostSurvey]) -> None:
     """Move the settings that most hosts share to spec.ssh and spec.paths; assume them for nodes that did not answer."""
     heard = {s.name: s for s in seen if s.member}
     draft.ssh = Counter(n.ssh for n in draft.nodes).most_common(1)[0][0]

@@ -12,11 +12,11 @@ from itertools import combinations
 from runbook.base.errors import UsageError
 from runbook.base.text import listed
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import Seen
+from runbook.discovery.observations import HostSurvey
 from runbook.discovery.output_file import NOTHING
 
 
-def one_machine(a: Seen, b: Seen) -> bool:
+def one_machine(a: HostSurvey, b: HostSurvey) -> bool:
     """Whether both hosts answered, and no answer distinguishes them."""
     if a.silent or b.silent or (a.name, a.hostname) != (b.name, b.hostname):
         return False
@@ -28,7 +28,7 @@ def one_machine(a: Seen, b: Seen) -> bool:
     return bool(known) or bool(a.boot and b.boot)
 
 
-def refuse_twins(seen: Sequence[Seen], words: Mapping[str, str], again: Callable[[Sequence[str]], str]) -> None:
+def refuse_twins(seen: Sequence[HostSurvey], words: Mapping[str, str], again: Callable[[Sequence[str]], str]) -> None:
     """Raises UsageError if two hosts on the command line are one machine: a plan never omits a host silently.
 
     ``words``: the argument typed for each host, by the host's name; ``again`` returns the same command with other
@@ -55,7 +55,7 @@ def twice(first: str, second: str, why: str, words: Sequence[str], again: Callab
     )
 
 
-def mind_clones(draft: Draft, seen: Sequence[Seen]) -> None:
+def mind_clones(draft: Draft, seen: Sequence[HostSurvey]) -> None:
     """Warn of machines that share an identifier that should be unique."""
     heard = [s for s in seen if not s.silent]
     for ids in _shared((s.word, [s.machine_id]) for s in heard):

@@ -37,7 +37,7 @@ from runbook.hosts.parallel import connect
 from runbook.hosts.settings import look_up
 from runbook.model.login_options import LoginOptions, as_options
 from runbook.model.plan import Plan, Ssh
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
 from runbook.planfile.characters import LOGIN
@@ -46,7 +46,7 @@ from runbook.planfile.locations import jump as jump_fault
 
 if TYPE_CHECKING:
     from runbook.discovery.draft import Draft, Source
-    from runbook.discovery.observations import Seen
+    from runbook.discovery.observations import HostSurvey
     from runbook.model.plan import Node, Ssh
 
 
@@ -162,7 +162,7 @@ def make(asked: Request) -> Made:
     return plan_from(asked, *ask_hosts(asked))
 
 
-def ask_hosts(asked: Request) -> tuple[tuple[Seen, ...], Source]:
+def ask_hosts(asked: Request) -> tuple[tuple[HostSurvey, ...], Source]:
     """Return the answers of the hosts, and what is known about the snapshot. Raises UsageError and Refused."""
 
     def again(url: str) -> str:
@@ -185,7 +185,7 @@ def ask_hosts(asked: Request) -> tuple[tuple[Seen, ...], Source]:
 
     # Hash a large snapshot while the hosts are asked. A daemon thread, so that Ctrl-C does not wait for a slow disk.
     Thread(target=read, daemon=True).start()
-    hosts = connect([Target(plan, Binding(run="init"), p) for p in places], Claim(0))
+    hosts = connect([Target(plan, RunInputs(run="init"), p) for p in places], Claim(0))
     try:
         seen = survey(hosts, places, (wanted.node, wanted.path))
     finally:
@@ -194,7 +194,7 @@ def ask_hosts(asked: Request) -> tuple[tuple[Seen, ...], Source]:
     return seen, wanted.on_its_node(local.result(), seen, again)
 
 
-def plan_from(asked: Request, seen: Sequence[Seen], found: Source) -> Made:
+def plan_from(asked: Request, seen: Sequence[HostSurvey], found: Source) -> Made:
     """Judge the answers, write the plan, and parse it again. Raises Refused and HostLocked."""
     has_workers = (asked.verb, asked.kind) == ("init", "restore")
     stored = asked.node_reader.read(seen, found.url) if has_workers else StoredNodes()
@@ -206,7 +206,7 @@ def plan_from(asked: Request, seen: Sequence[Seen], found: Source) -> Made:
     return (_read_back if asked.kind == "restore" else _backup)(draft, seen, asked)
 
 
-def _mind_snapshot(draft: Draft, found: Source, seen: Sequence[Seen]) -> None:
+def _mind_snapshot(draft: Draft, found: Source, seen: Sequence[HostSurvey]) -> None:
     """Warn of problems with the snapshot, or of a missing one."""
     if found.damage:
         draft.warn("snapshot", found.damage)
@@ -235,7 +235,7 @@ def _invalid(error: planfile.PlanErrors, again: str) -> Refused:
     )
 
 
-def _backup(draft: Draft, seen: Sequence[Seen], asked: Request) -> Made:
+def _backup(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made:
     """Render a backup plan and parse it like ``snapshot save``. Raises Refused if it is invalid."""
     file, again = asked.out or Path("backup.yaml"), _complete(draft, asked)
     name = shlex.quote(str(file))
@@ -253,7 +253,7 @@ def _backup(draft: Draft, seen: Sequence[Seen], asked: Request) -> Made:
     return Made(text, yaml.safe_load(text), draft, next_, warnings)
 
 
-def _read_back(draft: Draft, seen: Sequence[Seen], asked: Request) -> Made:
+def _read_back(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made:
     """Render the plan and parse it like ``run``. Raises Refused if it is invalid: a host reported impossible values."""
     name, again = shlex.quote(str(asked.out or "plan.yaml")), _complete(draft, asked)
     text = render(draft, seen, __version__, datetime.now(UTC), name)
@@ -338,7 +338,7 @@ def _ported(place: Node) -> Node:
     return place if place.ssh.port else replace(place, ssh=as_configured(place.host, place.ssh, keep_user=True))
 
 
-def _resolved(seen: Sequence[Seen]) -> dict[str, set[str]]:
+def _resolved(seen: Sequence[HostSurvey]) -> dict[str, set[str]]:
     """Resolve the addresses of silent hosts on this machine, with a time limit in case DNS is down."""
     found: dict[str, set[str]] = {s.word: set() for s in seen if s.silent}
 

@@ -21,12 +21,12 @@ from runbook.cluster.member_database import Written
 from runbook.discovery import client_certificate
 from runbook.discovery import questions as asks
 from runbook.discovery.client_certificate import Choice
-from runbook.discovery.questions import Backup, Looked, Stat
+from runbook.discovery.questions import Backup, HostFiles, Stat
 from runbook.model import host_lock
 from runbook.model.network_address import host_key
 from runbook.model.plan import ApiServer, Node, Paths, Plan, Tools
 from runbook.model.sequels import ask_whole
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.snapshots.format import file_kind
 
@@ -46,7 +46,7 @@ LOCAL = ("127.0.0.1", "localhost", "::1")
 
 
 @dataclass(frozen=True)
-class Seen:
+class HostSurvey:
     """One host. ``silent``: the reason if it could not be asked; everything else is then empty.
 
     ``place`` is its address, under its name from the command line. ``etcd_said`` and ``api_said`` are the reasons why
@@ -57,7 +57,7 @@ class Seen:
 
     place: Node
     silent: str = ""
-    looked: Looked = field(default_factory=lambda: Looked({}, {}, {}))
+    looked: HostFiles = field(default_factory=lambda: HostFiles({}, {}, {}))
     holder: host_lock.Holder | None = None
     disk: Mapping[str, Stat | None] = field(default_factory=dict)
     statuses: tuple[etcd.EndpointStatus, ...] = ()
@@ -196,7 +196,7 @@ def host_of(url: str) -> str:
         return ""
 
 
-def survey(hosts: Hosts, places: Sequence[Node], snapshot: tuple[str, str] = ("", "")) -> tuple[Seen, ...]:
+def survey(hosts: Hosts, places: Sequence[Node], snapshot: tuple[str, str] = ("", "")) -> tuple[HostSurvey, ...]:
     """Ask all hosts, in three rounds. ``snapshot``: the name of a host and the path of the snapshot on its disk."""
     got = ask_whole(hosts.ask, {p.name: asks.first() for p in places})
     seen = [first(p, got[p.name]) for p in places]
@@ -215,41 +215,41 @@ def survey(hosts: Hosts, places: Sequence[Node], snapshot: tuple[str, str] = (""
     return tuple(third(s, answers.get(s.word, {}), snapshot[1]) for s in seen)
 
 
-def first(place: Node, results: Sequence[Result]) -> Seen:
+def first(place: Node, results: Sequence[Result]) -> HostSurvey:
     """Parse a host's answers to the first round."""
     look, lock = results
     if look.unknown:
-        return Seen(place, silent=printable(look.tail()) or "no answer")
+        return HostSurvey(place, silent=printable(look.tail()) or "no answer")
     looked = asks.looked(look)
     if looked is None and not look.ok and not look.out.strip():
-        return Seen(place, silent=printable(look.tail()) or f"exit code {look.code}")
+        return HostSurvey(place, silent=printable(look.tail()) or f"exit code {look.code}")
     if looked is None:
         said = printable(look.tail(1))[:200] or "nothing"
-        return Seen(place, silent=f"unexpected answer (exit code {look.code}): {said}")
+        return HostSurvey(place, silent=f"unexpected answer (exit code {look.code}): {said}")
     if looked.words["uid"] != "0":
-        return Seen(place, silent=f"commands run as user ID {looked.words['uid'][:20]}, not as root (0)")
-    return Seen(place, looked=looked, holder=host_lock.holder(lock.out) if lock.ok else None)
+        return HostSurvey(place, silent=f"commands run as user ID {looked.words['uid'][:20]}, not as root (0)")
+    return HostSurvey(place, looked=looked, holder=host_lock.holder(lock.out) if lock.ok else None)
 
 
-def target(seen: Seen, count: int) -> Target:
+def target(seen: HostSurvey, count: int) -> Target:
     """Return the host as a target without a plan, with the paths and URLs of its etcd.yaml; ``count`` hosts in all."""
     urls = seen.client_urls or ("https://127.0.0.1:2379",)
     node = replace(seen.place, paths=seen.paths, client_urls=urls, peer_urls=(), api_server=seen.api_server)
     own = Tools(seen.tool("etcdctl") or "etcdctl", seen.tool("etcdutl") or "etcdutl")
-    return Target(Plan("init", (node,) * count, tools=own), Binding(run="init"), node)
+    return Target(Plan("init", (node,) * count, tools=own), RunInputs(run="init"), node)
 
 
-def round_two(seen: Seen, n: Target) -> list[Command]:
+def round_two(seen: HostSurvey, n: Target) -> list[Command]:
     """Return the second round's questions."""
     more = [*client_certificate.questions(n, _candidates(seen)), *etcd_tools.inventory(n)]
     return asks.second(n, bool(seen.looked.words.get("kubeconfig")), more)
 
 
-def _candidates(seen: Seen) -> list[client_certificate.Pair]:
+def _candidates(seen: HostSurvey) -> list[client_certificate.Pair]:
     return client_certificate.candidates(seen.paths, seen.api)
 
 
-def second(seen: Seen, results: Sequence[Result]) -> Seen:
+def second(seen: HostSurvey, results: Sequence[Result]) -> HostSurvey:
     """Add a host's answers to the second round."""
     disk, status, tls, files, missing, options, where, *api = results
     if disk.unknown:
@@ -269,7 +269,7 @@ def second(seen: Seen, results: Sequence[Result]) -> Seen:
         return replace(seen, api_said=printable(error))
 
 
-def _with_status(seen: Seen, status: Result) -> Seen:
+def _with_status(seen: HostSurvey, status: Result) -> HostSurvey:
     """Add the status of the host's own member."""
     living = statuses(status)
     said = "" if living else NO_TOOL if status.code in (126, 127) else _why(status, "etcdctl")
@@ -292,7 +292,7 @@ def _why(result: Result, tool: str) -> str:
 
 
 def round_three(
-    seen: Iterable[Seen], targets: Mapping[str, Target], snapshot: tuple[str, str]
+    seen: Iterable[HostSurvey], targets: Mapping[str, Target], snapshot: tuple[str, str]
 ) -> dict[str, dict[str, Command]]:
     """Return the third round's questions by host and name. Only the first live host gets the cluster-wide ones."""
     found: dict[str, dict[str, Command]] = {}
@@ -323,7 +323,7 @@ def round_three(
     return found
 
 
-def third(seen: Seen, answers: Mapping[str, Result], snapshot: str = "") -> Seen:
+def third(seen: HostSurvey, answers: Mapping[str, Result], snapshot: str = "") -> HostSurvey:
     """Add a host's answers to the third round; ``snapshot`` is the path that was asked for, if any."""
     if listed := answers.get("members"):
         try:
@@ -344,7 +344,7 @@ def third(seen: Seen, answers: Mapping[str, Result], snapshot: str = "") -> Seen
         seen = replace(seen, disk={**seen.disk, **asks.stats((snapshot,), lies)})
     if kind := answers.get("kind"):
         seen = replace(
-            seen, odd=file_kind.told(dict(line.split(" ", 1) for line in kind.out.splitlines() if " " in line))
+            seen, odd=file_kind.parse(dict(line.split(" ", 1) for line in kind.out.splitlines() if " " in line))
         )
     if there := answers.get("snapshot"):
         seen = replace(seen, snapshot=asks.revision(there))

@@ -9,7 +9,7 @@ from typing import Any
 
 from runbook.base.text import size
 from runbook.discovery.draft import Draft, Source, preview_command, run_command
-from runbook.discovery.observations import NO_TOOL, Seen
+from runbook.discovery.observations import NO_TOOL, HostSurvey
 from runbook.discovery.settings import etcd_version
 from runbook.model.durations import format_duration
 from runbook.model.plan import ApiServer, Node, Worker
@@ -24,7 +24,7 @@ PLACEHOLDER = "name-the-snapshot-here.db"
 """Placeholder for a missing snapshot: ``validate`` accepts it, ``run`` reports that the file does not exist."""
 
 
-def render(draft: Draft, seen: Sequence[Seen], version: str, at: datetime, again: str) -> str:
+def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime, again: str) -> str:
     """Return the plan's text. ``version`` is the program's, ``again`` the name that the file will have."""
     notes = draft.notes
     endpoints = (s.kubeadm.get("controlPlaneEndpoint", "") for s in seen)
@@ -77,7 +77,7 @@ def render(draft: Draft, seen: Sequence[Seen], version: str, at: datetime, again
     )
 
 
-def nodes(draft: Draft, seen: Sequence[Seen]) -> Noted:
+def nodes(draft: Draft, seen: Sequence[HostSurvey]) -> Noted:
     """Return ``spec.nodes``."""
     return Noted([_node(draft, node, seen) for node in draft.nodes], draft.notes("nodes"))
 
@@ -114,7 +114,7 @@ def paths(draft: Draft) -> dict[str, Any]:
     return {key: Noted(value, draft.notes(key)) for key, value in _settings(draft.paths).items()}
 
 
-def origin(kind: str, does: str, seen: Sequence[Seen], version: str, at: datetime) -> Iterator[str]:
+def origin(kind: str, does: str, seen: Sequence[HostSurvey], version: str, at: datetime) -> Iterator[str]:
     """Yield the first comments of a plan: its schema for editors, what it does, and the hosts that it is made from."""
     yield f"{MODELINE}{path_of(kind).as_uri()}"
     yield f"{does}. Written by `runbook init` {version}, {at:%Y-%m-%d %H:%M} UTC, from these hosts:"
@@ -123,13 +123,13 @@ def origin(kind: str, does: str, seen: Sequence[Seen], version: str, at: datetim
     yield "All values are from these hosts, unless a comment says otherwise. Review them, then:"
 
 
-def _head(draft: Draft, seen: Sequence[Seen], version: str, at: datetime, again: str) -> Iterator[str]:
+def _head(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime, again: str) -> Iterator[str]:
     yield from origin(RESTORE, "Restores etcd", seen, version, at)
     yield from ("", f"  {preview_command(draft, seen, again)}", f"  {run_command(draft, seen, again)}", "")
     yield from (f"WARNING: {text}" for text in draft.warnings)
 
 
-def _said(s: Seen) -> str:
+def _said(s: HostSurvey) -> str:
     """Describe one host in a line."""
     if s.silent:
         return f"did not answer: {s.silent}"
@@ -142,7 +142,7 @@ def _said(s: Seen) -> str:
     return f"{s.name}; {etcd}, image {tag}; {api}, Kubernetes {s.api.version if s.api and s.api.version else 'unknown'}"
 
 
-def _snapshot(source: Source, seen: Sequence[Seen], notes: Sequence[str]) -> dict[str, Any]:
+def _snapshot(source: Source, seen: Sequence[HostSurvey], notes: Sequence[str]) -> dict[str, Any]:
     above = list(source.hints)
     if not source.url:
         above = [
@@ -165,7 +165,7 @@ def _snapshot(source: Source, seen: Sequence[Seen], notes: Sequence[str]) -> dic
     }
 
 
-def _node(draft: Draft, node: Node, seen: Sequence[Seen]) -> Noted:
+def _node(draft: Draft, node: Node, seen: Sequence[HostSurvey]) -> Noted:
     own = {"ssh": _differing(node.ssh, draft.ssh), "paths": _differing(node.paths, draft.paths)}
     own["apiServer"] = _differing(node.api_server, ApiServer())
     host = next((s for s in seen if node.name in (s.word, s.name)), None)
@@ -179,7 +179,7 @@ def _node(draft: Draft, node: Node, seen: Sequence[Seen]) -> Noted:
     return Noted(value, [*draft.notes(f"node {node.name}"), *_flags(host)])
 
 
-def _flags(host: Seen | None) -> Iterator[str]:
+def _flags(host: HostSurvey | None) -> Iterator[str]:
     """Yield the API server's flags that matter to a restore."""
     for flag in ("etcd-servers", "encryption-provider-config"):
         value = host.api.flag(flag) if host and host.api else ""

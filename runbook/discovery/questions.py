@@ -61,7 +61,7 @@ def _elsewhere(result: Result) -> Command | None:
 
 
 @dataclass(frozen=True)
-class Looked:
+class HostFiles:
     """The output of :data:`LOOK`. ``words`` has the first value of each word, ``many`` has all of them."""
 
     words: Mapping[str, str]
@@ -90,7 +90,7 @@ class Looked:
             return None
 
 
-def looked(result: Result) -> Looked | None:
+def looked(result: Result) -> HostFiles | None:
     """Parse the answer to the first question; None if it is not valid."""
     head, mark, tail = result.out.partition(MANIFESTS)
     many: dict[str, list[str]] = {}
@@ -104,7 +104,7 @@ def looked(result: Result) -> Looked | None:
         files = manifest_files.files(tail) if result.ok else {}
     except ParseError as error:
         files, unread = {}, printable(error)
-    return Looked({w: v[0] for w, v in many.items()}, {w: tuple(v) for w, v in many.items()}, files, unread)
+    return HostFiles({w: v[0] for w, v in many.items()}, {w: tuple(v) for w, v in many.items()}, files, unread)
 
 
 @dataclass(frozen=True)

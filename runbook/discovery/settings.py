@@ -13,7 +13,7 @@ from runbook.checks.preflight.revision_bump import beyond, enough
 from runbook.cluster import etcd, etcd_versions
 from runbook.cluster.tools import ETCD_TOOLS, found, in_directory
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import Seen
+from runbook.discovery.observations import HostSurvey
 
 MARGIN = 500_000_000
 """The minimum distance between a default bump and the last known revision: days of writes between plan and outage."""
@@ -23,7 +23,7 @@ KUBEADM_CERTS = "kube-system/kubeadm-certs"
 """kubeadm deletes this Secret two hours after ``kubeadm init --upload-certs``."""
 
 
-def owner(draft: Draft, seen: Sequence[Seen]) -> None:
+def owner(draft: Draft, seen: Sequence[HostSurvey]) -> None:
     """Set the owner of the restored data: the old data's owner, or the one in the manifests if there is no old data."""
     asked = {s.name: (s.member.user, s.member.group) for s in seen if s.member}
     disk = {s.name: s.disk.get(s.paths.data_dir) for s in seen if s.member}
@@ -43,7 +43,7 @@ def owner(draft: Draft, seen: Sequence[Seen]) -> None:
     draft.note("owner", f"owner of the old data: {owners or 'unknown, because no host reported its data directory'}")
 
 
-def bump(draft: Draft, seen: Sequence[Seen]) -> None:
+def bump(draft: Draft, seen: Sequence[HostSurvey]) -> None:
     """Keep the default bump, or increase it if the last known revision requires that."""
     revisions = [e.revision for s in seen for e in (*s.statuses, *s.everyone)] + [
         s.api_revision for s in seen if s.nodes
@@ -64,7 +64,7 @@ def bump(draft: Draft, seen: Sequence[Seen]) -> None:
     draft.note("bump", f"{seen_as} revision {last}; {what} is higher")
 
 
-def tools(draft: Draft, seen: Sequence[Seen]) -> None:
+def tools(draft: Draft, seen: Sequence[HostSurvey]) -> None:
     """Set the tools' paths if they are the same on all hosts, and warn of every program that a restore would lack."""
     heard = [s for s in seen if s.member]
     for tool in ETCD_TOOLS:
@@ -90,20 +90,20 @@ def tools(draft: Draft, seen: Sequence[Seen]) -> None:
                 draft.warn("tools", f"etcdutl is {etcdutl.version}, but etcd is {server}: {do}", s.name)
 
 
-def _version(s: Seen) -> etcd_versions.Version | None:
+def _version(s: HostSurvey) -> etcd_versions.Version | None:
     try:
         return etcd.version(f"etcd version: {etcd_version(s)}")
     except ParseError:
         return None
 
 
-def etcd_version(s: Seen) -> str:
+def etcd_version(s: HostSurvey) -> str:
     """Return the version that the member reports, or else the image's tag."""
     living = next((e.version for e in s.statuses if e.version), "")
     return living or (s.member.version.partition("-")[0] if s.member else "")
 
 
-def certificate(draft: Draft, seen: Sequence[Seen]) -> None:
+def certificate(draft: Draft, seen: Sequence[HostSurvey]) -> None:
     """Warn if etcd refuses its own certificate from a client, and also if it accepts no other."""
     for s in seen:
         if s.client.pair:
@@ -114,7 +114,7 @@ def certificate(draft: Draft, seen: Sequence[Seen]) -> None:
             draft.warn("etcdCert", f"{text} found that etcd accepts: set spec.paths.etcdCert and etcdKey", s.name)
 
 
-def verify(draft: Draft, seen: Sequence[Seen]) -> None:
+def verify(draft: Draft, seen: Sequence[HostSurvey]) -> None:
     """Choose objects to verify in the restored cluster. They must be in the snapshot, or the check fails."""
     modes = [s.api.flag("authorization-mode") for s in seen if s.api]
     if any("RBAC" in mode.split(",") for mode in modes):

@@ -18,9 +18,9 @@ from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.checks.commands import ssh_command
 from runbook.cluster.member_database import Written, written
 from runbook.discovery.draft import Source
-from runbook.discovery.observations import Seen
+from runbook.discovery.observations import HostSurvey
 from runbook.discovery.questions import Stat
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.model.recovery_url import parse_recovery, with_fixed_times
 from runbook.model.snapshot_url import is_reference, parse_reference
 from runbook.planfile.locations import snapshot_url
@@ -31,7 +31,7 @@ from runbook.snapshots.selection import find
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.registry import open_store
 
-PATIENCE = 20.0
+STORE_TIMEOUT = 20.0
 """Seconds to wait for a store's answer; a plan can be written without it."""
 MOST = 100
 """Maximum number of members to read from a snapshot."""
@@ -57,7 +57,7 @@ class Named:
     node: str = ""
     url: str = ""
 
-    def on_its_node(self, found: Source, seen: Sequence[Seen], again: Callable[[str], str]) -> Source:
+    def on_its_node(self, found: Source, seen: Sequence[HostSurvey], again: Callable[[str], str]) -> Source:
         """Resolve a snapshot on a host's disk by member name. Raises UsageError if the node or its file does not exist.
 
         If no host answers, the member names are unknown. That is not the argument's fault, so it is not refused.
@@ -87,7 +87,9 @@ class Named:
             damage += "; the revision is unknown, because reading it needs etcdutl on the host"
         return Source(f"host://{name}{self.path}", revision=there.snapshot, damage=damage)
 
-    def _lies_there(self, there: Seen, name: str, seen: Sequence[Seen], again: Callable[[str], str]) -> None:
+    def _lies_there(
+        self, there: HostSurvey, name: str, seen: Sequence[HostSurvey], again: Callable[[str], str]
+    ) -> None:
         """Raises UsageError if the host reports that the file does not exist; a missing answer is ignored."""
         stat = there.disk.get(self.path)
         if self.path not in there.disk or (stat and stat.kind == "regular file"):
@@ -108,7 +110,7 @@ class Named:
             next=(look, *(NextStep(again(url), "if this is the right one") for url in others)),
         )
 
-    def _is_one(self, there: Seen, name: str, again: Callable[[str], str]) -> None:
+    def _is_one(self, there: HostSurvey, name: str, again: Callable[[str], str]) -> None:
         """Raises Refused if the file is not a snapshot, as for a local file; suggests how to unpack a packed one."""
         if there.odd is None:
             return
@@ -232,9 +234,9 @@ def _in_a_store(url: str) -> Source:
 
     threading.Thread(target=look, daemon=True).start()
     try:
-        return answer.result(PATIENCE)
+        return answer.result(STORE_TIMEOUT)
     except TimeoutError:
-        return Source(url, damage=f"{url} was not checked: no answer within {PATIENCE:g} s")
+        return Source(url, damage=f"{url} was not checked: no answer within {STORE_TIMEOUT:g} s")
 
 
 def _looked(url: str) -> Source:
@@ -242,7 +244,7 @@ def _looked(url: str) -> Source:
     if reference.place_url.startswith("host://"):
         return Source(url, damage=f"{url} was not checked: run `runbook preview --check`")
     try:
-        found = find(open_store(Place(reference.place_url), None), reference, datetime.now(UTC))
+        found = find(open_store(StoreLocation(reference.place_url), None), reference, datetime.now(UTC))
     except StoreTrouble as error:
         return Source(url, damage=f"{url} was not checked: {error}")
     if found.sidecar is None:

@@ -23,9 +23,9 @@ from runbook.base.waits import WAITS
 from runbook.cluster import kubernetes
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import StoredNodes
-from runbook.discovery.observations import Seen, target
+from runbook.discovery.observations import HostSurvey, target
 from runbook.hosts.upload import SourceTrouble
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.model.recovery_url import FRESHEST
 from runbook.model.snapshot_url import parse_reference
 from runbook.planfile.builder import snapshot_of
@@ -51,7 +51,7 @@ class NodeReader:
 
     _begun: dict[str, Future[_Nodes]] = field(default_factory=dict)
 
-    def read(self, seen: Sequence[Seen], url: str) -> StoredNodes:
+    def read(self, seen: Sequence[HostSurvey], url: str) -> StoredNodes:
         """Return the Nodes of the snapshot if it is a local file, and the newest other Nodes if no API server has them.
 
         The members' data comes before a snapshot elsewhere: it also has the workers that joined later.
@@ -87,7 +87,7 @@ def _of_a_cluster(nodes: _Nodes) -> bool:
     return any(node.control_plane for node in nodes)
 
 
-def _members(seen: Sequence[Seen]) -> Iterator[tuple[str, _Read]]:
+def _members(seen: Sequence[HostSurvey]) -> Iterator[tuple[str, _Read]]:
     """Yield the members' databases, the newest first."""
     for s in sorted(seen, key=lambda s: -max([s.dead or 0, *(status.revision for status in s.statuses)])):
         path = f"{s.paths.data_dir}/member/snap/db"
@@ -95,7 +95,7 @@ def _members(seen: Sequence[Seen]) -> Iterator[tuple[str, _Read]]:
             yield f"the data of {s.name}", partial(_on_host, s, path)
 
 
-def _source(seen: Sequence[Seen], url: str) -> tuple[list[tuple[str, _Read]], list[tuple[str, _Read]]]:
+def _source(seen: Sequence[HostSurvey], url: str) -> tuple[list[tuple[str, _Read]], list[tuple[str, _Read]]]:
     """Return the file behind a plan's URL: as a list of local files, or as a list of files elsewhere."""
     source = snapshot_of({"from": url}, Path.cwd()) if url else None
     if source and source.recovery and source.recovery.directory:
@@ -120,7 +120,7 @@ def _local(path: Path) -> _Nodes:
         return _nodes_in(file)
 
 
-def _on_host(s: Seen, path: str) -> _Nodes:
+def _on_host(s: HostSurvey, path: str) -> _Nodes:
     with scratch.room(0) as file, contextlib.closing(HostDisk(target(s, 1))) as disk:
         disk.download(path, file)
         return _nodes_in(file)
@@ -128,7 +128,7 @@ def _on_host(s: Seen, path: str) -> _Nodes:
 
 def _in_store(url: str) -> _Nodes:
     reference = parse_reference(url)
-    store = open_store(Place(reference.place_url), None)
+    store = open_store(StoreLocation(reference.place_url), None)
     found = find(store, reference, datetime.now(UTC))
     with scratch.room(found.plain_size) as file:
         bring(store, found, age_keys.of_environment(), file, scratch.place(), Coming(found.name, found.size))

@@ -13,7 +13,7 @@ from runbook.discovery import draft as drafting
 from runbook.discovery import settings
 from runbook.discovery.draft import UNLISTED, Draft, Source, StoredNodes, no_control_plane
 from runbook.discovery.duplicate_hosts import mind_clones
-from runbook.discovery.observations import NO_TOOL, Seen, host_of
+from runbook.discovery.observations import NO_TOOL, HostSurvey, host_of
 from runbook.guidance.foreign_lock import MEANS
 from runbook.model.command_lines import adoption
 from runbook.model.host_lock import described
@@ -28,7 +28,7 @@ SERVICES = {"etcd": "etcd as a service of the host", "k3s": "k3s", "rke2-server"
 
 
 def judge(
-    seen: Sequence[Seen],
+    seen: Sequence[HostSurvey],
     source: Source,
     resolved: Mapping[str, Iterable[str]] | None = None,
     known: Mapping[str, bool] | None = None,
@@ -61,7 +61,7 @@ def judge(
     return made
 
 
-def _refuse(seen: Sequence[Seen]) -> None:
+def _refuse(seen: Sequence[HostSurvey]) -> None:
     heard = [s for s in seen if not s.silent]
     if not heard:
         reasons = [f"{listed(words)}: {why}" for words, why in grouped((s.word, s.silent) for s in seen)]
@@ -112,9 +112,9 @@ def _refuse(seen: Sequence[Seen]) -> None:
             )
 
 
-def _unreadable(heard: Sequence[Seen]) -> None:
+def _unreadable(heard: Sequence[HostSurvey]) -> None:
     """Refuse an etcd.yaml that does not clearly state what the plan needs."""
-    unclear: list[tuple[Seen, str]] = []
+    unclear: list[tuple[HostSurvey, str]] = []
     for s in heard:
         file = s.looked.files.get("etcd.yaml")
         if s.member:
@@ -132,9 +132,9 @@ def _unreadable(heard: Sequence[Seen]) -> None:
         )
 
 
-def _unreachable(members: Sequence[Seen]) -> None:
+def _unreachable(members: Sequence[HostSurvey]) -> None:
     """Refuse advertised addresses that lead every host to itself."""
-    wrong: list[tuple[Seen, str]] = []
+    wrong: list[tuple[HostSurvey, str]] = []
     for s in members:
         for flag in ("advertise-client-urls", "initial-advertise-peer-urls"):
             it = s.member.settings.get(flag) if s.member else None
@@ -154,7 +154,7 @@ def _unreachable(members: Sequence[Seen]) -> None:
         )
 
 
-def _k3s(seen: Sequence[Seen]) -> None:
+def _k3s(seen: Sequence[HostSurvey]) -> None:
     """Refuse the servers of k3s or RKE2, with the vendor's order for a restore."""
     servers = [(s.place, it) for s in seen if (it := k3s_server.parsed(s.looked.many.get(k3s_server.WORD, ())))]
     if not servers or any(s.member or s.api or s.holder for s in seen):
@@ -172,7 +172,7 @@ def _k3s(seen: Sequence[Seen]) -> None:
     )
 
 
-def _nothing(heard: Sequence[Seen], headless: Sequence[Seen]) -> None:
+def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> None:
     """Refuse control planes without an etcd.yaml, and report what they have instead."""
     held = [s for s in heard if s.holder and not s.member]
     if held:
@@ -210,13 +210,13 @@ def _nothing(heard: Sequence[Seen], headless: Sequence[Seen]) -> None:
     )
 
 
-def _others(s: Seen) -> list[str]:
+def _others(s: HostSurvey) -> list[str]:
     signs = [other.name for other in distributions.recognised(s.looked.many.get("sign", ()))]
     services = [kind for name, kind in SERVICES.items() if s.looked.pairs.get(f"service {name}") == "active"]
     return list(dict.fromkeys([*signs, *services]))
 
 
-def _instead(s: Seen) -> str:
+def _instead(s: HostSurvey) -> str:
     """Describe a host that has no usable etcd.yaml."""
     file = s.looked.files.get("etcd.yaml")
     if s.looked.unread:
@@ -235,7 +235,7 @@ def _instead(s: Seen) -> str:
     return f"{no_control_plane(s)}{f'; found {signs}' if signs else ''}; is this host a worker?"
 
 
-def _clusters(made: Draft, seen: Sequence[Seen]) -> None:
+def _clusters(made: Draft, seen: Sequence[HostSurvey]) -> None:
     """Warn of members that are in different clusters: after a partial restore, or a member that started a new one."""
     by_id: dict[int, list[str]] = {}
     for s in seen:
@@ -246,7 +246,7 @@ def _clusters(made: Draft, seen: Sequence[Seen]) -> None:
         made.warn("nodes", f"the members are in different clusters: {groups}; find out why before you continue")
 
 
-def _lists(made: Draft, seen: Sequence[Seen]) -> None:
+def _lists(made: Draft, seen: Sequence[HostSurvey]) -> None:
     """Add notes on unanswered questions, and on URLs that differ between the cluster and etcd.yaml."""
     asked = [s for s in seen if s.member]
     members = {name for s in asked for name in s.called}
@@ -274,7 +274,7 @@ def _lists(made: Draft, seen: Sequence[Seen]) -> None:
             made.warn(f"node {s.name}", text, s.name)
 
 
-def _name(made: Draft, seen: Sequence[Seen]) -> None:
+def _name(made: Draft, seen: Sequence[HostSurvey]) -> None:
     """Use the cluster's name for the plan, if it is valid as a run's name."""
     names = [(s.kubeadm.get("clusterName", ""), "kubeadm's clusterName") for s in seen]
     names += [(s.looked.words.get("cluster", ""), f"the cluster's name in {s.paths.kubeconfig}") for s in seen]

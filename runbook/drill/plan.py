@@ -9,7 +9,7 @@ from pathlib import Path
 from runbook.base.errors import UsageError
 from runbook.base.redaction.typed import masked
 from runbook.model.drill_plan import Drill
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.model.recovery_url import parse_recovery, with_fixed_times
 from runbook.model.snapshot_url import SEALED, ZIP, parse_reference
 from runbook.planfile.drill import NO_HOSTS
@@ -20,7 +20,7 @@ from runbook.planfile.writer import scalar
 from runbook.snapshots.sidecar import cluster_of
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.registry import open_store
-from runbook.view.manifests import fill
+from runbook.view.templating import fill
 
 
 def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
@@ -32,13 +32,13 @@ def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
         word = with_fixed_times(word, datetime.now(UTC))
         try:
             if (how := parse_recovery(word)) and how.from_store:
-                return Drill(Place(store_of(word.partition("?")[0])), follow=True, until=how.until)
+                return Drill(StoreLocation(store_of(word.partition("?")[0])), follow=True, until=how.until)
             reference = parse_reference(word, unzips=True)
         except ValueError as error:
             raise _invalid(word, str(error)) from error
         if ahead := reference.ahead(datetime.now(UTC)):
             tell(f"warning: {ahead}")
-        return Drill(Place(store_of(reference.place_url)), snapshot=reference.name, at=reference.at)
+        return Drill(StoreLocation(store_of(reference.place_url)), snapshot=reference.name, at=reference.at)
     path = Path(word)
     if path.name.endswith((".db", ZIP, *SEALED)) and not path.exists():
         raise UsageError(f"there is no file {path}", reference="file-unreadable")
@@ -48,7 +48,11 @@ def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
             tell(str(warning))
         return drill
     path = path.resolve()
-    return Drill(Place(path.as_uri())) if path.is_dir() else Drill(Place(path.parent.as_uri()), snapshot=path.name)
+    return (
+        Drill(StoreLocation(path.as_uri()))
+        if path.is_dir()
+        else Drill(StoreLocation(path.parent.as_uri()), snapshot=path.name)
+    )
 
 
 def store_of(word: str) -> str:
@@ -66,7 +70,7 @@ def _invalid(word: str, fault: str) -> UsageError:
 def _cluster_in(url: str) -> str:
     """Return the only cluster with snapshots in this store; "" if that is unclear."""
     try:
-        names = {cluster_of(entry.name) for entry in open_store(Place(url), None).entries()} - {""}
+        names = {cluster_of(entry.name) for entry in open_store(StoreLocation(url), None).entries()} - {""}
     except StoreTrouble:
         return ""
     return names.pop() if len(names) == 1 else ""

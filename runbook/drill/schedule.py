@@ -13,7 +13,7 @@ from runbook.model.cron import longest_gap, parse_cron, shortest_gap
 from runbook.model.drill_plan import Drill, DrillSchedule
 from runbook.planfile.writer import scalar
 from runbook.view import units
-from runbook.view.manifests import fill
+from runbook.view.templating import fill
 
 KEYS = Path("/etc/runbook/keys")
 """Where the CronJob mounts the Secret ``spec.schedule.keys``."""

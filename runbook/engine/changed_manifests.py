@@ -29,7 +29,7 @@ from runbook.model.states import FINISHED, StepState, Verdict, Views, complaint
 from runbook.model.step import Phase, Result, Target
 from runbook.model.transport import Hosts
 from runbook.procedures.registry import for_plan
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from runbook.supervisors.registry import supervisor
 from runbook.supervisors.static_pods.manifest_files import read_all, read_elsewhere
 
@@ -131,7 +131,7 @@ def halted(live: LiveRun, executor: Executor, views: Views, why: str) -> Halted 
     return _objection(live, nodes, look(live, list(nodes.values())), why, back=False)
 
 
-def _goes(past: Replay, run: str, *, back: bool) -> str:
+def _goes(past: RunState, run: str, *, back: bool) -> str:
     """The command to repeat, without a note."""
     return run_commands.back(past, run).command if back else f"runbook resume {run}"
 

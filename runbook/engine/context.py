@@ -12,16 +12,16 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.states import Views
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from runbook.model.transport import RunHosts
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import Copies
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 Review = Callable[[Sequence[Finding]], Sequence[Finding]]
 """Takes the findings of checks, and returns further findings that block."""
-Count = Callable[[Sequence[Target], Replay], Mapping[str, Any]]
+Count = Callable[[Sequence[Target], RunState], Mapping[str, Any]]
 """Counts what the restore has lost on these nodes, in another thread, and returns the fields of the line ``loss``."""
 
 
@@ -37,14 +37,14 @@ class RunContext:
     """
 
     plan: Plan
-    bound: Binding
+    bound: RunInputs
     procedure: Procedure
     hosts: RunHosts
     journal: Journal
     clock: Clock
     files: Callable[[], Mapping[str, bytes]] = dict
     excused: Collection[str] = ()
-    learn: Callable[[Binding, Sequence[Finding]], Mapping[str, str]] = lambda *_: {}
+    learn: Callable[[RunInputs, Sequence[Finding]], Mapping[str, str]] = lambda *_: {}
     supply: Callable[[Plan], Plan] = lambda plan: plan
     review: Review | None = None
     """If set, the first checks run again once the hosts are locked, and it gets their findings."""
@@ -58,7 +58,7 @@ class RunContext:
         object.__setattr__(self, "copies", Copies(self.hosts, names, self.journal, self.files))
 
     @property
-    def past(self) -> Replay:
+    def past(self) -> RunState:
         """The run's current state, replayed from the journal."""
         return replay(self.journal.lines)
 

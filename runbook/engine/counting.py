@@ -14,7 +14,7 @@ from runbook.model.events import Event
 from runbook.model.step import Target
 from runbook.snapshots.format.reader import beside
 
-PATIENCE = 300.0
+COUNT_TIMEOUT = 300.0
 """Seconds for which a restored and verified cluster waits for the count."""
 
 
@@ -43,9 +43,9 @@ class Counting:
         if not self._result.done():
             self._live.journal.append(Event.COUNTING, {})
         try:
-            fields = self._result.result(PATIENCE)
+            fields = self._result.result(COUNT_TIMEOUT)
         except TimeoutError:
-            fields = {"why": f"reading the old data took longer than {duration(PATIENCE)}", "failed": True}
+            fields = {"why": f"reading the old data took longer than {duration(COUNT_TIMEOUT)}", "failed": True}
         except Exception:
             logger().error("counting the loss failed", exc_info=True)
             fields = {"why": "runbook has a bug; details are in the run's debug.log", "failed": True}

@@ -26,7 +26,7 @@ from runbook.model.plan import Plan
 from runbook.model.reason import CHECK, IRREVERSIBLE, Reason
 from runbook.model.recorded_words import words
 from runbook.model.states import READY, StepState, Verdict, View, Views, cause, failure, output
-from runbook.model.step import Action, Binding, Command, Irreversible, Phase, Probe, Result, Step, Target
+from runbook.model.step import Action, Command, Irreversible, Phase, Probe, Result, RunInputs, Step, Target
 from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED
 from runbook.runs import host_records
 from runbook.runs.journal import Journal
@@ -44,7 +44,7 @@ class Executor:
     ``nodes`` take part: all but the absent ones, or only the one that catches up (``bound.joining``).
     """
 
-    def __init__(self, context: RunContext, plan: Plan, bound: Binding, steps: Sequence[Step] = ()) -> None:
+    def __init__(self, context: RunContext, plan: Plan, bound: RunInputs, steps: Sequence[Step] = ()) -> None:
         self.context, self.plan, self.steps = context, plan, steps
         self.hosts, self.journal = context.hosts, context.journal
         self.clock, self.copies = context.clock, context.copies
@@ -59,7 +59,7 @@ class Executor:
         self._cleared = ""
         """The step before which the members' logs have just been read."""
 
-    def bind(self, bound: Binding) -> None:
+    def bind(self, bound: RunInputs) -> None:
         """Use this binding for all further steps."""
         self.bound = bound
         everyone = tuple(Target(self.plan, bound, node) for node in self.plan.nodes)
@@ -275,7 +275,7 @@ class Executor:
             return
         after = self.context.situation()
         after["means"] = f"another runbook process had continued this run, and is now locked out; {after['means']}"
-        raise Halted("; ".join(found.told()), reference="run-continued-elsewhere", **after)
+        raise Halted("; ".join(found.messages()), reference="run-continued-elsewhere", **after)
 
     def _superseded(self, results: Mapping[str, Result]) -> None:
         """Raises HostLocked if a newer engine has the run: this engine's view of the hosts is then outdated."""

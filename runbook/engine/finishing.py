@@ -12,7 +12,7 @@ from runbook.guidance.host_facts import together
 from runbook.model.events import Event
 from runbook.model.states import complaint
 from runbook.model.step import Result, Scope, Target
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 
 def sweep(live: LiveRun, *, accept: bool = False) -> None:
@@ -44,7 +44,7 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
     live.journal.append(Event.CLOSED, {"without": without} if without else {})
 
 
-def _to_sweep(live: LiveRun, past: Replay) -> dict[str, Target]:
+def _to_sweep(live: LiveRun, past: RunState) -> dict[str, Target]:
     """The hosts that took part, including nodes that came back. For a closed run, only those it was closed without."""
     names = past.left if past.closed else [n.name for n in live.plan.nodes if n.name not in past.away]
     nodes = [Target(live.plan, live.bound, n) for n in live.plan.nodes if n.name in names]
@@ -52,7 +52,7 @@ def _to_sweep(live: LiveRun, past: Replay) -> dict[str, Target]:
 
 
 def _removed(
-    live: LiveRun, past: Replay, targets: Mapping[str, Target], settled: Mapping[str, Result]
+    live: LiveRun, past: RunState, targets: Mapping[str, Target], settled: Mapping[str, Result]
 ) -> dict[str, Result]:
     """Remove the run from all hosts on which none of its commands is running; return each host's result.
 

@@ -16,11 +16,11 @@ from runbook.model.events import Event
 from runbook.model.plan import Node
 from runbook.model.states import NOT_BEGUN, Verdict, View
 from runbook.model.step import Effect, Target
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from runbook.supervisors.registry import supervisor
 
 
-def require_serving(live: LiveRun, past: Replay, targets: Mapping[str, Target], *, accept: bool) -> None:
+def require_serving(live: LiveRun, past: RunState, targets: Mapping[str, Target], *, accept: bool) -> None:
     """Ask the hosts whether they serve, and journal the answers. Raises Halted if one does not, unless ``accept``.
 
     A run that has stopped nothing is not checked: it has no copy of the data that matters.
@@ -41,7 +41,7 @@ def require_serving(live: LiveRun, past: Replay, targets: Mapping[str, Target], 
         raise error
 
 
-def _to_ask(live: LiveRun, past: Replay, targets: Mapping[str, Target]) -> Sequence[Target]:
+def _to_ask(live: LiveRun, past: RunState, targets: Mapping[str, Target]) -> Sequence[Target]:
     """The nodes that took part and still have a copy of the data.
 
     A host on which an earlier `finish` was interrupted is asked again while it has a copy: the answer may have changed.
@@ -58,7 +58,7 @@ def _to_ask(live: LiveRun, past: Replay, targets: Mapping[str, Target]) -> Seque
     return [n for n in nodes if n.name not in nothing]
 
 
-def _consented(past: Replay) -> Mapping[str, str]:
+def _consented(past: RunState) -> Mapping[str, str]:
     """Hosts that need not serve, and their answers. The responder's consent is valid until that `finish` has ended."""
     return past.not_serving if past.finishing and not past.closed else {}
 
@@ -73,7 +73,7 @@ def _card(live: LiveRun, nodes: Sequence[Target]) -> list[str]:
     return card
 
 
-def _refused(past: Replay, run: str, views: Mapping[str, View], *, old: bool) -> Halted:
+def _refused(past: RunState, run: str, views: Mapping[str, View], *, old: bool) -> Halted:
     silent = [host for host, view in views.items() if view.verdict is Verdict.UNKNOWN]
     discarded = (
         "the restored data that the rollback discarded"

@@ -226,7 +226,7 @@ class StepRun:
         return any(view.verdict is Verdict.NO for view in self.views.values())
 
 
-class RunState:
+class RunMachine:
     """The run as a whole."""
 
     state: str

@@ -9,7 +9,7 @@ from runbook.base import debug_log
 from runbook.base.errors import Halted, HostLocked
 from runbook.engine.context import RunContext
 from runbook.engine.executor import Executor
-from runbook.engine.lifecycle import RunState, StepRun
+from runbook.engine.lifecycle import RunMachine, StepRun
 from runbook.engine.locking import RunLock
 from runbook.engine.probing import ask_once
 from runbook.guidance import next_steps
@@ -17,8 +17,8 @@ from runbook.model.events import Event
 from runbook.model.generation import Generation, Options
 from runbook.model.reason import COMMAND_FAILED
 from runbook.model.states import FINISHED, StepState, Verdict, Views
-from runbook.model.step import Binding, Phase, Target
-from runbook.runs.run_state import Replay
+from runbook.model.step import Phase, RunInputs, Target
+from runbook.runs.run_state import RunState
 
 ENDS = ("complete", "halted", "unverified", "rolled-back", "stuck")
 
@@ -39,7 +39,7 @@ class LiveRun:
         self.take_up()
 
     @property
-    def past(self) -> Replay:
+    def past(self) -> RunState:
         """The run's current state, replayed from the journal."""
         return self.context.past
 
@@ -50,7 +50,7 @@ class LiveRun:
         self.kinds = self.procedure.steps_of(self.back)
         self._bind_to(past.back)
         self.executor = Executor(self.context, self.plan, self.bound, self.kinds)
-        self.run = RunState(self, past.state, past.halted_from)
+        self.run = RunMachine(self, past.state, past.halted_from)
         # Until the snapshot is known, a run has only made checks, perhaps of another file. So it checks again.
         done = past.steps if self.first.known else {}
         self.steps = [StepRun(step, self.executor, done.get(step.id(), StepState.PENDING)) for step in self.kinds]
@@ -60,7 +60,7 @@ class LiveRun:
         """Set the plan and the binding for the steps of this generation."""
         self.back, absent = back, self.past.away
         self.plan = back.applied(self.approved, self.first.run)
-        sha256 = (back.sha256 or Binding.sha256) if back.number else self.first.sha256
+        sha256 = (back.sha256 or RunInputs.sha256) if back.number else self.first.sha256
         self.bound = replace(self.first, sha256=sha256, absent=absent, back=back)
 
     def learned(self) -> None:

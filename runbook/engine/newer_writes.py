@@ -18,7 +18,7 @@ from runbook.model.states import Verdict, View
 from runbook.model.step import Effect, Step, Target
 from runbook.model.transport import Hosts
 from runbook.procedures.kept_data import place_in_use
-from runbook.runs.run_state import RECOVERED, Replay
+from runbook.runs.run_state import RECOVERED, RunState
 from runbook.snapshots.recovery.later_writes import Later, later_writes
 
 
@@ -28,7 +28,7 @@ def promises_all_writes(plan: Plan) -> bool:
     return bool(how and how.member == FRESHEST and not (how.until or how.force))
 
 
-def objections(hosts: Hosts, step: Step, nodes: Sequence[Target], past: Replay) -> dict[str, View]:
+def objections(hosts: Hosts, step: Step, nodes: Sequence[Target], past: RunState) -> dict[str, View]:
     """Return the views of the hosts on which this step must not begin."""
     account = past.header.get(RECOVERED)
     guarded = Effect.BEGINS_OUTAGE in step.effects or Effect.REPLACES_DATA in step.effects
@@ -54,7 +54,7 @@ def _view(later: Later) -> View:
     return View(Verdict.NO, (Reason(NEWER_WRITES, said),))
 
 
-def _left_out_since_a_halt(past: Replay) -> list[str]:
+def _left_out_since_a_halt(past: RunState) -> list[str]:
     """``resume --without`` must not hide the only host that has the writes."""
     halts = [
         at for at, line in enumerate(past.lines) if line["event"] == Event.STATE and line.get("reason") == NEWER_WRITES

@@ -14,7 +14,7 @@ from runbook.drill.evidence.audit import FIGURES, Policy, stored
 from runbook.drill.evidence.statement import SUFFIX
 from runbook.drill.record import Json
 from runbook.model.fleet_plan import Inventory
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.stores.base import Store, StoreTrouble
 from runbook.snapshots.stores.registry import open_store
 from runbook.snapshots.upload import rfc3339
@@ -30,7 +30,7 @@ READERS = 16
 """Requests to an object store at the same time."""
 
 
-def report(place: Place, inventory: Inventory | None, signers: bytes | None, overdue: float) -> Json:
+def report(place: StoreLocation, inventory: Inventory | None, signers: bytes | None, overdue: float) -> Json:
     """Judge the inventory's clusters, or else all in the store. ``overdue`` is in seconds. Raises Unavailable."""
     now, policy = datetime.now(UTC), Policy(signers)
     listed = {one.drill.name: one for one in inventory.clusters} if inventory else {}

@@ -14,9 +14,9 @@ from runbook.base.errors import UsageError
 from runbook.drill.schedule import KEYS, timing_faults
 from runbook.model.drill_plan import Drill
 from runbook.model.fleet_plan import Inventory
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.planfile.writer import scalar
-from runbook.view.manifests import fill
+from runbook.view.templating import fill
 
 
 def render(inventory: Inventory, verb: str) -> str:
@@ -45,7 +45,7 @@ def render(inventory: Inventory, verb: str) -> str:
     return fill("runbook.fleet", "fleet.yaml", values, lambda value, _: scalar(value))
 
 
-def _port(store: Place) -> int:
+def _port(store: StoreLocation) -> int:
     endpoint = urlsplit(store.endpoint)
     return endpoint.port or (80 if endpoint.scheme == "http" else 443)
 

@@ -14,19 +14,19 @@ from runbook.cluster import tools
 from runbook.guidance import lost_plan
 from runbook.model.events import Event
 from runbook.model.plan import Plan
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 from runbook.planfile import load as planfile
 from runbook.runs import directory as runs
 from runbook.runs import local_checks, regular_files
 from runbook.runs.journal import Journal, damaged
-from runbook.runs.run_state import LEFT_OUT, Replay
+from runbook.runs.run_state import LEFT_OUT, RunState
 
 
 class PlanMissing(Halted):
     """A run's plan is missing from its directory on this machine, or cannot be read."""
 
 
-def known_plan(run: runs.Run, past: Replay) -> Plan | None:
+def known_plan(run: runs.Run, past: RunState) -> Plan | None:
     """Return a run's plan for the text of a result, None if it cannot be read or was edited."""
     try:
         return bound_plan(run, past, "")[0]
@@ -34,7 +34,7 @@ def known_plan(run: runs.Run, past: Replay) -> Plan | None:
         return None
 
 
-def bound_plan(run: runs.Run, past: Replay, typed: str, *, settings: bool = True) -> tuple[Plan, Binding]:
+def bound_plan(run: runs.Run, past: RunState, typed: str, *, settings: bool = True) -> tuple[Plan, RunInputs]:
     """Return a run's approved plan with later connection settings, and its binding; ``typed`` is the current command.
 
     Raises UsageError if the approved text was edited, PlanMissing if it cannot be read.
@@ -61,12 +61,12 @@ def bound_plan(run: runs.Run, past: Replay, typed: str, *, settings: bool = True
         plan = local_checks.held_back(_with_settings(plan, newer), past)
     # "" if the last engine ended before its first checks did. Nothing was changed then, and the next engine determines
     # it.
-    sha256 = _required(run, header, "snapshot_sha256") or ("" if plan.repair else Binding.sha256)
-    bound = Binding(run.id, sha256, runs.holder(), absent=tuple(header.get(LEFT_OUT, ())))
+    sha256 = _required(run, header, "snapshot_sha256") or ("" if plan.repair else RunInputs.sha256)
+    bound = RunInputs(run.id, sha256, runs.holder(), absent=tuple(header.get(LEFT_OUT, ())))
     return local_checks.without_secret_posts(plan, past), tools.as_journalled(bound, header)
 
 
-def _as_journalled(run: runs.Run, past: Replay) -> None:
+def _as_journalled(run: runs.Run, past: RunState) -> None:
     """Raises UsageError if the settings' text does not have the journalled SHA-256."""
     try:
         found = hashlib.sha256(regular_files.contents(run.settings_path)).hexdigest()
@@ -89,7 +89,7 @@ def _as_journalled(run: runs.Run, past: Replay) -> None:
     )
 
 
-def approved(run: runs.Run, past: Replay, typed: str) -> bytes:
+def approved(run: runs.Run, past: RunState, typed: str) -> bytes:
     """Return the text of the run's plan file, which may have been edited. Raises PlanMissing."""
     try:
         return regular_files.contents(run.plan_path)
@@ -129,7 +129,7 @@ def _with_settings(plan: Plan, newer: Plan) -> Plan:
     return replace(newer, text=plan.text)
 
 
-def newer_settings(plan: Plan, file: Path, past: Replay) -> Plan:
+def newer_settings(plan: Plan, file: Path, past: RunState) -> Plan:
     """For ``resume --plan``: return the plan with the file's settings. Raises UsageError if pinned fields differ.
 
     Local checks from an adopted plan stay held back if the file has the same ones: it may be a copy.
@@ -138,7 +138,7 @@ def newer_settings(plan: Plan, file: Path, past: Replay) -> Plan:
     return local_checks.held_back(newer, past) if local_checks.digest(newer) == past.withheld else newer
 
 
-def keep_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, past: Replay) -> None:
+def keep_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, past: RunState) -> None:
     """Save a copy of the file with the run, atomically; journal its SHA-256 and the base of its relative paths.
 
     ``plan`` is the parsed file.

@@ -11,7 +11,7 @@ from runbook.guidance.run_commands import awaited, catch_up_command
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release, program_source
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 ELSEWHERE = (
     "the run was finished, or rolled back and closed, on another machine",
@@ -34,18 +34,18 @@ KEEP_STOPPED, LET_START = "systemctl mask --now kubelet", "systemctl unmask kube
 OLD_ALONE = "an absent host that boots starts its own etcd, which has no quorum, so it serves nothing and does no harm"
 
 
-def closed(past: Replay) -> str:
+def closed(past: RunState) -> str:
     """Describe how a run was closed."""
     if past.left:
         return f"closed, but the run's files are still on {', '.join(past.left)}"
     return CLOSED
 
 
-def _only_checks_pending(past: Replay) -> bool:
+def _only_checks_pending(past: RunState) -> bool:
     return all(states.get(past.step_that(Effect.REFRESHES)) in FINISHED for states in past.absent.values())
 
 
-def _pending(past: Replay) -> list[str]:
+def _pending(past: RunState) -> list[str]:
     """Return statements on what is pending on the absent nodes."""
     if not past.absent or past.closed:
         return []
@@ -57,7 +57,7 @@ def _pending(past: Replay) -> list[str]:
     return [f"{names} {are} absent: once {they} {are} back, type `{later}` to run the pending steps there", OLD_ALONE]
 
 
-def absent_node_notes(past: Replay) -> list[str]:
+def absent_node_notes(past: RunState) -> list[str]:
     """Return notes on the absent nodes, one sentence each."""
     pending = [] if past.repairs else _pending(past)
     if not pending or _only_checks_pending(past):
@@ -79,23 +79,23 @@ def absent_node_notes(past: Replay) -> list[str]:
 
 def other_steps(previewed: Mapping[str, Any], running: Mapping[str, Any]) -> str:
     """Say that a run continues with other steps than the previewed ones."""
-    was, now = program_source.told(previewed), program_source.told(running)
+    was, now = program_source.describe(previewed), program_source.describe(running)
     now += ", another build" if now == was else ""
     return f"the steps differ from the preview: runbook {was} started this run, and runbook {now} continues it"
 
 
-def about_builds(past: Replay) -> list[str]:
+def about_builds(past: RunState) -> list[str]:
     """Return what a reader must know about the programs that have worked on the run."""
     changed = [other_steps(past.build, past.other_steps)] if past.other_steps else []
     return [*([first_release.UNSIGNED] if past.unsigned else []), *changed]
 
 
-def meaning(past: Replay) -> str:
+def meaning(past: RunState) -> str:
     """Describe what the run's state means for the cluster, in one line."""
     return "; ".join(statements(past))
 
 
-def statements(past: Replay) -> list[str]:
+def statements(past: RunState) -> list[str]:
     """Return what the run's state means for the cluster, for a view that shows one statement on each line."""
     if past.elsewhere:
         return [*ELSEWHERE]
@@ -123,14 +123,14 @@ def statements(past: Replay) -> list[str]:
     return [*said, *_pending(past)]
 
 
-def _unreached(past: Replay) -> list[str]:
+def _unreached(past: RunState) -> list[str]:
     """The statements of a repair about hosts that do not answer."""
     said = {"the run's files are still on": past.left, "the run needs an answer from": awaited(past)}
     said["the run's lock may still be on"] = [] if past.closed else list(past.absent)
     return [f"{text} {', '.join(hosts)}" for text, hosts in said.items() if hosts]
 
 
-def _ended(past: Replay) -> list[str]:
+def _ended(past: RunState) -> list[str]:
     """The meaning for a run that is over, or that is being removed; empty for others."""
     served = past.began(Effect.BEGINS_OUTAGE)
     if past.state == "rolled-back" and past.back.number:
@@ -161,7 +161,7 @@ def _ended(past: Replay) -> list[str]:
     return []
 
 
-def _returned(past: Replay) -> list[str]:
+def _returned(past: RunState) -> list[str]:
     """The meaning for a run with old data that a rollback has restored."""
     said = ["the old data was restored, with a higher revision than any that clients had seen", last_seen(past)]
     if past.closed or past.finishing:
@@ -171,7 +171,7 @@ def _returned(past: Replay) -> list[str]:
     return [*said, f"the data of the restored cluster is kept until `runbook finish`, as {where}"]
 
 
-def _data(past: Replay) -> str:
+def _data(past: RunState) -> str:
     state, kept = past.steps.get(past.step_that(Effect.REPLACES_DATA), StepState.PENDING), past.back.outgoing
     if state in FINISHED:
         return ASIDE.format(kept=kept)

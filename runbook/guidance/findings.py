@@ -98,7 +98,7 @@ def in_the_way(findings: Iterable[Finding]) -> list[Group]:
     return [g for g in grouped(findings) if g.severity in _IN_THE_WAY]
 
 
-def told(groups: Iterable[Group]) -> list[str]:
+def as_lines(groups: Iterable[Group]) -> list[str]:
     """Format each finding as a line, with a second line for the instruction."""
     lines = []
     for g in groups:
@@ -114,7 +114,7 @@ def briefly(findings: Sequence[Finding], screen: Screen, room: int) -> list[str]
     """
     loss_first = sorted(findings, key=lambda f: f.check != WhatIsLost.id())
     said = well(f for f in findings if f.check == WhatIsLost.id())
-    said += told(replace(g, todo=[]) for g in grouped(loss_first))
+    said += as_lines(replace(g, todo=[]) for g in grouped(loss_first))
     each = [screen.wrapped(f"  {line}") for line in said]
     most = max(map(len, each), default=1)
     while most > 1 and screen.rows(row for rows in each for row in rows[:most]) > room:
@@ -129,8 +129,8 @@ def briefly(findings: Sequence[Finding], screen: Screen, room: int) -> list[str]
 def reason(what: str, groups: Sequence[Group]) -> str:
     """Format an error message: ``what`` was refused, and all findings."""
     if len(groups) == 1:
-        return f"{what}: " + "\n  ".join(told(groups))
-    return "\n".join([f"{what}:", *(f"  {line}" for line in told(groups))])
+        return f"{what}: " + "\n  ".join(as_lines(groups))
+    return "\n".join([f"{what}:", *(f"  {line}" for line in as_lines(groups))])
 
 
 def counted(groups: Sequence[Group]) -> str:
@@ -216,7 +216,7 @@ def table(
     lines = [line for row in shown for line in row]
     groups = grouped(findings)
     legend = [f"{NOT_ASKED} not checked: the host does not answer"] if missed else []
-    said = [row for line in (*well(findings), *told(groups)) for row in screen.wrapped(line)]
+    said = [row for line in (*well(findings), *as_lines(groups)) for row in screen.wrapped(line)]
     count = "" if whole else f"; {plural(len(passed), 'check')} passed{' on every host' if missed else ''}"
     last = screen.wrapped(counted(groups) + count)
     return [*(lines if len(made) > 1 else []), *legend, "", *said, *([""] if said else []), *last]

@@ -15,7 +15,7 @@ from runbook.procedures.registry import of_run
 if TYPE_CHECKING:
     from runbook.model.procedure import Procedure
     from runbook.runs.journal import Line
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
 
 UNTOUCHED = "untouched by this run"
 REMOVED = "no files of this run are left"
@@ -67,7 +67,7 @@ class Fact:
         return f"{self.known}; {self.amiss}" if self.amiss else self.known
 
 
-def gather(lines: Sequence[Line], past: Replay) -> dict[str, Fact]:
+def gather(lines: Sequence[Line], past: RunState) -> dict[str, Fact]:
     """The facts of all hosts. Those in the journal's first line come first, in the plan's order."""
     names = [*past.header.get("nodes", ()), *past.header.get("workers", ())]
     procedure = of_run(past.header)
@@ -158,13 +158,13 @@ def _still_true(earlier: Fact, latest: Fact) -> Fact:
     return replace(earlier, at=latest.at, silent=latest.silent, amiss="" if answers else earlier.amiss)
 
 
-def _verified(past: Replay, procedure: Procedure) -> bool:
+def _verified(past: RunState, procedure: Procedure) -> bool:
     """True if the whole cluster was verified: one host's yes proves nothing about the others."""
     last = (step.id() for step in procedure.steps_of(past.back) if step.phase is Phase.VERIFY)
     return all(past.steps.get(step, StepState.DONE) in FINISHED for step in last)
 
 
-def told_by(lines: Sequence[Line], past: Replay) -> dict[str, str]:
+def told_by(lines: Sequence[Line], past: RunState) -> dict[str, str]:
     """The facts as text, by host."""
     return {host: str(fact) for host, fact in gather(lines, past).items()}
 

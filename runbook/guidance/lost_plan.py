@@ -21,16 +21,16 @@ from runbook.runs import regular_files
 if TYPE_CHECKING:
     from runbook.model.plan import Node
     from runbook.runs.directory import Run
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
 
 
-def missing(run: Run, past: Replay, typed: str) -> tuple[str, ...]:
+def missing(run: Run, past: RunState, typed: str) -> tuple[str, ...]:
     """The next steps if the plan cannot be read; ``typed`` is the command that needs it."""
     look = NextStep(f"ls -l {shlex.quote(str(run.plan_path))}", "check that the file exists and is readable")
     return look, _restored(run, past), typed
 
 
-def edited(run: Run, past: Replay, typed: str) -> tuple[str, ...]:
+def edited(run: Run, past: RunState, typed: str) -> tuple[str, ...]:
     """The next steps if the plan was edited; ``typed`` is the command that needs it."""
     restored = _restored(run, past)
     if past.state in ("complete", "rolled-back") or past.closed:  # nothing is left to resume with other settings
@@ -49,7 +49,7 @@ def edited(run: Run, past: Replay, typed: str) -> tuple[str, ...]:
     )
 
 
-def _restored(run: Run, past: Replay) -> str:
+def _restored(run: Run, past: RunState) -> str:
     """The command that restores the approved text."""
     file = Path(str(past.header.get("plan_file", "")))
     if _is_approved(file, past):
@@ -62,14 +62,14 @@ def _restored(run: Run, past: Replay) -> str:
     return NextStep(adoption(place, run.id), "fetches the approved plan from the hosts")
 
 
-def _is_approved(file: Path, past: Replay) -> bool:
+def _is_approved(file: Path, past: RunState) -> bool:
     try:
         return hashlib.sha256(regular_files.contents(file)).hexdigest() == past.header.get("plan_sha256")
     except (OSError, ValueError):
         return False
 
 
-def _places(run: Run, past: Replay, file: Path) -> Iterator[Node]:
+def _places(run: Run, past: RunState, file: Path) -> Iterator[Node]:
     """Hosts of the run, likeliest to answer first, from any copy of its plan. Use them only to log in."""
     base = Path(str(past.header.get("plan_base", "/")))
     left = [(run.settings_path, Path(past.settings_base))] if past.settings_base else []

@@ -10,7 +10,7 @@ from runbook.base.text import stamp
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.run_commands import answering, without
 from runbook.model.states import Verdict, View
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 SILENT = "does not answer now"
 
@@ -23,7 +23,7 @@ class Sentences(TypedDict):
     next: tuple[NextStep, ...]
 
 
-def describe(past: Replay, run: str, views: Mapping[str, View] | None = None) -> Sentences:
+def describe(past: RunState, run: str, views: Mapping[str, View] | None = None) -> Sentences:
     """Return the sentences for the run's state; ``views`` has the hosts' latest answers if not yet journalled."""
     return {
         "true": _true(past, views or {}),
@@ -32,7 +32,7 @@ def describe(past: Replay, run: str, views: Mapping[str, View] | None = None) ->
     }
 
 
-def remembered(past: Replay, run: str) -> Sentences:
+def remembered(past: RunState, run: str) -> Sentences:
     """Return the sentences from the journal alone, with the time at which a host last answered."""
     ends = past.lines[-1]["at"] if past.lines else ""
     heard = max((fact.at for fact in host_facts.gather(past.lines, past).values()), default="")
@@ -44,7 +44,7 @@ def remembered(past: Replay, run: str) -> Sentences:
     return {**describe(past, run), "true": true}
 
 
-def not_back(past: Replay, run: str, views: Mapping[str, View], lost: Sequence[str] = ()) -> Sentences:
+def not_back(past: RunState, run: str, views: Mapping[str, View], lost: Sequence[str] = ()) -> Sentences:
     """Return the sentences if a rollback may not start: a host says no, is silent, or has ``lost`` its old data."""
     silent = [host for host, view in views.items() if view.verdict is Verdict.UNKNOWN]
     means = (
@@ -75,7 +75,7 @@ def not_back(past: Replay, run: str, views: Mapping[str, View], lost: Sequence[s
     }
 
 
-def half_gone(past: Replay, run: str, hosts: Sequence[str]) -> Sentences:
+def half_gone(past: RunState, run: str, hosts: Sequence[str]) -> Sentences:
     """Return the sentences if the run's directory is gone from hosts, but other traces of the run are left."""
     goes = (
         f"runbook resume {run}" if past.state not in ("rolling-back", "stuck") else run_commands.back(past, run).command
@@ -112,7 +112,7 @@ def objections(views: Mapping[str, View]) -> str:
     return "; ".join(host_facts.together(saw)) or "not done"
 
 
-def _true(past: Replay, views: Mapping[str, View], silence: str = SILENT) -> str:
+def _true(past: RunState, views: Mapping[str, View], silence: str = SILENT) -> str:
     known = host_facts.gather(past.lines, past)
     known |= {host: host_facts.Fact() for host in views if host and host not in known}
     silent = {h for h, fact in known.items() if fact.silent} | {

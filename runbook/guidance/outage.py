@@ -7,15 +7,15 @@ from runbook.base.text import duration, stamp
 from runbook.model.events import Event
 from runbook.model.states import FINISHED, StepState, Verdict
 from runbook.model.step import Effect
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 
-def stopped(past: Replay, step: str) -> bool:
+def stopped(past: RunState, step: str) -> bool:
     """True if this run began the stop in ``step``, and has not undone it everywhere."""
     return past.begun(step) and past.steps[step] != StepState.UNDONE
 
 
-def api_is_down(past: Replay) -> bool:
+def api_is_down(past: RunState) -> bool:
     """True if this run stopped the API servers, and they are not confirmed as ready again."""
     if past.back.number and not past.began(Effect.BEGINS_OUTAGE):
         return api_is_down(past.before)
@@ -25,7 +25,7 @@ def api_is_down(past: Replay) -> bool:
     )
 
 
-def outage(past: Replay) -> str:
+def outage(past: RunState) -> str:
     """Describe how long this run stopped the control plane, which may have been down before; "" if never."""
     if not past.outages:
         return ""
@@ -38,7 +38,7 @@ def outage(past: Replay) -> str:
     return f"this run stopped the control plane{times} for {total(past)}{known}"
 
 
-def total(past: Replay) -> str:
+def total(past: RunState) -> str:
     """Return the duration of the run's outages. A sum says that it is one, and names the last outage."""
     took = duration(past.outage_seconds())
     if not (past.outages[1:] and past.outage_from):
@@ -46,7 +46,7 @@ def total(past: Replay) -> str:
     return f"{took} in all (the last time: {duration(between(past.outage_from, past.outage_to or past.known_until))})"
 
 
-def last_seen(past: Replay) -> str:
+def last_seen(past: RunState) -> str:
     """Describe when `finish` or the run last saw the cluster serve. The current state may differ."""
     which = "old" if past.state == "rolled-back" else past.back.incoming
     if past.not_serving:
@@ -61,7 +61,7 @@ def last_seen(past: Replay) -> str:
     return f"the {which} cluster is not confirmed to work"
 
 
-def serving(past: Replay) -> str:
+def serving(past: RunState) -> str:
     """Describe whether the API answers and the controllers run, after this run has stopped them."""
     if api_is_down(past):
         ready = _ready(past)
@@ -77,7 +77,7 @@ def serving(past: Replay) -> str:
     return f"{seen}, but the scheduler and the controller-manager are stopped: nothing is scheduled or repaired"
 
 
-def so_far(past: Replay) -> str:
+def so_far(past: RunState) -> str:
     """The duration of the current outage, and of all outages of the run if there were others before."""
     if not past.outage_from:
         return duration(0)
@@ -85,7 +85,7 @@ def so_far(past: Replay) -> str:
     return f"{newest}, {duration(past.outage_seconds())} in all outages of this run" if past.outages[1:] else newest
 
 
-def _ready(past: Replay) -> list[str]:
+def _ready(past: RunState) -> list[str]:
     """Hosts on which the API server was ready when the step that starts it failed, if it was not on others."""
     if past.steps.get(past.step_that(Effect.ENDS_OUTAGE)) not in (StepState.FAILED, StepState.UNKNOWN):
         return []

@@ -18,7 +18,7 @@ from runbook.guidance import next_steps, repairs, run_commands
 from runbook.model.events import Event
 from runbook.model.generation import OLD, RESTORED
 from runbook.runs import first_release, program_source
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 ELSEWHERE = "this run was ended on another machine, and its files were removed from the hosts"
 
@@ -31,7 +31,7 @@ _SHOWN = {"outage": "in the outage", "rolling-back": "rolling back", "rolled-bac
 """States that need other words after "is"."""
 
 
-def resume(past: Replay, run: str) -> str:
+def resume(past: RunState, run: str) -> str:
     """Check whether the run can be resumed."""
     if past.elsewhere:
         return ELSEWHERE
@@ -58,7 +58,7 @@ def resume(past: Replay, run: str) -> str:
     return ""
 
 
-def rollback(past: Replay, run: str, *, discard: bool, to: str = OLD, give_up: bool = False) -> str:
+def rollback(past: RunState, run: str, *, discard: bool, to: str = OLD, give_up: bool = False) -> str:
     """Check whether the run can go back to the data ``to`` (old or restored).
 
     ``discard``: with the consent that is needed once clients have written to the cluster that would be left.
@@ -81,7 +81,7 @@ def rollback(past: Replay, run: str, *, discard: bool, to: str = OLD, give_up: b
     return ""
 
 
-def _has_undo(past: Replay, run: str, *, give_up: bool) -> None:
+def _has_undo(past: RunState, run: str, *, give_up: bool) -> None:
     """Raise UsageError if a rollback would not bring the cluster back to where the repair began."""
     if (stays := repairs.what_stays(past)) and (past.state == "complete" or not give_up):
         raise UsageError(
@@ -91,7 +91,7 @@ def _has_undo(past: Replay, run: str, *, give_up: bool) -> None:
         )
 
 
-def may_do_without(past: Replay, run: str, names: Sequence[str]) -> None:
+def may_do_without(past: RunState, run: str, names: Sequence[str]) -> None:
     """Raise UsageError if a repair that goes on still has a step on one of these nodes."""
     forward = past.repairs and past.state not in ("rolling-back", "stuck", "rolled-back")
     if forward and repairs.needs(past, names):
@@ -102,14 +102,14 @@ def may_do_without(past: Replay, run: str, names: Sequence[str]) -> None:
         )
 
 
-def needs_consent(past: Replay, to: str) -> bool:
+def needs_consent(past: RunState, to: str) -> bool:
     """True if going back to the data ``to`` would discard writes without consent."""
     if past.back.number and past.back.to == to:
         return not past.consented
     return past.served
 
 
-def _no_consent(past: Replay, run: str) -> UsageError:
+def _no_consent(past: RunState, run: str) -> UsageError:
     sentences = next_steps.remembered(past, run)
     back = [step for step in sentences["next"] if step.verb == "rollback"]
     sentences["next"] = (*back, *(step for step in sentences["next"] if step.verb not in ("rollback", "report")))
@@ -121,7 +121,7 @@ def _no_consent(past: Replay, run: str) -> UsageError:
     )
 
 
-def _to_restored(past: Replay, run: str, *, discard: bool) -> str:
+def _to_restored(past: RunState, run: str, *, discard: bool) -> str:
     """Check whether the run can return to the restored data, after a rollback that restored the old data."""
     if past.back.number and past.back.to == RESTORED and past.state == "complete":
         return "the run has already returned to the restored data"
@@ -145,7 +145,7 @@ def _to_restored(past: Replay, run: str, *, discard: bool) -> str:
     return ""
 
 
-def finish(past: Replay, run: str, *, accept: bool) -> str:
+def finish(past: RunState, run: str, *, accept: bool) -> str:
     """Check whether the run can be removed from the hosts; ``accept``: even if not everything was achieved."""
     if past.elsewhere:
         return ELSEWHERE
@@ -183,7 +183,7 @@ def finish(past: Replay, run: str, *, accept: bool) -> str:
     return ""
 
 
-def moved_on(past: Replay, run: str) -> UsageError:
+def moved_on(past: RunState, run: str) -> UsageError:
     """Return the error of a command that asked a question, while the run was changed elsewhere."""
     sentences = next_steps.remembered(past, run)
     sentences["true"] = f"nothing was removed\n{sentences['true']}"
@@ -195,7 +195,7 @@ def moved_on(past: Replay, run: str) -> UsageError:
     )
 
 
-def _finishing(past: Replay, run: str, what: str) -> UsageError:
+def _finishing(past: RunState, run: str, what: str) -> UsageError:
     return UsageError(
         f"`runbook finish` has started to remove the files of {run}: the run can no longer be {what}",
         reference="removal-begun",
@@ -203,7 +203,7 @@ def _finishing(past: Replay, run: str, what: str) -> UsageError:
     )
 
 
-def known_version(past: Replay, run: str, verb: str) -> None:
+def known_version(past: RunState, run: str, verb: str) -> None:
     """Raise UsageError unless only releases from 0.2.0 up to this one have worked on the run."""
     if not past.header:
         raise UsageError(
@@ -228,7 +228,7 @@ def known_version(past: Replay, run: str, verb: str) -> None:
         steps = (*program_source.to_install(build), NextStep(f"runbook report {run}", has))
     did = "started" if build == past.build else "continued"
     raise UsageError(
-        f"this run was {did} by runbook {program_source.told(build)}; this is runbook {__version__}",
+        f"this run was {did} by runbook {program_source.describe(build)}; this is runbook {__version__}",
         reference="other-version",
         true="this command changed nothing",
         means=means,

@@ -12,7 +12,7 @@ from runbook.model.repair import THROUGH_A_MEMBER
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Scope, Step
 from runbook.procedures.registry import of_run
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 UNCHANGED = "the cluster was not changed"
 KEPT = "old data, old files and the snapshot are kept on the hosts until `runbook finish`"
@@ -20,22 +20,22 @@ SERVICES = "services that it has started may keep running; `runbook triage` show
 NOT_MEASURED = "A repair stops services on one host at a time, and does not measure whether clients notice."
 
 
-def _steps(past: Replay) -> list[Step]:
+def _steps(past: RunState) -> list[Step]:
     return [step for step in of_run(past.header).steps if step.phase is Phase.REPAIR]
 
 
-def _acted(past: Replay, step: Step) -> bool:
+def _acted(past: RunState, step: Step) -> bool:
     """A step that was found done has changed nothing, whatever a rollback has made of its state since."""
     own = (line for line in past.lines if line["event"] == Event.STEP and line["step"] == step.id())
     return any(line["to"] in (StepState.ACTING, StepState.DONE, StepState.FAILED, StepState.UNKNOWN) for line in own)
 
 
-def changed(past: Replay) -> bool:
+def changed(past: RunState) -> bool:
     """Return True if the repair has begun to change the cluster."""
     return any(_acted(past, step) for step in _steps(past))
 
 
-def what_stays(past: Replay) -> list[str]:
+def what_stays(past: RunState) -> list[str]:
     """Return what no rollback can take back. A step that has begun may have acted."""
     done = {line["step"] for line in past.lines if line["event"] == Event.STEP and line["to"] == StepState.DONE}
     final = {step.until for step in _steps(past) if past.begun(step.until)}  # also if somebody else has done that
@@ -43,7 +43,7 @@ def what_stays(past: Replay) -> list[str]:
     return [step.stays if step.id() in done else f"perhaps: {step.stays}" for step in lasting]
 
 
-def needs(past: Replay, names: Sequence[str]) -> bool:
+def needs(past: RunState, names: Sequence[str]) -> bool:
     """Return True if a step that is not finished acts on one of these nodes, or would be left without a witness."""
     nodes, absent = past.header.get("nodes", ()), {*past.absent, *names}
 
@@ -58,7 +58,7 @@ def needs(past: Replay, names: Sequence[str]) -> bool:
     return bool(names) and (absent >= {*last} or any(map(lacks_a_host, unfinished)))
 
 
-def statements(past: Replay) -> list[str]:
+def statements(past: RunState) -> list[str]:
     """Return what the run's state means for the cluster."""
     stays = what_stays(past)
     kept = [] if past.closed or past.finishing or not changed(past) else [KEPT]
@@ -80,14 +80,14 @@ def statements(past: Replay) -> list[str]:
     return ["the repair is not finished: services on its hosts may be stopped", *stays, *kept]
 
 
-def back(past: Replay, run: str) -> NextStep:
+def back(past: RunState, run: str) -> NextStep:
     """Return the command that ends the repair without finishing it."""
     if what_stays(past) or past.state == "stuck":
         return NextStep(f"runbook rollback {run} --give-up", "unlocks the hosts, and undoes only what has an undo")
     return NextStep(f"runbook rollback {run}", "undoes the repair")
 
 
-def advice(past: Replay, run: str) -> tuple[NextStep, ...]:
+def advice(past: RunState, run: str) -> tuple[NextStep, ...]:
     """Return the next steps for a repair that is not closed; nothing where those of a restore apply."""
     report = NextStep(f"runbook report {run}", "shows the timeline, for the post-mortem")
     finish = NextStep(f"runbook finish {run}", "when the cluster is healthy: removes what the repair has kept")

@@ -12,15 +12,15 @@ from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
 from runbook.model.states import StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 
-def plan_file(past: Replay) -> str:
+def plan_file(past: RunState) -> str:
     """The path of the plan that the run began with, quoted for a shell."""
     return shlex.quote(str(past.header.get("plan_file") or "PLAN"))
 
 
-def awaited(past: Replay) -> list[str]:
+def awaited(past: RunState) -> list[str]:
     """Hosts that the run waits for: silent, but not absent."""
     return [host for host in host_facts.silent(host_facts.gather(past.lines, past)) if host not in past.absent]
 
@@ -36,25 +36,25 @@ def superseded(adopt: str, run: str) -> tuple[NextStep, ...]:
     return ask, NextStep(adopt, "only if that machine is lost: takes the run back to this machine")
 
 
-def catch_up_command(past: Replay, run: str) -> NextStep:
+def catch_up_command(past: RunState, run: str) -> NextStep:
     """The command that lets absent nodes catch up."""
     if past.state == "rolled-back" and not past.back.number:
         return NextStep(back(past, run).command)
     return NextStep(f"runbook resume {run}")
 
 
-def commands(past: Replay, run: str) -> tuple[str, ...]:
+def commands(past: RunState, run: str) -> tuple[str, ...]:
     """The commands that make sense now, likeliest first, without notes; for programs."""
     return tuple(step.command for step in advice(past, run))
 
 
-def advice(past: Replay, run: str) -> tuple[NextStep, ...]:
+def advice(past: RunState, run: str) -> tuple[NextStep, ...]:
     """The commands that make sense now, likeliest first, with notes on what they do."""
     steps = _advice(past, run)
     return first_release.with_it(steps) if past.unsigned else steps
 
 
-def _advice(past: Replay, run: str) -> tuple[NextStep, ...]:
+def _advice(past: RunState, run: str) -> tuple[NextStep, ...]:
     if past.elsewhere:
         return (
             NextStep(f"ask who took {run} over; on that machine, type: runbook report {run}"),
@@ -76,7 +76,7 @@ def _advice(past: Replay, run: str) -> tuple[NextStep, ...]:
     return without_finish(steps) if past.only_copy else steps
 
 
-def _has_acted(past: Replay) -> bool:
+def _has_acted(past: RunState) -> bool:
     return repairs.changed(past) if past.repairs else past.began(Effect.BEGINS_OUTAGE)
 
 
@@ -86,7 +86,7 @@ def without_finish(steps: Iterable[str]) -> tuple[NextStep, ...]:
     return tuple(step for step in typed if step.verb != "finish")
 
 
-def _open(past: Replay, run: str) -> tuple[NextStep, ...]:
+def _open(past: RunState, run: str) -> tuple[NextStep, ...]:
     """The next steps for a run that has started, belongs to this machine, and is not being closed."""
     report = NextStep(f"runbook report {run}", "shows the timeline, for the post-mortem")
     removes = "removes the old data, so a rollback is no longer possible"
@@ -131,12 +131,12 @@ def _open(past: Replay, run: str) -> tuple[NextStep, ...]:
     return by_state.get(past.state) or _forward(past, run)
 
 
-def _anew(past: Replay) -> tuple[NextStep, ...]:
+def _anew(past: RunState) -> tuple[NextStep, ...]:
     words = " ".join([plan_file(past), *(f"--without {name}" for name in past.absent)])
     return NextStep(f"runbook preview --check {words}"), NextStep(f"runbook run {words}")
 
 
-def _generation(past: Replay, run: str) -> tuple[NextStep, ...]:
+def _generation(past: RunState, run: str) -> tuple[NextStep, ...]:
     """The next steps for an unfinished rollback by restore."""
     silent, this = awaited(past), "the rollback"
     if past.back.to == RESTORED:
@@ -151,7 +151,7 @@ def _generation(past: Replay, run: str) -> tuple[NextStep, ...]:
     return NextStep(f"runbook resume {run}", on), *others, other
 
 
-def _forward(past: Replay, run: str) -> tuple[NextStep, ...]:
+def _forward(past: RunState, run: str) -> tuple[NextStep, ...]:
     """The next steps for an unfinished run, also if its engine was killed."""
     if past.reason == NEWER_WRITES:  # the snapshot is pinned, so resuming halts again
         anew = "if the cluster is down then: builds a new snapshot, with those writes"
@@ -187,14 +187,14 @@ def _forward(past: Replay, run: str) -> tuple[NextStep, ...]:
     return NextStep(f"runbook resume {run}", on), *other, *backs, *_approval(past, run)
 
 
-def _approval(past: Replay, run: str) -> tuple[NextStep, ...]:
+def _approval(past: RunState, run: str) -> tuple[NextStep, ...]:
     """The command that allows local checks from an adopted plan to run on this machine."""
     allows = "runs the plan's local checks on this machine: read them first, they came from a host"
     return (NextStep(f"runbook resume {run} --approve-local {past.withheld}", allows),) if past.withheld else ()
 
 
 def without(
-    past: Replay,
+    past: RunState,
     command: str,
     silent: Sequence[str],
     why: str = "does not wait; once the host is back, repeat the command without this option",
@@ -207,12 +207,12 @@ def without(
     return [NextStep(f"{command} {names}", why)]
 
 
-def _with_plan(past: Replay, run: str, when: str) -> NextStep:
+def _with_plan(past: RunState, run: str, when: str) -> NextStep:
     file = "FILE" if plan_file(past) == "PLAN" else plan_file(past)
     return NextStep(f"runbook resume {run} --plan {file}", when)
 
 
-def back(past: Replay, run: str) -> NextStep:
+def back(past: RunState, run: str) -> NextStep:
     """The rollback command, with the consent that it needs if the restored cluster has taken writes."""
     if past.repairs:
         return repairs.back(past, run)

@@ -13,7 +13,7 @@ from runbook.guidance import run_commands
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
 from runbook.runs.directory import Run
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 ENDED = ("complete", "rolled-back")
 """States in which nothing is left to resume, and a rollback is a separate decision."""
@@ -29,7 +29,7 @@ class Known(NamedTuple):
     """A run on this machine, and its replayed journal; None if it cannot be read, with the ``error``'s reference."""
 
     run: Run
-    past: Replay | None
+    past: RunState | None
     error: str = ""
 
     @property

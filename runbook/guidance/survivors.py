@@ -8,13 +8,13 @@ from runbook.base.errors import NextStep
 from runbook.checks.preflight.snapshot_integrity import NEWEST, save_there
 from runbook.model.command_lines import on_survivors
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 
 
 def save_and_restore(plan: Plan, left: Sequence[Node]) -> tuple[NextStep, ...]:
     """Return the commands that save a survivor's data, and then restore on the survivors alone."""
     name = left[0].name
-    *copy, save = save_there(Target(plan, Binding(), left[0]))
+    *copy, save = save_there(Target(plan, RunInputs(), left[0]))
     note = (
         f"if etcd still runs on {name}: saves its data, which is usually newer than your snapshot; "
         f"to restore that, use --snapshot host://{name}{NEWEST} below; delete the file after the restore"

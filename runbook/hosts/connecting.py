@@ -19,7 +19,7 @@ from runbook.hosts.settings import look_up
 from runbook.model.command_lines import adoption
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, RestorePlan, Worker
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 
 if TYPE_CHECKING:
     from runbook.model.transport import Claim, RunHosts
@@ -50,12 +50,12 @@ def enter_lab(plan: Plan) -> None:
     lab_network.enter(holder)
 
 
-def targets(plan: Plan, bound: Binding) -> list[Target]:
+def targets(plan: Plan, bound: RunInputs) -> list[Target]:
     """Return every host of the plan as a target of this run."""
     return [*(Target(plan, bound, n) for n in plan.nodes), *(Target(plan, bound, w) for w in plan.workers)]
 
 
-def hosts_of(plan: Plan, claim: Claim) -> Callable[[Binding], RunHosts]:
+def hosts_of(plan: Plan, claim: Claim) -> Callable[[RunInputs], RunHosts]:
     """Return a function that connects to the plan's hosts, given the binding. Raises UsageError if a lab is not up."""
     enter_lab(plan)
     return lambda bound: connect(targets(plan, bound), claim)
@@ -70,7 +70,7 @@ def dial_ahead(plan: Plan) -> None:
     if source and (source.supplied or (source.node and not source.sha256)):
         return
     enter_lab(plan)
-    hosts.dial_ahead(targets(plan, Binding()))
+    hosts.dial_ahead(targets(plan, RunInputs()))
 
 
 def missing_files(plan: Plan, run: str = "", copy: str = "") -> list[Finding]:

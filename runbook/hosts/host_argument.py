@@ -12,7 +12,7 @@ from runbook.hosts.login import Unreachable
 from runbook.hosts.settings import explicit_user, look_up
 from runbook.model.durations import LONGEST
 from runbook.model.plan import Node, Plan, Ssh
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 
 PLACE = re.compile(
     r"(?:\[([^\[\]]+)\]|([^-:\[\]][^:\[\]]*))(?::([1-9][0-9]{0,4}))?|([0-9a-fA-F]*:[0-9a-fA-F:.]*:[0-9a-fA-F.]*)"
@@ -41,7 +41,7 @@ def targets_of(words: Sequence[str], ssh: Ssh) -> list[Target]:
         configured = as_configured(host, own, keep_user=bool(user))
         nodes.append(Node(host, host, (), (), ssh=replace(configured, port=port)))
     plan = Plan("adopt", tuple(nodes))
-    return [Target(plan, Binding(run="adopt"), node) for node in nodes]
+    return [Target(plan, RunInputs(run="adopt"), node) for node in nodes]
 
 
 def as_configured(host: str, ssh: Ssh, *, keep_user: bool = False) -> Ssh:

@@ -23,7 +23,7 @@ from runbook.base import terminal
 from runbook.base.text import printable
 from runbook.hosts import private_directory
 
-PATIENCE = 120.0
+ANSWER_TIMEOUT = 120.0
 """Seconds that a person has for one answer."""
 FOR_A_KEY = "Enter passphrase"
 """How ``ssh`` begins the question for a key. It puts ``(user@host)`` before a server's questions."""
@@ -85,7 +85,7 @@ def _reply(sock: socket.socket) -> None:
         text, kind = question["text"], question["kind"]
         if kind == "none":  # a notice; ssh ends the helper when the key has been touched
             terminal.tell(printable(text))
-            sock.settimeout(PATIENCE)
+            sock.settimeout(ANSWER_TIMEOUT)
             sock.recv(1)
             return
         with _TURN:
@@ -125,11 +125,16 @@ def _ask(text: str, kind: str) -> bytes | None:
     """Return the answer; None if nobody gives one."""
     program = _own_program()
     if not program:
-        return terminal.ask_secret("\n".join(map(printable, text.splitlines())), PATIENCE)
+        return terminal.ask_secret("\n".join(map(printable, text.splitlines())), ANSWER_TIMEOUT)
     env = {**os.environ, "SSH_ASKPASS_PROMPT": kind}
     try:
         done = subprocess.run(
-            [program, text], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, env=env, timeout=PATIENCE, check=False
+            [program, text],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            env=env,
+            timeout=ANSWER_TIMEOUT,
+            check=False,
         )
     except subprocess.TimeoutExpired:
         return None

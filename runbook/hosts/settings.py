@@ -27,7 +27,7 @@ _NAME = re.compile(r"[A-Za-z0-9:_][A-Za-z0-9._:%+-]*")
 _ALIAS = re.compile(r"(?!-)[\w.:%+/=,@-]+")
 """A name that is safe in the same places if our own parser reads them. A worker's name comes from the cluster."""
 _TOKEN = re.compile(r"%(.?)|\$\{(\w+)\}")
-PATIENCE = 30.0
+CONFIG_TIMEOUT = 30.0
 """Seconds for ``ssh -G``. ``Match exec`` and ``CanonicalizeHostname`` can take any time."""
 NOT_INSTALLED = "ssh is not installed on this machine"
 
@@ -213,11 +213,11 @@ def _run(ssh: Sequence[str], host: str, errors: int) -> subprocess.CompletedProc
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=errors,
-            timeout=PATIENCE,
+            timeout=CONFIG_TIMEOUT,
             check=False,
             env=environment(),
         )
     except OSError as error:
         raise _NoAnswer(f"{ssh[0]}: {error.strerror}") from error
     except subprocess.TimeoutExpired:
-        raise _NoAnswer(f"`ssh -G {host}` took longer than {duration(PATIENCE)}") from None
+        raise _NoAnswer(f"`ssh -G {host}` took longer than {duration(CONFIG_TIMEOUT)}") from None

@@ -51,7 +51,7 @@ def options(hop: Hop, before: Path | None = None) -> list[str]:
         *((keyword, value) for keyword, value in IF_SET.items() if keyword.lower() in settings.changed),
         # both also limit waits during the login; a proxy may wait for a person before it connects
         ("ServerAliveCountMax", str(max(3, limit(seconds / ALIVE)))),
-        ("ConnectTimeout", str(seconds + limit(prompts.PATIENCE) if hop.proxy_command else seconds)),
+        ("ConnectTimeout", str(seconds + limit(prompts.ANSWER_TIMEOUT) if hop.proxy_command else seconds)),
         ("Ciphers", ",".join(sorted(settings.get("ciphers").split(","), key=lambda name: name not in GCM))),
         *_host_keys(hop),
         *_identities(hop),

@@ -11,7 +11,7 @@ from runbook.hosts.session import Lost, Session
 
 SECONDS = 0.5
 """How long data is sent."""
-PATIENCE = 5.0
+MEASURE_TIMEOUT = 5.0
 """Seconds to wait for the host. A measurement is not worth a longer delay."""
 
 
@@ -20,14 +20,14 @@ def measure(link: Link) -> float | None:
     try:
         with Session(link, "exec wc -c", "", 1024, again=False) as session:
             packet, sent, began = os.urandom(session.packet), 0, time.monotonic()
-            while time.monotonic() - began < SECONDS and session.push(packet, PATIENCE):
+            while time.monotonic() - began < SECONDS and session.push(packet, MEASURE_TIMEOUT):
                 sent += len(packet)
             session.finish()
-            for block in session.raw(PATIENCE):  # a login script may print first
+            for block in session.raw(MEASURE_TIMEOUT):  # a login script may print first
                 seconds = time.monotonic() - began
                 if str(sent).encode() in block.split():
                     return sent / seconds
-                if seconds > SECONDS + PATIENCE:
+                if seconds > SECONDS + MEASURE_TIMEOUT:
                     break
     except (Lost, Unreachable):
         pass

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from runbook.model.plan import Place as Place  # also used for a restore plan's snapshot
 from runbook.model.plan import Plan
 from runbook.model.plan import ServerSide as ServerSide
+from runbook.model.plan import StoreLocation as StoreLocation  # also used for a restore plan's snapshot
 from runbook.model.retention import Keep
 
 Pace = Literal["busy", "production", "staging"]
@@ -63,7 +63,7 @@ class Backup:
     """
 
     name: str
-    store: Place
+    store: StoreLocation
     hosts: Plan
     compress: bool = True
     recipients: tuple[str, ...] = ()

@@ -13,7 +13,7 @@ from typing import Any, ClassVar, TypeVar
 
 from runbook.model.finding import Finding, Severity, reference
 from runbook.model.plan import Node, Plan, Worker
-from runbook.model.step import NOTHING, Action, Binding, Command, Probe, Result, Step, Target
+from runbook.model.step import NOTHING, Action, Command, Probe, Result, RunInputs, Step, Target
 
 Place = TypeVar("Place", Node, Worker, Node | Worker)
 """A node or a worker of the plan."""
@@ -91,11 +91,11 @@ class Check(ABC):
         """Return the commands of :meth:`follow` for the preview, with ``$NAMES`` in place of unknown values."""
         return ()
 
-    def local(self, plan: Plan, bound: Binding) -> Sequence[Command]:
+    def local(self, plan: Plan, bound: RunInputs) -> Sequence[Command]:
         """Return commands for the responder's machine; their results have the host name ""."""
         return ()
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """Return facts about the responder's machine that no command provides; they follow the results of ``local``.
 
         The only method that may do I/O, read-only. It runs just before the hosts are queried, or in parallel if the
@@ -105,7 +105,7 @@ class Check(ABC):
         return ()
 
     @abstractmethod
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Yield findings from the answers of all hosts.
 
         An unknown result (``code`` None) is a host that did not answer. Only the connection check reports these hosts.

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from runbook.base.errors import NextStep, command
 from runbook.model.login_options import LoginOptions, as_options
 from runbook.model.plan import Cluster, Node, Paths, Plan, RestorePlan, Ssh, Timeouts, Tools, Verify, Worker
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 
 if TYPE_CHECKING:
     from runbook.model.plan import Node
@@ -98,7 +98,7 @@ def _login(place: Node | Worker) -> dict[str, str]:
     return {"--host": f"{ssh.user}@{host}", **as_options(given)}
 
 
-def typed(plan: Plan, bound: Binding) -> str:
+def typed(plan: Plan, bound: RunInputs) -> str:
     """Return the plan file and a ``--without`` for each absent node, as part of a command line."""
     return shlex.join([str(plan.file), *(word for name in bound.absent for word in ("--without", name))])
 

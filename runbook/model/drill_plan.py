@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from runbook.model.plan import OwnCheck, Place
+from runbook.model.plan import OwnCheck, StoreLocation
 
 LEVELS = ("data", "api", "cluster")
 """Each level includes the levels before it."""
@@ -33,7 +33,7 @@ class Drill:
     ``random_within`` or else the newest verified snapshot decide. Durations are in seconds, and 0 means none.
     """
 
-    store: Place
+    store: StoreLocation
     name: str = ""
     snapshot: str = ""
     at: str = ""
@@ -54,7 +54,7 @@ class Drill:
     rto: float = 0.0
     rpo: float = 0.0
     evidence: str = ""
-    evidence_store: Place | None = None
+    evidence_store: StoreLocation | None = None
     """Instead of ``evidence``: a store with its own endpoint and region."""
     sign: Path | None = None
     metrics: Path | None = None

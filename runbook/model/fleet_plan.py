@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from runbook.model.drill_plan import Drill, DrillSchedule
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 
 
 @dataclass(frozen=True)
@@ -40,7 +40,7 @@ class Inventory:
 
     name: str
     clusters: tuple[FleetCluster, ...]
-    evidence: Place
+    evidence: StoreLocation
     timeout: float
     schedule: FleetSchedule
     file: Path

@@ -124,7 +124,7 @@ class Worker:
 
 
 @dataclass(frozen=True)
-class Place:
+class StoreLocation:
     """Where snapshots are kept: ``url`` is ``file:///DIR``, ``host://NODE/DIR``, ``s3://``, ``gs://`` or ``az://``.
 
     ``endpoint`` and ``region`` belong to the object store; "" means that they come from the environment.
@@ -187,7 +187,7 @@ class Snapshot:
     node: str | None = None
     sha256: str | None = None
     allow_missing_trailer: bool = False
-    store: Place | None = None
+    store: StoreLocation | None = None
     identity_file: Path | None = None
     name: str = ""
     trouble: str = ""
@@ -199,7 +199,7 @@ class Snapshot:
     base: Snapshot | None = None
     """The snapshot to which the log is applied. The plan's checksum, store and keys belong to it."""
     account: str = ""
-    """Once the snapshot is built: ``runbook.snapshots.recovery.account.Account`` as JSON."""
+    """Once the snapshot is built: ``runbook.snapshots.recovery.account.RecoveryReport`` as JSON."""
     warnings: tuple[ChoiceWarning, ...] = ()
     """Once the snapshot is selected from a store."""
 

@@ -15,7 +15,7 @@ from urllib.parse import unquote
 
 from runbook.base.errors import command
 from runbook.base.text import duration, utc
-from runbook.model.plan import ChoiceWarning, Place
+from runbook.model.plan import ChoiceWarning, StoreLocation
 from runbook.model.times import parse_time
 
 _SCHEMES = Path(__file__).parents[1] / "snapshots" / "stores" / "schemes"
@@ -38,7 +38,7 @@ _FILE = re.compile(r"\.|\d{4}|snapshot(?!s)", re.IGNORECASE)
 class Reference:
     """A snapshot in a store, by ``name``, ``latest`` ("verified") or ``at`` (a time); the other two are "".
 
-    ``place_url`` is the store's URL, as in ``runbook.model.plan.Place``.
+    ``place_url`` is the store's URL, as in ``runbook.model.plan.StoreLocation``.
     """
 
     place_url: str
@@ -60,7 +60,7 @@ class Reference:
         return ChoiceWarning("future-time", saw + "snapshot, which may contain the accident", do)
 
 
-def about(verb: str, place: Place, name: str = "", plan: str = "") -> str:
+def about(verb: str, place: StoreLocation, name: str = "", plan: str = "") -> str:
     """Return a command to type about a store or one of its snapshots, with the endpoint and region that it needs."""
     words = ("runbook", "snapshot", verb, f"{place.url}/{name}" if name else place.url)
     return command(words, {"--plan": plan, "--endpoint": place.endpoint, "--region": place.region})

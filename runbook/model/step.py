@@ -248,7 +248,7 @@ class Irreversible:
 
 
 @dataclass(frozen=True)
-class Binding:
+class RunInputs:
     """Facts about a run that are not in its plan. In a preview, they are the placeholders below.
 
     ``sha256`` is the snapshot's, "" for a repair. ``holder`` is who runs it, as ``user@machine``. The tools'
@@ -280,7 +280,7 @@ class Target:
     """One host in one run: the argument of a step's methods. Workers have no ``member``."""
 
     plan: Plan
-    bound: Binding
+    bound: RunInputs
     place: Node | Worker
 
     @property

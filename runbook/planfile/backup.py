@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from runbook.model.backup_plan import KEEP, Backup, Follow, Place, Schedule
+from runbook.model.backup_plan import KEEP, Backup, Follow, Schedule, StoreLocation
 from runbook.model.durations import parse_age, parse_duration
 from runbook.model.plan import Plan, Timeouts
 from runbook.model.retention import Keep
@@ -73,7 +73,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
     """Build the plan from checked values; this cannot fail. Relative local paths start from the directory ``base``."""
     spec = data["spec"]
     store = spec["store"]
-    place = Place(
+    place = StoreLocation(
         url=store["url"],
         endpoint=store.get("endpoint", ""),
         region=store.get("region", ""),

@@ -18,13 +18,13 @@ from runbook.model.plan import (
     Node,
     OwnCheck,
     Paths,
-    Place,
     Plan,
     RepairPlan,
     RestorePlan,
     RunsAs,
     Snapshot,
     Ssh,
+    StoreLocation,
     Timeouts,
     Tools,
     Verify,
@@ -127,7 +127,7 @@ def snapshot_of(values: Values, base: Path) -> Snapshot:
     place = None
     if is_reference(source):
         node, path = None, NOWHERE
-        place = Place(parse_reference(source).place_url, store.get("endpoint", ""), store.get("region", ""))
+        place = StoreLocation(parse_reference(source).place_url, store.get("endpoint", ""), store.get("region", ""))
     return Snapshot(
         path=path,
         node=node,

@@ -10,7 +10,7 @@ from typing import Any
 from runbook.model.drill_plan import Drill, DrillSchedule
 from runbook.model.durations import parse_age
 from runbook.model.object_name import rbac_path, secret_path
-from runbook.model.plan import OwnCheck, Place
+from runbook.model.plan import OwnCheck, StoreLocation
 from runbook.model.recovery_url import fixed_until
 from runbook.planfile.builder import Values, local
 from runbook.planfile.moments import deletion_errors
@@ -56,7 +56,7 @@ def build(data: Values, file: Path, text: bytes) -> Drill:
         return local(values[key], file.parent.absolute()) if values.get(key) else None
 
     return Drill(
-        store=Place(store["url"], store.get("endpoint", ""), store.get("region", "")),
+        store=StoreLocation(store["url"], store.get("endpoint", ""), store.get("region", "")),
         name=data["metadata"]["name"],
         snapshot=snapshot.get("name", ""),
         random_within=parse_age(snapshot.get("within", "168h")) if snapshot.get("choose") == "random" else 0.0,

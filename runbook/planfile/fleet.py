@@ -9,7 +9,7 @@ from typing import Any
 
 from runbook.model.durations import parse_age
 from runbook.model.fleet_plan import FleetCluster, FleetSchedule, Inventory
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.planfile import drill, signers
 from runbook.planfile.builder import Values
 from runbook.planfile.problems import Where, shown, written
@@ -61,7 +61,7 @@ def build(data: Values, file: Path, text: bytes) -> Inventory:
     """Build the inventory from checked values; this cannot fail. Relative paths start from the file's directory."""
     spec = dict(data["spec"])
     schedule, store = _schedule(spec.pop("schedule", {})), spec.get("store", {})
-    evidence = Place(spec["evidence"]["url"], store.get("endpoint", ""), store.get("region", ""))
+    evidence = StoreLocation(spec["evidence"]["url"], store.get("endpoint", ""), store.get("region", ""))
     clusters = []
     for index, cluster in enumerate(spec["clusters"]):
         own = {key: spec.get(key, {}) | value if isinstance(value, dict) else value for key, value in cluster.items()}

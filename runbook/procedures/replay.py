@@ -8,20 +8,20 @@ from typing import TYPE_CHECKING
 from runbook.model.events import Event
 from runbook.procedures.registry import of_run
 from runbook.runs.replay import replay_by
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 if TYPE_CHECKING:
     from runbook.runs.directory import Run
     from runbook.runs.journal import Line
 
 
-def replay(lines: Sequence[Line]) -> Replay:
+def replay(lines: Sequence[Line]) -> RunState:
     """Derive a run's state from its journal. A journal that names no procedure is a restore's."""
     header = next((line for line in lines if line["event"] == Event.RUN), {})
     return replay_by(of_run(header).effects, lines)
 
 
-def replay_run(run: Run) -> Replay:
+def replay_run(run: Run) -> RunState:
     """Derive a run's state. Raises JournalDamaged. Without a first line, the run is named after its directory."""
     past = replay(run.lines())
     past.run = past.run or run.id

@@ -19,7 +19,7 @@ from runbook.guidance.survivors import save_and_restore
 from runbook.model.absent import most_absent
 from runbook.model.command_lines import typed
 from runbook.model.plan import Plan, RestorePlan
-from runbook.model.step import Binding, Command
+from runbook.model.step import Command, RunInputs
 from runbook.model.transport import Hosts
 from runbook.procedures.file_digest import DIGEST
 from runbook.restore.repair_hosts import require_needed
@@ -43,22 +43,22 @@ def _tool_sums(plan: Plan) -> dict[str, str]:
                 reference="tools-upload-unreadable",
                 true="no host is changed",
                 means="the run did not start",
-                next=(check_again(plan, Binding()),),
+                next=(check_again(plan, RunInputs()),),
             ) from error
     return sums
 
 
-def planned_binding(plan: Plan) -> Binding:
+def planned_binding(plan: Plan) -> RunInputs:
     """Return the values in the plan itself, and the checksums of the tools to upload. Raises Refused."""
     bound = (
-        Binding(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True)
+        RunInputs(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True)
         if isinstance(plan, RestorePlan)
-        else Binding(sha256="")
+        else RunInputs(sha256="")
     )
     return replace(bound, **_tool_sums(plan))  # type: ignore[arg-type]  # the keys name only fields of type str
 
 
-def preview_binding(plan: Plan) -> tuple[Binding, str]:
+def preview_binding(plan: Plan) -> tuple[RunInputs, str]:
     """Return the binding as known without a connection, and a note. Raises Refused for a damaged snapshot."""
     bound = planned_binding(plan)
     if not isinstance(plan, RestorePlan):
@@ -83,7 +83,7 @@ def _there(path: Path) -> bool:
         return False
 
 
-def leaving_out(plan: Plan, bound: Binding, names: Sequence[str]) -> Binding:
+def leaving_out(plan: Plan, bound: RunInputs, names: Sequence[str]) -> RunInputs:
     """Return the binding of a run that starts without these nodes.
 
     Raises UsageError if a node is unknown or holds the snapshot, or if there are too many.
@@ -107,7 +107,7 @@ def leaving_out(plan: Plan, bound: Binding, names: Sequence[str]) -> Binding:
     return replace(bound, absent=tuple(n.name for n in plan.nodes if n.name in names))
 
 
-def full_binding(plan: Plan, bound: Binding, hosts_of: Callable[[Binding], Hosts]) -> Binding:
+def full_binding(plan: Plan, bound: RunInputs, hosts_of: Callable[[RunInputs], Hosts]) -> RunInputs:
     """Return the binding with the snapshot's SHA-256, if necessary from the node that has it. Raises Refused."""
     if bound.known or not isinstance(plan, RestorePlan):
         return bound
@@ -139,12 +139,12 @@ def full_binding(plan: Plan, bound: Binding, hosts_of: Callable[[Binding], Hosts
     return replace(bound, sha256=result.out.split()[0])
 
 
-def check_again(plan: Plan, bound: Binding) -> str:
+def check_again(plan: Plan, bound: RunInputs) -> str:
     """Return the command that runs all checks."""
     return f"runbook preview --check {typed(plan, bound)}"
 
 
-def binding_for_checks(plan: Plan) -> tuple[Binding, str]:
+def binding_for_checks(plan: Plan) -> tuple[RunInputs, str]:
     """Return the preview's binding and start reading the snapshot. If it is damaged, the checks report that."""
     if not isinstance(plan, RestorePlan):
         return preview_binding(plan)
@@ -154,4 +154,4 @@ def binding_for_checks(plan: Plan) -> tuple[Binding, str]:
     try:
         return preview_binding(plan)
     except Refused as error:
-        return Binding(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True), error.message
+        return RunInputs(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True), error.message

@@ -13,7 +13,7 @@ from runbook.planfile import load as planfile
 from runbook.runs import program_source
 from runbook.runs.directory import Run
 from runbook.runs.journal import Journal
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from runbook.view.preview import collect
 
 
@@ -23,7 +23,7 @@ def this_build(plan: Plan, procedure: Procedure) -> dict[str, Any]:
     return {"version": __version__, "installed": program_source.origin(), "steps_digest": steps}
 
 
-def note_other_steps(run: Run, journal: Journal, past: Replay, procedure: Procedure) -> None:
+def note_other_steps(run: Run, journal: Journal, past: RunState, procedure: Procedure) -> None:
     """Journal both builds if this one has other steps for the approved plan than the one that started the run.
 
     A journal without the digest is from a build with other steps: they differ at least in the lock that they write.

@@ -18,8 +18,8 @@ from runbook.view.progress import waiting
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
-    from runbook.model.step import Binding
-    from runbook.runs.run_state import Replay
+    from runbook.model.step import RunInputs
+    from runbook.runs.run_state import RunState
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,7 @@ class Writes:
         return f"{said} Objects: {kinds}.\n{rest}"
 
 
-def counted(plan: Plan, bound: Binding, past: Replay) -> Writes:
+def counted(plan: Plan, bound: RunInputs, past: RunState) -> Writes:
     """Return what clients wrote to the current data. Reads only. No answer is no reason to refuse the question."""
     there = [n for n in targets(plan, bound) if n.name not in past.absent and is_node(n)]
     waiting.say(sys.stderr, "counting the writes that would be discarded")

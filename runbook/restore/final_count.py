@@ -16,7 +16,7 @@ from runbook.base.errors import RunbookError
 from runbook.hosts.upload import SourceTrouble
 from runbook.model import data_places
 from runbook.model.step import Target
-from runbook.runs.run_state import RECOVERED, Replay
+from runbook.runs.run_state import RECOVERED, RunState
 from runbook.snapshots import changes, scratch
 from runbook.snapshots.changes import Changes
 from runbook.snapshots.format.integrity import inspect_source
@@ -27,7 +27,7 @@ LIST = "lost.txt"
 """The file in the run's directory on this machine that names every object."""
 
 
-def final_count(directory: Path, nodes: Sequence[Target], past: Replay) -> dict[str, Any]:
+def final_count(directory: Path, nodes: Sequence[Target], past: RunState) -> dict[str, Any]:
     """Return the fields of the journal's line ``loss``. ``nodes`` are all of the plan; ``directory`` is the run's."""
     try:
         with contextlib.ExitStack() as held:

@@ -13,7 +13,7 @@ from runbook.model.plan import Plan
 from runbook.procedures.replay import replay
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 if TYPE_CHECKING:
     from runbook.engine.engine import Engine
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from runbook.view.progress.listener import Progress
 
 
-def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress: Progress) -> tuple[Replay, str]:
+def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress: Progress) -> tuple[RunState, str]:
     """Remove everything that the run left on the hosts.
 
     The run is not locked while the responder is asked, so that an open question does not block a rollback. Raises
@@ -51,7 +51,7 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
         return carry_out(EngineSession("finish", run, journal, plan, bound, progress), work), ""
 
 
-def _question(plan: Plan, past: Replay) -> str:
+def _question(plan: Plan, past: RunState) -> str:
     names = ", ".join(n.name for n in plan.nodes if n.name not in past.away)
     if plan.repair:
         return f"Remove what the repair has kept (old data, old files, the snapshot) from {names}?"

@@ -17,7 +17,7 @@ from runbook.planfile.schema import REPAIR, path_of
 from runbook.planfile.writer import MODELINE, Noted, document
 from runbook.planfile.yaml_tree import Scalar, as_text, parse
 from runbook.runs.directory import Run, private
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from runbook.view.report import aftercare
 from runbook.view.report.newest_findings import newest
 
@@ -25,7 +25,7 @@ KEPT = ("ssh", "tools", "paths", "timeouts")
 LOCAL_PATHS = ("identityFile", "knownHostsFile", "upload")
 
 
-def write_plan(run: Run, past: Replay, plan: Plan) -> None:
+def write_plan(run: Run, past: RunState, plan: Plan) -> None:
     """Write nothing if no control plane is missing, or the plan would be invalid. A plan that exists may be edited.
 
     With ``new-directory``, the members have no common data directory that a newcomer could be given.

@@ -13,7 +13,7 @@ from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.checks.preflight.snapshot_integrity import summed_up
 from runbook.hosts.connecting import dial_ahead
 from runbook.model.plan import Plan, RestorePlan
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 from runbook.restore.binding import planned_binding, preview_binding
 from runbook.view.preview import document as preview
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from runbook.model.procedure import Procedure
 
 
-def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[Binding, str]:
+def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[RunInputs, str]:
     """Return the preview's binding. Hashing releases the interpreter lock, so other work continues meanwhile.
 
     ``agreed``: the responder is not asked, and no digest is compared. Then connections are opened as well, and the
@@ -31,7 +31,7 @@ def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[Binding, str]:
     """
     if not isinstance(plan, RestorePlan):
         return preview_binding(plan)
-    bound: Future[tuple[Binding, str]] = Future()
+    bound: Future[tuple[RunInputs, str]] = Future()
 
     def bind() -> None:
         try:
@@ -51,7 +51,7 @@ def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[Binding, str]:
     return known
 
 
-def is_late(plan: Plan, bound: Binding) -> bool:
+def is_late(plan: Plan, bound: RunInputs) -> bool:
     """Return True if a run that starts now gets the snapshot's SHA-256 only from its first checks (:func:`learned`)."""
     if bound.known:
         return False
@@ -59,7 +59,7 @@ def is_late(plan: Plan, bound: Binding) -> bool:
     return not source.node and not source.supplied and source.path.exists()
 
 
-def learned(plan: Plan, bound: Binding, findings: Sequence[Finding], procedure: Procedure) -> Mapping[str, str]:
+def learned(plan: Plan, bound: RunInputs, findings: Sequence[Finding], procedure: Procedure) -> Mapping[str, str]:
     """Return the fields of the journal line ``bound``: the SHA-256 of the checked snapshot, and the run's digest.
 
     The file is not read again: if it was replaced since, the new file is unchecked.

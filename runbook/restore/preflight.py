@@ -35,7 +35,7 @@ from runbook.view.progress import waiting
 
 if TYPE_CHECKING:
     from runbook.model.finding import Finding
-    from runbook.model.step import Binding
+    from runbook.model.step import RunInputs
     from runbook.model.transport import Hosts
 
 
@@ -47,7 +47,7 @@ class Verdict:
     """
 
     plan: Plan
-    bound: Binding
+    bound: RunInputs
     findings: list[Finding]
     missed: dict[str, list[str]] = field(default_factory=dict)
     error: RunbookError | None = None
@@ -119,19 +119,19 @@ class Verdict:
         return {"findings": finding_text.document(self.findings), **counts, **ended}
 
 
-def _present(plan: Plan, bound: Binding) -> list[Target]:
+def _present(plan: Plan, bound: RunInputs) -> list[Target]:
     """Return all hosts except the absent ones."""
     return [t for t in targets(plan, bound) if t.name not in bound.absent]
 
 
-def check(plan: Plan, bound: Binding) -> Verdict:
+def check(plan: Plan, bound: RunInputs) -> Verdict:
     """Run all read-only checks on all participating hosts in parallel. Download a snapshot from a store first."""
     # before connecting to the hosts: from a lab's network, no store can be reached
     with snapshot_supply.for_checks(plan, sys.stderr) as here:
         return checked(here, without_silent(plan, bound))
 
 
-def checked(plan: Plan, bound: Binding, *, measure: bool = False) -> Verdict:
+def checked(plan: Plan, bound: RunInputs, *, measure: bool = False) -> Verdict:
     """Run all read-only checks on all participating hosts, with the snapshot already on this machine.
 
     ``measure``: if nothing blocks, also measure how fast the nodes receive data.
@@ -158,7 +158,7 @@ def checked(plan: Plan, bound: Binding, *, measure: bool = False) -> Verdict:
 
 
 def _error(
-    plan: Plan, bound: Binding, hosts: Hosts, there: Sequence[Target], found: Sequence[Finding]
+    plan: Plan, bound: RunInputs, hosts: Hosts, there: Sequence[Target], found: Sequence[Finding]
 ) -> RunbookError | None:
     held = {f.host: Reason(HOST_LOCKED, f.saw) for f in found if f.severity == "held"}
     if held:
@@ -166,11 +166,11 @@ def _error(
     return _refused(plan, bound, found) if finding_text.in_the_way(found) else None
 
 
-def _refused(plan: Plan, bound: Binding, found: Sequence[Finding]) -> Refused:
+def _refused(plan: Plan, bound: RunInputs, found: Sequence[Finding]) -> Refused:
     """Return the error that follows the preview, with the findings that block."""
     groups = finding_text.in_the_way(found)
     return Refused(
-        "\n".join([f"{finding_text.counted(groups)}:", *(f"  {line}" for line in finding_text.told(groups))]),
+        "\n".join([f"{finding_text.counted(groups)}:", *(f"  {line}" for line in finding_text.as_lines(groups))]),
         reference="checks-failed",
         true="no host is changed",
         means="`runbook run` would refuse this plan now, without changing a host",
@@ -178,7 +178,7 @@ def _refused(plan: Plan, bound: Binding, found: Sequence[Finding]) -> Refused:
     )
 
 
-def way_out(plan: Plan, bound: Binding, found: Sequence[Finding]) -> Sequence[NextStep]:
+def way_out(plan: Plan, bound: RunInputs, found: Sequence[Finding]) -> Sequence[NextStep]:
     """Return the commands that restore without the silent nodes: on the others, or on the survivors alone."""
     silent = [n.name for n in plan.nodes if any(f.host == n.name and f.code in SILENT for f in found)]
     left = [n for n in plan.nodes if n.name not in {*silent, *bound.absent}]
@@ -195,7 +195,7 @@ def way_out(plan: Plan, bound: Binding, found: Sequence[Finding]) -> Sequence[Ne
     return NextStep(f"$EDITOR {quote(str(plan.file))}", copy), run
 
 
-def require_files(plan: Plan, bound: Binding) -> None:
+def require_files(plan: Plan, bound: RunInputs) -> None:
     """Raise Refused, before a run starts, if this machine lacks a file that it needs to log in to a host."""
     lacking = missing_files(plan)
     if lacking:

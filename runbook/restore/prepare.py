@@ -11,7 +11,7 @@ from runbook.base.errors import NextStep, UsageError
 from runbook.model.command_lines import again, typed
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 from runbook.procedures.registry import for_plan
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.binding import binding_for_checks, leaving_out, preview_binding
@@ -31,7 +31,7 @@ class Restore:
     """
 
     plan: Plan
-    bound: Binding
+    bound: RunInputs
     note: str
     agreed: bool = False
 

@@ -11,7 +11,7 @@ from typing import TextIO
 
 from runbook.base.errors import UsageError
 from runbook.base.redaction.typed import masked
-from runbook.model.plan import Place, Plan, RestorePlan, Snapshot
+from runbook.model.plan import Plan, RestorePlan, Snapshot, StoreLocation
 from runbook.model.recovery_url import FRESHEST
 from runbook.planfile.builder import snapshot_of
 from runbook.planfile.locations import snapshot_url
@@ -28,7 +28,9 @@ class Copy:
 
 
 @contextlib.contextmanager
-def built(url: str, hosts: Plan | None, store: Place, identity_file: Path | None, stream: TextIO) -> Iterator[Copy]:
+def built(
+    url: str, hosts: Plan | None, store: StoreLocation, identity_file: Path | None, stream: TextIO
+) -> Iterator[Copy]:
     """Yield the copy until the block ends. ``store`` has the endpoint and the region. Raises UsageError and Refused.
 
     Nothing is restored, so a cluster with quorum is no reason to refuse.

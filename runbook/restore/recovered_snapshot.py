@@ -13,14 +13,14 @@ from runbook.base.errors import Refused
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Recovery, RestorePlan, Snapshot
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from runbook.runs import directory as runs
 from runbook.snapshots import scratch
 from runbook.snapshots.followed.restoring import StoredLog
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_open, inspect_source
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.recovery import sources
-from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import CopiedDisk, HostDisk, host_disks
 
 
@@ -47,7 +47,7 @@ def built(
         if base and not base.node:
             beside(lambda: inspect_source(base))
         enter_lab(plan)
-        nodes = [Target(plan, Binding(), node) for node in plan.nodes]
+        nodes = [Target(plan, RunInputs(), node) for node in plan.nodes]
         with host_disks(nodes, member_dir=how.member_dir) as disks:
             account = _on_snapshot(base, disks, how, out) if base else sources.from_members(disks, how, out)
     told = json.dumps({**asdict(account), "base": base.name if base else ""})
@@ -55,7 +55,7 @@ def built(
     return replace(plan, snapshot=replace(plan.snapshot, path=path, account=told, fingerprints=fingerprints))
 
 
-def _on_snapshot(base: Snapshot, disks: Sequence[HostDisk], how: Recovery, out: IO[bytes]) -> Account:
+def _on_snapshot(base: Snapshot, disks: Sequence[HostDisk], how: Recovery, out: IO[bytes]) -> RecoveryReport:
     if not base.node:
         inspect_source(base)  # waits for the verification that `built` has started
     with scratch.room(0) if base.node else base.path.open("rb") as file:
@@ -74,7 +74,7 @@ def pinned(source: Snapshot, account: Mapping[str, Any]) -> Snapshot:
     return replace(source, recovery=again, base=base)
 
 
-def from_a_host(plan: RestorePlan, bound: Binding, held: contextlib.ExitStack) -> RestorePlan | None:
+def from_a_host(plan: RestorePlan, bound: RunInputs, held: contextlib.ExitStack) -> RestorePlan | None:
     """Return the plan with the snapshot that this run has already sent to some host; None if no host has it."""
 
     def fetch() -> bool:

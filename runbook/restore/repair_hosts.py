@@ -10,7 +10,7 @@ from runbook.checks.commands import ask
 from runbook.hosts.connecting import hosts_of, missing_files
 from runbook.model import repair_order
 from runbook.model.plan import Plan
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 from runbook.model.transport import Claim
 
 
@@ -28,7 +28,7 @@ def require_needed(plan: Plan, absent: tuple[str, ...]) -> None:
         )
 
 
-def without_silent(plan: Plan, bound: Binding) -> Binding:
+def without_silent(plan: Plan, bound: RunInputs) -> RunInputs:
     """Leave out the hosts without a login, where that changes no command on another host. A restore keeps all."""
     needed = {*repair_order.subjects(plan.repair), *repair_order.witnesses(plan, bound.absent), *bound.absent}
     spare = [node.name for node in plan.nodes if node.name not in needed]

@@ -21,7 +21,7 @@ from runbook.restore import snapshot_supply as supply
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
 from runbook.runs import local_checks
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 if TYPE_CHECKING:
     from runbook.engine.engine import Engine
@@ -36,7 +36,7 @@ def resume(
     without: Sequence[str] = (),
     accepting: Sequence[str] = (),
     approve_local: str = "",
-) -> tuple[Replay, str]:
+) -> tuple[RunState, str]:
     """Continue a run. Return its state, and a message if there was nothing to do.
 
     ``accepting``: nodes with changed manifests that the responder accepts. ``approve_local``: the digest of an adopted

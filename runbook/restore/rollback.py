@@ -19,7 +19,7 @@ from runbook.procedures.replay import replay
 from runbook.restore import discarded_writes
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 if TYPE_CHECKING:
     from runbook.engine.engine import Engine
@@ -50,7 +50,7 @@ class GoBack:
 
 def rollback(
     run: runs.Run, back: GoBack, progress: Progress, confirm: Callable[[str], None] | None = None
-) -> tuple[Replay, str]:
+) -> tuple[RunState, str]:
     """Put the old data, manifests and services back or, after that, the restored data.
 
     The responder is asked with ``confirm``, if there is one, and only if writes are discarded. The run is not locked
@@ -84,7 +84,7 @@ def rollback(
         return carry_out(EngineSession("rollback", run, journal, plan, bound, progress, back.without), work), ""
 
 
-def _check_source(past: Replay, back: GoBack, run: str) -> None:
+def _check_source(past: RunState, back: GoBack, run: str) -> None:
     """Raise UsageError for a ``--from`` that cannot be followed."""
     source, nodes = back.options.source, list(past.header.get("nodes", ()))
     if not source:
@@ -103,7 +103,7 @@ def _check_source(past: Replay, back: GoBack, run: str) -> None:
     raise UsageError(f"--from {shown(source)}: {why}", reference="rollback-source", next=(plain.typed(run),))
 
 
-def _thrown_away(past: Replay, written: discarded_writes.Writes) -> str:
+def _thrown_away(past: RunState, written: discarded_writes.Writes) -> str:
     """Describe the effects of a rollback that restores, for the question."""
     new, kept = past.back.incoming, past.back.outgoing
     since = stamp(past.outage_to.isoformat()) if past.outage_to else "the API servers were started"

@@ -22,7 +22,7 @@ from runbook.restore.preflight import checked, require_files, way_out
 from runbook.restore.repair_hosts import without_silent
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
-from runbook.runs.run_state import FOUND, LEFT_OUT, RECOVERED, Replay
+from runbook.runs.run_state import FOUND, LEFT_OUT, RECOVERED, RunState
 from runbook.view.preview import consent as consent_view
 from runbook.view.preview import repair as repair_view
 
@@ -44,7 +44,7 @@ def start(
     consent: Callable[[str], None] | None = None,
     *,
     ask_again: bool = True,
-) -> Replay:
+) -> RunState:
     """Carry out a new run from start to end. The binding's absent nodes catch up later.
 
     A snapshot in a store is downloaded first. With ``consent``, all checks run before it gets a summary; it raises if
@@ -71,7 +71,7 @@ def start(
         return _begin(restore, here, listener(), lambda _: ())
 
 
-def _repair(repair: Restore, listener: Callable[[], Progress], consent: Callable[[str], None] | None) -> Replay:
+def _repair(repair: Restore, listener: Callable[[], Progress], consent: Callable[[str], None] | None) -> RunState:
     """With ``consent``, the checks run before the question, and again under the lock."""
     plan, digest = repair.plan, repair.digest
     repair = replace(repair, bound=without_silent(plan, repair.bound))
@@ -95,7 +95,9 @@ def _forward(engine: Engine) -> None:
         raise
 
 
-def _begin(restore: Restore, plan: Plan, progress: Progress, review: Review | None = None, digest: str = "") -> Replay:
+def _begin(
+    restore: Restore, plan: Plan, progress: Progress, review: Review | None = None, digest: str = ""
+) -> RunState:
     """``plan`` is the restore's, with the snapshot on this machine.
 
     If the first checks complete the binding, the journal's first line has "" for unknown values. ``digest`` is the

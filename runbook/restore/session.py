@@ -25,7 +25,7 @@ from runbook.hosts.parallel import Fleet
 from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.model.states import UNDER_WAY
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 from runbook.model.transport import Claim
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
@@ -36,7 +36,7 @@ from runbook.restore.prefetch import learned
 from runbook.restore.rollback_data import RollbackData
 from runbook.runs import crash_log, program_source, silent_hosts
 from runbook.runs import directory as runs
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from runbook.view.notify.notifier import Notifier
 from runbook.view.progress.listener import Watched
 from runbook.view.progress.relay import Relay
@@ -60,7 +60,7 @@ class EngineSession:
     run: runs.Run
     journal: Journal
     plan: Plan
-    bound: Binding
+    bound: RunInputs
     progress: Progress
     without: Sequence[str] = ()
     supply: Callable[[Plan], Plan] = supply.as_it_is
@@ -68,7 +68,7 @@ class EngineSession:
     """See :class:`runbook.engine.context.RunContext`."""
 
 
-def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Replay:
+def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> RunState:
     """Run one session of the engine, with epoch, connections, view and interrupts. Return the run's state.
 
     The caller holds the journal's lock, and has checked the run's state under the same lock.

@@ -24,11 +24,11 @@ from runbook.base.text import size, utc
 from runbook.guidance import next_steps
 from runbook.hosts.connecting import missing_files
 from runbook.hosts.upload import SourceTrouble
-from runbook.model.plan import ChoiceWarning, Place, Plan, Recovery, RestorePlan, Snapshot
+from runbook.model.plan import ChoiceWarning, Plan, Recovery, RestorePlan, Snapshot, StoreLocation
 from runbook.model.recovery_url import as_a_store
 from runbook.model.snapshot_url import Reference, about, is_reference, parse_reference
 from runbook.model.states import FINISHED
-from runbook.model.step import Binding, Effect
+from runbook.model.step import Effect, RunInputs
 from runbook.restore import recovered_snapshot
 from runbook.runs import directory as runs
 from runbook.runs.run_state import FOUND, RECOVERED
@@ -45,7 +45,7 @@ from runbook.view.progress import waiting
 
 if TYPE_CHECKING:
     from runbook.model.step import Step
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
     from runbook.snapshots.stores.base import Store
 _UNREADABLE = ("snapshot-unavailable", "snapshot-invalid", "member-data-unreadable", "hosts-unknown")
 
@@ -81,7 +81,7 @@ def located(plan: Plan, again: str, stream: TextIO) -> Plan:
 
 def _warnings(store: Store, source: Snapshot, found: Found) -> tuple[ChoiceWarning, ...]:
     """Return the warnings of the selection, which may have been made earlier. Raises SnapshotUnavailable."""
-    with _told(_place(source)):
+    with _translate_errors(_place(source)):
         return source.warnings or tuple(choice_warnings.about(store, parse_reference(source.source), found))
 
 
@@ -146,7 +146,7 @@ def as_it_is(plan: Plan) -> Plan:
 class Supply:
     """The snapshot of a resumed run: downloaded on demand, and kept until the block ends."""
 
-    def __init__(self, past: Replay, sha256: str, again: str) -> None:
+    def __init__(self, past: RunState, sha256: str, again: str) -> None:
         """``sha256``: the snapshot that the run is bound to. ``again``: the command that continues the run."""
         self.past, self.sha256, self.again = past, sha256, again
         self._held = contextlib.ExitStack()
@@ -190,7 +190,7 @@ class Supply:
         """Return the plan with the snapshot that the run has built. Raises SnapshotUnavailable."""
         source, account = plan.snapshot, self.past.header.get(RECOVERED, {})
         with _building():
-            found = recovered_snapshot.from_a_host(plan, Binding(self.past.run, self.sha256), self._held)
+            found = recovered_snapshot.from_a_host(plan, RunInputs(self.past.run, self.sha256), self._held)
         if not found:
             found = _fetched(replace(plan, snapshot=recovered_snapshot.pinned(source, account)), self._held, stream)
         if inspect_source(found.snapshot).sha256 != self.sha256:
@@ -268,7 +268,7 @@ def _refusing(again: str) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def _told(place: Place, name: str = "", opened: str = "") -> Iterator[None]:
+def _translate_errors(place: StoreLocation, name: str = "", opened: str = "") -> Iterator[None]:
     """Turn errors of a store and of the snapshot ``name`` into SnapshotUnavailable.
 
     ``opened`` describes the decryption key, for the message.
@@ -296,11 +296,11 @@ def _told(place: Place, name: str = "", opened: str = "") -> Iterator[None]:
 
 def _open(plan: RestorePlan) -> Store:
     place = _place(plan.snapshot)
-    with _told(place):
+    with _translate_errors(place):
         return open_store(place, plan)
 
 
-def _place(source: Snapshot) -> Place:
+def _place(source: Snapshot) -> StoreLocation:
     if source.store is None:
         raise AssertionError("the snapshot is not in a store")
     return source.store
@@ -312,7 +312,7 @@ def _found(store: Store, plan: RestorePlan) -> Found:
     reference = parse_reference(source.source)
     if source.name:
         reference = Reference(reference.place_url, source.name)
-    with _told(_place(source)):
+    with _translate_errors(_place(source)):
         found = find(store, reference, datetime.now(UTC), plan.name)
         if source.signed_by and not is_signed(found.sidecar, source.signed_by):
             saw = f"{store.url}/{found.name} is not signed by a key in spec.snapshot.signedBy"
@@ -354,11 +354,11 @@ def _fetched(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | Non
     _same(where, found.sha256, bound)
     identities, opened = _identities(source, found, where)
     coming = Coming(f"fetching {where}", found.size)
-    with _told(source.store, found.name, opened):
+    with _translate_errors(source.store, found.name, opened):
         file, path = held.enter_context(scratch.held(found.plain_size, runs.state_dir))
         mine = replace(source, path=path, name=found.name, fingerprints=_fingerprints(found))
         mine = replace(mine, warnings=_warnings(store, source, found))
-        with waiting.told(stream, lambda: str(coming)) if stream else contextlib.nullcontext():
+        with waiting.notices(stream, lambda: str(coming)) if stream else contextlib.nullcontext():
             bring(store, found, identities, file, str(path.parent), coming)
             facts = inspect_source(mine)
     _same(where, facts.sha256, bound)
@@ -385,7 +385,7 @@ def _identities(source: Snapshot, found: Found, where: str) -> tuple[list[Any], 
             f"set spec.snapshot.identityFile or {IDENTITY} to the file with the private key",
             (NextStep(f"export {IDENTITY}=FILE", "FILE: an age identity (AGE-SECRET-KEY-…), or an SSH private key"),),
         )
-    with _told(_place(source), found.name):
+    with _translate_errors(_place(source), found.name):
         try:
             return identities_of(file), f" (encrypted for {keys}; the private key is from {file})"
         except OSError as error:

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from runbook.model.events import Event
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Step
-from runbook.runs.run_state import ADOPTED, Replay
+from runbook.runs.run_state import ADOPTED, RunState
 
 KEY = re.compile(r"([A-Za-z]+(?:-[0-9]{1,3})?)(?:@([0-9]{1,6}))?\.(do|undo)\.[0-9]{1,19}\.[0-9]{1,9}\.[0-9]{1,9}")
 """Key of a command (``Executor.carry_out``, ``transport.Hosts.act``): step, generation (none for 0), do or undo."""
@@ -51,7 +51,7 @@ class Evidence:
     taken_back: Mapping[str, Sequence[str]]
     doubtful: Mapping[str, Sequence[str]]
 
-    def told(self) -> list[str]:
+    def messages(self) -> list[str]:
         """Return the evidence as messages for people."""
         kinds = (("started", self.begun), ("being undone", self.taken_back))
         sure = [
@@ -66,7 +66,7 @@ class Evidence:
 
 
 def gather(
-    commands: Mapping[str, Sequence[str]], past: Replay, steps: Sequence[Step], hosts: int | None = None
+    commands: Mapping[str, Sequence[str]], past: RunState, steps: Sequence[Step], hosts: int | None = None
 ) -> Evidence:
     """Compare the commands started on each host with the journal. Absent nodes are recorded separately.
 
@@ -92,24 +92,24 @@ def gather(
     return Evidence(begun, taken_back, doubtful)
 
 
-def _keys(begun: Sequence[str], past: Replay) -> set[tuple[str, str]]:
+def _keys(begun: Sequence[str], past: RunState) -> set[tuple[str, str]]:
     """Return the steps, each with do or undo, of the newest generation: earlier ones are over."""
     found = (KEY.fullmatch(key) for key in begun)
     return {(key[1], key[3]) for key in found if key and int(key[2] or 0) == past.back.number}
 
 
-def _goes_back(past: Replay) -> bool:
+def _goes_back(past: RunState) -> bool:
     """Return True if steps are being undone. The steps of a generation run forward, even in a rollback."""
     return past.undoing if past.back.number else past.state in BACK
 
 
-def _next(past: Replay, order: Sequence[str], step: str) -> bool:
+def _next(past: RunState, order: Sequence[str], step: str) -> bool:
     """Return True if the run goes forward and ``step`` is next: all earlier steps are done."""
     before = order[: order.index(step)]
     return not _goes_back(past) and all(past.steps.get(name) in FINISHED for name in before)
 
 
-def records(commands: Mapping[str, Sequence[str]], past: Replay) -> list[Found]:
+def records(commands: Mapping[str, Sequence[str]], past: RunState) -> list[Found]:
     """Return a line for each command of the current step that a host has recorded but the journal lacks.
 
     A copy of a journal ends before its engine's last commands, and the first of them may have started the outage.
@@ -129,7 +129,7 @@ def records(commands: Mapping[str, Sequence[str]], past: Replay) -> list[Found]:
     ]
 
 
-def lines(evidence: Evidence, past: Replay, steps: Sequence[Step]) -> list[Found]:
+def lines(evidence: Evidence, past: RunState, steps: Sequence[Step]) -> list[Found]:
     """Return the lines that add the evidence to the journal, in order."""
     serves = past.step_that(Effect.EXPOSES_DATA)
     speak = evidence.doubtful.get(serves, ())
@@ -152,7 +152,7 @@ def lines(evidence: Evidence, past: Replay, steps: Sequence[Step]) -> list[Found
     return found + ([] if past.served else careful)
 
 
-def _steps(evidence: Evidence, past: Replay, order: Sequence[str], newest: str, *, back: bool) -> list[Found]:
+def _steps(evidence: Evidence, past: RunState, order: Sequence[str], newest: str, *, back: bool) -> list[Found]:
     """Return lines for all steps up to the newest one that was started.
 
     If the run goes forward, earlier steps are done, because a barrier precedes each step. In a rollback, no step counts

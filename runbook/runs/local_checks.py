@@ -14,7 +14,7 @@ from dataclasses import replace
 from runbook.base.errors import NextStep, UsageError
 from runbook.model.events import Event
 from runbook.model.plan import OwnCheck, Plan
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 LOCAL = "local"
 WITHHELD = "withheld"
@@ -32,7 +32,7 @@ def digest(plan: Plan) -> str:
     return hashlib.sha256(json.dumps(checks).encode()).hexdigest() if checks else ""
 
 
-def held_back(plan: Plan, past: Replay) -> Plan:
+def held_back(plan: Plan, past: RunState) -> Plan:
     """Return the plan with these checks withheld if the run was adopted and they are not approved yet."""
     if not past.withheld:
         return plan
@@ -40,7 +40,7 @@ def held_back(plan: Plan, past: Replay) -> Plan:
     return replace(plan, verify=replace(plan.verify, checks=checks))
 
 
-def without_secret_posts(plan: Plan, past: Replay) -> Plan:
+def without_secret_posts(plan: Plan, past: RunState) -> Plan:
     """Return the plan without webhooks that send a secret of this machine, if its text is still that of the hosts."""
     sources = [line for line in past.lines if line["event"] in (Event.ADOPTED, Event.SETTINGS)]
     if not sources or (sources[-1]["event"] == Event.SETTINGS and sources[-1].get("file") != "adopt"):
@@ -48,7 +48,7 @@ def without_secret_posts(plan: Plan, past: Replay) -> Plan:
     return replace(plan, notify=tuple(one for one in plan.notify if not (one.headers_from or one.routing_key_from)))
 
 
-def approved(past: Replay, wanted: str, run: str) -> bool:
+def approved(past: RunState, wanted: str, run: str) -> bool:
     """Return True if this digest approves withheld checks. Raises UsageError if theirs is different."""
     if wanted == past.withheld:
         return bool(wanted)

@@ -90,7 +90,7 @@ def _installed(build: Mapping[str, Any]) -> dict[str, str]:
     return _known(found) if isinstance(found, Mapping) else {}
 
 
-def told(build: Mapping[str, Any]) -> str:
+def describe(build: Mapping[str, Any]) -> str:
     """Describe the program that a journal names with the fields ``version`` and ``installed``."""
     known, version = _installed(build), build.get("version")
     said = str(version) if formats.release(version) else "of an unknown version"

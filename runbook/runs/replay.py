@@ -1,4 +1,4 @@
-"""Replay a journal: each event changes the state of the run (:class:`runbook.runs.run_state.Replay`)."""
+"""Replay a journal: each event changes the state of the run (:class:`runbook.runs.run_state.RunState`)."""
 
 from __future__ import annotations
 
@@ -11,33 +11,33 @@ from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.journal import Line
-from runbook.runs.run_state import ADOPTED, Earlier, Replay, at
+from runbook.runs.run_state import ADOPTED, Earlier, RunState, at
 
 
-def replay_by(effects: Mapping[Effect, str], lines: Sequence[Line]) -> Replay:
+def replay_by(effects: Mapping[Effect, str], lines: Sequence[Line]) -> RunState:
     """Replay the lines. Unknown events are skipped, so that older programs can read newer journals."""
-    past = Replay(effects, lines=lines)
+    past = RunState(effects, lines=lines)
     for line in lines:
         update(past, line)
     return past
 
 
-def update(past: Replay, line: Line) -> None:
+def update(past: RunState, line: Line) -> None:
     """Apply one more line of the journal."""
     if take := EVENTS.get(line["event"]):
         take(past, line)
 
 
-def _run(past: Replay, line: Line) -> None:
+def _run(past: RunState, line: Line) -> None:
     past.header, past.run = dict(line), line["run"]
 
 
-def _bound(past: Replay, line: Line) -> None:
+def _bound(past: RunState, line: Line) -> None:
     """Take values that were unknown at the first line."""
     past.header |= {key: line[key] for key in ("snapshot_sha256", "preview_digest")}
 
 
-def _step(past: Replay, line: Line) -> None:
+def _step(past: RunState, line: Line) -> None:
     if "joining" in line:
         past.absent.setdefault(line["joining"], {})[line["step"]] = StepState(line["to"])
         return
@@ -49,17 +49,17 @@ def _step(past: Replay, line: Line) -> None:
     _outage(past, line)
 
 
-def _begin(past: Replay, line: Line) -> None:
+def _begin(past: RunState, line: Line) -> None:
     past.served |= line.get("step") == past.step_that(Effect.EXPOSES_DATA) and ".do." in line.get("key", "")
     if past.state in ("outage", "rolling-back"):
         _outage_begins(past, line)
 
 
-def _engine(past: Replay, line: Line) -> None:
+def _engine(past: RunState, line: Line) -> None:
     past.owners = (*past.owners, *([line["owner"]] if line.get("owner") else []))
 
 
-def _adopted(past: Replay, line: Line) -> None:
+def _adopted(past: RunState, line: Line) -> None:
     # A copy ends before its engine's last commands: a started step may have acted.
     past.served |= past.steps.get(past.step_that(Effect.EXPOSES_DATA)) == StepState.ACTING
     past.superseded, past.superseded_at = "", None
@@ -69,93 +69,93 @@ def _adopted(past: Replay, line: Line) -> None:
     _engine(past, line)
 
 
-def _absent(past: Replay, line: Line) -> None:
+def _absent(past: RunState, line: Line) -> None:
     past.absent |= {name: dict(past.steps) for name in line["hosts"] if name not in past.absent}
 
 
-def _present(past: Replay, line: Line) -> None:
+def _present(past: RunState, line: Line) -> None:
     past.absent.pop(line["host"], None)
 
 
-def _source(past: Replay, line: Line) -> None:
+def _source(past: RunState, line: Line) -> None:
     past.back = replace(past.back, source=line["source"], cut=dict(line["cut"]))
     if past.back.to == OLD:
         passed_over = line.get("passed_over")
         past.passed_over = tuple(map(str, passed_over)) if isinstance(passed_over, list) else ()
 
 
-def _election(past: Replay, line: Line) -> None:
+def _election(past: RunState, line: Line) -> None:
     past.election = dict(line["figures"])
     if past.back.to == OLD:
         past.wanted_back = tuple(line["with_data"])
 
 
-def _generation(past: Replay, line: Line) -> None:
+def _generation(past: RunState, line: Line) -> None:
     past.back = replace(past.back, **{key: line[key] for key in ("sha256", "revision", "bump", "token")})
 
 
-def _finishing(past: Replay, _: Line) -> None:
+def _finishing(past: RunState, _: Line) -> None:
     past.finishing = True
 
 
-def _settings(past: Replay, line: Line) -> None:
+def _settings(past: RunState, line: Line) -> None:
     past.settings_base, past.settings_sha256 = line["base"], line.get("sha256", "")
     past.withheld = str(line.get("withheld", ""))
 
 
-def _local(past: Replay, line: Line) -> None:
+def _local(past: RunState, line: Line) -> None:
     past.withheld = "" if line["digest"] == past.withheld else past.withheld
 
 
-def _proven(past: Replay, _: Line) -> None:
+def _proven(past: RunState, _: Line) -> None:
     past.unproven = ""
 
 
-def _evidence(past: Replay, line: Line) -> None:
+def _evidence(past: RunState, line: Line) -> None:
     """Too few hosts report the step, so it does not count as started; but there may be writes."""
     past.served |= line["step"] == past.step_that(Effect.EXPOSES_DATA)
 
 
-def _closed(past: Replay, line: Line) -> None:
+def _closed(past: RunState, line: Line) -> None:
     past.closed = True
     past.elsewhere = bool(line.get("elsewhere"))
     past.superseded_at = past.superseded_at or (at(line) if past.elsewhere else None)
     past.left = dict(line.get("without") or {})
 
 
-def _accepted(past: Replay, _: Line) -> None:
+def _accepted(past: RunState, _: Line) -> None:
     past.accepted = True
 
 
-def _serving(past: Replay, line: Line) -> None:
+def _serving(past: RunState, line: Line) -> None:
     bad = {host: answer for host, answer in line["saw"].items() if answer != "yes"}
     past.served_at = "" if bad else line["at"]
     past.not_serving = bad if line.get("accepted") else {}
     past.accepted |= bool(past.not_serving)
 
 
-def _manifest(past: Replay, line: Line) -> None:
+def _manifest(past: RunState, line: Line) -> None:
     accepted = {key: str(line[key]) for key in ("at", "host", "file", "was", "is")}
     past.manifests = (*past.manifests, accepted)
 
 
-def _loss(past: Replay, line: Line) -> None:
+def _loss(past: RunState, line: Line) -> None:
     past.loss = dict(line)
 
 
-def _build(past: Replay, line: Line) -> None:
+def _build(past: RunState, line: Line) -> None:
     past.other_steps = dict(line["running"])
 
 
-def _consent(past: Replay, _: Line) -> None:
+def _consent(past: RunState, _: Line) -> None:
     past.consented = True
 
 
-def _card(past: Replay, line: Line) -> None:
+def _card(past: RunState, line: Line) -> None:
     past.by_hand = tuple(line["lines"])
 
 
-def _superseded(past: Replay, line: Line) -> None:
+def _superseded(past: RunState, line: Line) -> None:
     past.superseded, past.superseded_at = line["adopt"], past.superseded_at or at(line)
 
 
@@ -167,7 +167,7 @@ def _may_serve(line: Line) -> bool:
     return line["to"] in (StepState.DONE, StepState.SKIPPED, StepState.FAILED, StepState.UNKNOWN)
 
 
-def _generation_begins(past: Replay, line: Line) -> None:
+def _generation_begins(past: RunState, line: Line) -> None:
     """Reset the steps, except those that all generations share."""
     down = past.outage_from if past.in_outage else None
     why, reason = past.rollback_why, past.rollback_reason
@@ -184,7 +184,7 @@ def _generation_begins(past: Replay, line: Line) -> None:
     past.back = replace(past.back, named=line.get("named", ""))
 
 
-def _generation_undone(past: Replay, line: Line) -> None:
+def _generation_undone(past: RunState, line: Line) -> None:
     """Return to the state before this generation: its own outage ends, an earlier one continues."""
     before, was = past.earlier.pop(), past.back.was
     if before.down:
@@ -197,7 +197,7 @@ def _generation_undone(past: Replay, line: Line) -> None:
     past.rollback_why, past.rollback_reason = before.rollback_why, before.rollback_reason
 
 
-def _state(past: Replay, line: Line) -> None:
+def _state(past: RunState, line: Line) -> None:
     if "back_to" in line:
         _generation_begins(past, line)
     past.state, past.why, past.reason, past.by_hand = line["to"], line.get("why", ""), line.get("reason", ""), ()
@@ -214,11 +214,11 @@ def _state(past: Replay, line: Line) -> None:
         past.halted_from = line["from"]
 
 
-def _first_stop(past: Replay) -> str:
+def _first_stop(past: RunState) -> str:
     return first_release.STOP_CONTROLLERS if past.unsigned else past.step_that(Effect.BEGINS_OUTAGE)
 
 
-def _outage_begins(past: Replay, line: Line) -> None:
+def _outage_begins(past: RunState, line: Line) -> None:
     """Start an outage with the first parked manifest: of the old API servers or, in a rollback, the started ones.
 
     If only the hosts know of the outage, it starts at the last line written before their report.
@@ -235,7 +235,7 @@ def _outage_begins(past: Replay, line: Line) -> None:
     past.outages.append((at(earlier[-1] if learned else line), None))
 
 
-def _outage(past: Replay, line: Line) -> None:
+def _outage(past: RunState, line: Line) -> None:
     """End the outage when the last API server is ready, restored or old."""
     step, to = line["step"], line["to"]
     served = (step == past.step_that(Effect.ENDS_OUTAGE) and to in FINISHED) or (
@@ -245,7 +245,7 @@ def _outage(past: Replay, line: Line) -> None:
         past.outages[-1] = (past.outages[-1][0], at(line))
 
 
-EVENTS: Mapping[str, Callable[[Replay, Line], None]] = {
+EVENTS: Mapping[str, Callable[[RunState, Line], None]] = {
     Event.RUN: _run,
     Event.BOUND: _bound,
     Event.STATE: _state,

@@ -44,7 +44,7 @@ class Earlier:
 
 
 @dataclass
-class Replay:
+class RunState:
     """The derived state. ``steps`` has the newest generation's steps by ID, in the order in which they started."""
 
     effects: Mapping[Effect, str]
@@ -228,7 +228,7 @@ class Replay:
         return bool(until) and (self.begun(until) or self.given_up)
 
     @property
-    def before(self) -> Replay:
+    def before(self) -> RunState:
         """The run as it was before its newest generation; unchanged if no rollback has started one."""
         if not self.earlier:
             return self

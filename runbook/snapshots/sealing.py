@@ -26,7 +26,7 @@ PIECE = 1 << 20
 """Bytes passed on at a time."""
 LEVEL = 1
 """The level of zstd, of 22. Uploads must be fast, and a higher level saves little on protobuf."""
-_PATIENCE = 2.0
+_STOP_TIMEOUT = 2.0
 """Seconds for the worker thread to notice that its output is no longer read."""
 _DEPTH = 4
 """Pieces that may wait between age and the reader."""
@@ -247,4 +247,4 @@ def _through(work: Callable[[_Reader, _Writer], None], source: Iterable[bytes]) 
             raise wrong[0]
     finally:
         writer.left = True
-        thread.join(_PATIENCE)  # with a timeout, because the source may be a disk that does not respond
+        thread.join(_STOP_TIMEOUT)  # with a timeout, because the source may be a disk that does not respond

@@ -15,13 +15,13 @@ from runbook.checks.preflight.members import statuses
 from runbook.cluster import etcd
 from runbook.cluster.identity import KUBEADM_CONFIG
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import Seen, target
+from runbook.discovery.observations import HostSurvey, target
 from runbook.discovery.questions import QUICK
 from runbook.guidance import foreign_lock
 from runbook.hosts.parallel import connect
 from runbook.model.host_lock import described
 from runbook.model.plan import Plan
-from runbook.model.step import SECOND_CHANCE, Binding, Command, Target
+from runbook.model.step import SECOND_CHANCE, Command, RunInputs, Target
 from runbook.model.transport import Claim, Hosts
 from runbook.snapshots.recovery.disks import Disk, host_disks, in_parallel
 from runbook.triage import hashes, host_state, member_data, membership, other_data
@@ -34,7 +34,7 @@ _ALARM = re.compile(r"(?:memberID:(\d{1,20}) +)?alarm:([A-Z]+)")
 _APART = (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
 
 
-def refuse_locked(seen: Sequence[Seen]) -> None:
+def refuse_locked(seen: Sequence[HostSurvey]) -> None:
     """Raise HostLocked for an unfinished run. What looks broken may be its work, and a repair would undo that work."""
     locked = [(s, s.holder) for s in seen if s.holder]
     if locked:
@@ -49,13 +49,15 @@ def refuse_locked(seen: Sequence[Seen]) -> None:
         )
 
 
-def examine(plan: Plan, draft: Draft, seen: Sequence[Seen], since: float, tell: Callable[[str], object]) -> Cluster:
+def examine(
+    plan: Plan, draft: Draft, seen: Sequence[HostSurvey], since: float, tell: Callable[[str], object]
+) -> Cluster:
     """Return the facts, with the deletions after ``since`` (seconds since 1970). Raises Refused and OSError.
 
     ``tell`` is called with what is awaited.
     """
     heard = membership.heard(plan, draft, seen)
-    nodes = [Target(plan, Binding(run="triage"), node) for node in heard]
+    nodes = [Target(plan, RunInputs(run="triage"), node) for node in heard]
     hosts_of = {node.name: s for node, s in heard.items()}
     with contextlib.closing(connect(nodes, Claim(0))) as hosts:
         members, answers = _look(hosts, nodes, hosts_of, len(seen) - len(nodes), tell)
@@ -85,7 +87,7 @@ def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, 
 
 
 def _look(
-    hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, Seen], unheard: int, tell: Callable[[str], object]
+    hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, HostSurvey], unheard: int, tell: Callable[[str], object]
 ) -> tuple[tuple[Member, ...], dict[str, Answers]]:
     """Return the members without their data, and the last answers of each host."""
     tell(f"etcd, the API server and the kubelet on {listed(seen)}")
@@ -106,7 +108,7 @@ def _look(
     return members, {name: {**first[name], **second[name], **views[name]} for name in first}
 
 
-def _of_etcd(n: Target, seen: Seen, m: Member) -> dict[str, Command]:
+def _of_etcd(n: Target, seen: HostSurvey, m: Member) -> dict[str, Command]:
     config = ("get", seen.prefix + KUBEADM_CONFIG, "--keys-only", "--consistency=s")
     patient = QUICK * SECOND_CHANCE
     asked = {"config": host_state.etcdctl(n, seen, *config, timeout=patient, form="simple")} if m.answers else {}
@@ -122,7 +124,9 @@ def _member_list(answers: Sequence[Answers]) -> tuple[Listed, ...]:
     return ()
 
 
-def _with_etcds_hashes(cluster: Cluster, hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, Seen]) -> Cluster:
+def _with_etcds_hashes(
+    cluster: Cluster, hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, HostSurvey]
+) -> Cluster:
     """Ask etcd if a member serves whose disk could not be compared, such as one without a login."""
     serving = [m for m in cluster.members if m.serves and not m.broken]
     known = cluster.disputed or any(m.data is Data.CORRUPT for m in cluster.members)

@@ -18,7 +18,7 @@ from runbook.checks.preflight.members import statuses
 from runbook.cluster import clients
 from runbook.cluster.certificates import certificate
 from runbook.discovery import questions
-from runbook.discovery.observations import Seen, host_of, target
+from runbook.discovery.observations import HostSurvey, host_of, target
 from runbook.model.plan import Node
 from runbook.model.step import SECOND_CHANCE, Command, Result, Target
 from runbook.supervisors.static_pods import crictl
@@ -37,7 +37,7 @@ OWN = "--label io.kubernetes.pod.namespace=kube-system"
 """Selects the control plane's containers. A workload may have a container named etcd too."""
 
 
-def first_questions(n: Target, seen: Seen) -> dict[str, Command]:
+def first_questions(n: Target, seen: HostSurvey) -> dict[str, Command]:
     """Return the questions to every host. The one with the host's time comes first."""
     paths = n.node.paths
     kubelet = f"{posixpath.dirname(certificates.pki(n.node))}/kubelet.conf"
@@ -52,7 +52,7 @@ def first_questions(n: Target, seen: Seen) -> dict[str, Command]:
     }
 
 
-def second_questions(n: Target, seen: Seen, first: Answers, quorum_possible: bool) -> dict[str, Command]:
+def second_questions(n: Target, seen: HostSurvey, first: Answers, quorum_possible: bool) -> dict[str, Command]:
     """Ask again about whatever did not work, with more time: one slow answer is no fault.
 
     Without a possible quorum nothing will answer, and the longer wait would only prolong the outage.
@@ -76,14 +76,14 @@ def _services() -> dict[str, Command]:
     return {"kubelet": ask("systemctl", "is-active", KUBELET), "containers": script(CONTAINERS)}
 
 
-def _health(n: Target, seen: Seen, seconds: float) -> dict[str, Command]:
+def _health(n: Target, seen: HostSurvey, seconds: float) -> dict[str, Command]:
     return {
         "status": etcdctl(n, seen, "endpoint", "status", timeout=seconds),
         "api": clients.kubectl(n, "get", "--raw", "/readyz", timeout=seconds, early=True),
     }
 
 
-def etcdctl(n: Target, seen: Seen, *words: str, timeout: float = questions.QUICK, form: str = "json") -> Command:
+def etcdctl(n: Target, seen: HostSurvey, *words: str, timeout: float = questions.QUICK, form: str = "json") -> Command:
     """Return a question to the host's own member, with the host's etcdctl or the image's."""
     return questions.etcdctl(target(seen, len(n.plan.nodes)), *words, timeout=timeout, form=form)
 
@@ -98,7 +98,7 @@ def _certificates(node: Node) -> list[str]:
     ]
 
 
-def member(node: Node, seen: Seen, first: Answers, second: Answers, asked: tuple[float, float]) -> Member:
+def member(node: Node, seen: HostSurvey, first: Answers, second: Answers, asked: tuple[float, float]) -> Member:
     """Return a member without the state of its data.
 
     ``asked``: this machine's time before and after the first questions, in seconds since 1970.
@@ -168,7 +168,7 @@ def _exits(m: Member, first: Answers, answers: Answers) -> Iterator[exits.Exit]:
                 yield found
 
 
-def _lost_addresses(seen: Seen) -> Iterator[str]:
+def _lost_addresses(seen: HostSurvey) -> Iterator[str]:
     """Only an address to listen on must be the host's own. An advertised one may be translated."""
     urls = (url for flag in ("listen-peer-urls", "listen-client-urls") if seen.member for url in seen.member.urls(flag))
     for host in dict.fromkeys(map(host_of, urls)):
@@ -211,7 +211,7 @@ def _invalid(result: Result) -> tuple[list[str], list[str]]:
     return expired, premature
 
 
-def _has_database(seen: Seen, path: str) -> bool:
+def _has_database(seen: HostSurvey, path: str) -> bool:
     """A file without any content is none. If the host was not asked, a member is taken to have one."""
     if path not in seen.disk:
         return bool(seen.member)

@@ -6,14 +6,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from runbook.discovery.draft import Draft, members_of
-from runbook.discovery.observations import Seen, host_of
+from runbook.discovery.observations import HostSurvey, host_of
 from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan, default_client_urls, usual_peer_url
 from runbook.planfile.locations import etcd_url
 from runbook.triage.facts import Cluster, Data, Listed, Member
 
 
-def heard(plan: Plan, draft: Draft, seen: Sequence[Seen]) -> dict[Node, Seen]:
+def heard(plan: Plan, draft: Draft, seen: Sequence[HostSurvey]) -> dict[Node, HostSurvey]:
     """Return the nodes whose hosts answer, also those that have lost their etcd.yaml. The others still know these."""
     found = {node: s for node in plan.nodes for s in seen if s.member and s.name == node.name}
     for s in (s for s in seen if not (s.member or s.silent)):
@@ -30,19 +30,21 @@ def heard(plan: Plan, draft: Draft, seen: Sequence[Seen]) -> dict[Node, Seen]:
     return found
 
 
-def lacks_nodes(seen: Sequence[Seen]) -> bool:
+def lacks_nodes(seen: Sequence[HostSurvey]) -> bool:
     """Return True if a host without etcd.yaml must be judged by the Nodes, and a live cluster has not listed them."""
     serves = any(status.leader for s in seen for status in s.statuses)
     return serves and not any(s.nodes for s in seen) and any(not (s.member or s.silent) for s in seen)
 
 
-def _registered(seen: Sequence[Seen]) -> dict[str, str]:
+def _registered(seen: Sequence[HostSurvey]) -> dict[str, str]:
     """Return kubeadm's peer URL for each control-plane Node. `kubeadm reset` removes the member, but not the Node."""
     nodes = (node for s in seen for node in s.nodes if node.control_plane and url_address(node.internal))
     return {node.name: usual_peer_url(node.internal) for node in nodes}
 
 
-def completed(cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[Seen], live: Sequence[Listed]) -> Cluster:
+def completed(
+    cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[HostSurvey], live: Sequence[Listed]
+) -> Cluster:
     """Add the members whose hosts were not read, and drop former ones. ``live``: the list of an etcd with quorum."""
     roster = tuple(live) or cluster.roster
     voters = sum(not entry.learner for entry in live) or cluster.voters
@@ -73,7 +75,9 @@ def _node(plan: Plan, name: str, peer_urls: tuple[str, ...], client_urls: tuple[
     return replace(plan.nodes[0], name=name or host, host=host, peer_urls=peer_urls, client_urls=clients)
 
 
-def _unheard(cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[Seen], has_roster: bool) -> Iterator[Member]:
+def _unheard(
+    cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[HostSurvey], has_roster: bool
+) -> Iterator[Member]:
     """Yield the silent hosts. Without a member list, also whatever old manifests and the snapshot name."""
     read = {m.name for m in cluster.members}
     nodes = [node for node in plan.nodes if node.name not in read]
@@ -94,7 +98,7 @@ def _entry(m: Member, roster: Sequence[Listed]) -> Listed | None:
     return next(by_id, None) or next(by_url, None) or next(by_name, None)
 
 
-def _listed(m: Member, entry: Listed, seen: Sequence[Seen], cluster: Cluster, certain: bool) -> Member:
+def _listed(m: Member, entry: Listed, seen: Sequence[HostSurvey], cluster: Cluster, certain: bool) -> Member:
     """The members that were read may see the etcd of a host without a login."""
     ours = {one.name for one in cluster.members if one.serves}
     sighted = [e for s in seen if s.name in ours for e in s.everyone if e.member_id == entry.id and e.leader]

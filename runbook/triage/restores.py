@@ -13,7 +13,7 @@ from runbook.base.text import listed
 from runbook.cluster.repair_files import RESET
 from runbook.discovery.draft import Source, preview_command, run_command
 from runbook.discovery.init import Request, plan_from
-from runbook.discovery.observations import Seen
+from runbook.discovery.observations import HostSurvey
 from runbook.discovery.output_file import free_name, write
 from runbook.model.plan import BY_TRIAGE
 from runbook.triage.by_hand import by_hand
@@ -23,7 +23,7 @@ from runbook.triage.repair_plans import Writer
 from runbook.triage.repairs import before_restore
 
 
-def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[Seen]) -> Way:
+def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey]) -> Way:
     """Add the steps, and write the plan under a free name. Raises Refused and UsageError.
 
     If the hosts must be prepared first, that repair is the way's ``plan``, because it is the one that can run now.

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from runbook.model.plan import Plan
     from runbook.runs.directory import AtWork
     from runbook.runs.journal import Line
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
 
 DAY = 86400
 STEP_WORDS = {
@@ -45,7 +45,7 @@ STEP_WORDS = {
 
 def document(
     lines: Sequence[Line],
-    past: Replay,
+    past: RunState,
     *,
     engine: AtWork | None = None,
     others: Sequence[Mapping[str, str]] = (),
@@ -98,12 +98,12 @@ def document(
     }
 
 
-def _next(past: Replay, engine: AtWork | None) -> tuple[NextStep, ...]:
+def _next(past: RunState, engine: AtWork | None) -> tuple[NextStep, ...]:
     """Return the next commands. While an engine works on the run, there is only ``status``."""
     return (NextStep(f"runbook status {past.run}"),) if engine else run_commands.advice(past, past.run)
 
 
-def exit_code(past: Replay, engine: AtWork | None) -> int:
+def exit_code(past: RunState, engine: AtWork | None) -> int:
     """Return the exit code of ``status --exit-code``.
 
     0: complete or rolled back. 4: halted, or the engine was killed. 5: in progress. 7: restored, but not verified.
@@ -115,7 +115,7 @@ def exit_code(past: Replay, engine: AtWork | None) -> int:
     return 7 if past.state == "unverified" else 4
 
 
-def text(document: Mapping[str, Any], past: Replay) -> str:
+def text(document: Mapping[str, Any], past: RunState) -> str:
     """Return the status for people."""
     rows: list[tuple[str, str]] = [
         ("run", document["run"]),
@@ -157,7 +157,7 @@ def _labelled(label: str, lines: Sequence[str]) -> list[tuple[str, str]]:
     return [(label if i == 0 else "", line) for i, line in enumerate(lines)]
 
 
-def _state(document: Mapping[str, Any], past: Replay) -> str:
+def _state(document: Mapping[str, Any], past: RunState) -> str:
     halted = f" (phase: {document['halted_from']})" if document["halted_from"] else ""
     why = f": {document['why']}" if document["why"] else ""
     if document["refused"]:
@@ -173,7 +173,7 @@ def _engine(engine: Mapping[str, Any] | None) -> str:
     return f"{who} on this machine is working on this run{since}"
 
 
-def silent_hosts(engine: Mapping[str, Any] | None, past: Replay) -> list[str]:
+def silent_hosts(engine: Mapping[str, Any] | None, past: RunState) -> list[str]:
     """Return which hosts do not answer the process that works on the run, and what happens next."""
     now = datetime.now(UTC)
     silent = {host: between(datetime.fromisoformat(at), now) for host, at in (engine or {}).get("silent", {}).items()}
@@ -187,7 +187,7 @@ def silent_hosts(engine: Mapping[str, Any] | None, past: Replay) -> list[str]:
     return [said] if said else []
 
 
-def _outage(document: Mapping[str, Any], past: Replay) -> str:
+def _outage(document: Mapping[str, Any], past: RunState) -> str:
     outage = document["outage_seconds"]
     if not outage:
         return "none"
@@ -196,7 +196,7 @@ def _outage(document: Mapping[str, Any], past: Replay) -> str:
     return f"{so_far(past)}, not over yet" if document["outage_running"] else total(past)
 
 
-def _step(document: Mapping[str, Any], past: Replay) -> str:
+def _step(document: Mapping[str, Any], past: RunState) -> str:
     """Return the current step's title, its place among all steps, and its state."""
     procedure = of_run(past.header)
     if not (step := procedure.find(document["step"])):
@@ -206,7 +206,7 @@ def _step(document: Mapping[str, Any], past: Replay) -> str:
     return f"{step.short or step.name()}{place}: {STEP_WORDS.get(document['step_state'], document['step_state'])}"
 
 
-def _by_state(document: Mapping[str, Any], past: Replay) -> dict[str, list[str]]:
+def _by_state(document: Mapping[str, Any], past: RunState) -> dict[str, list[str]]:
     """Return the hosts by their last known state: most of them have the same."""
     found: dict[str, list[str]] = {}
     for host, fact in host_facts.gather(past.lines, past).items():
@@ -220,7 +220,7 @@ def _ago(at: str) -> str:
     return f"{duration(int(seconds))} ago" if 0 <= seconds < DAY else stamp(at)
 
 
-def _seen(fact: host_facts.Fact, past: Replay) -> str:
+def _seen(fact: host_facts.Fact, past: RunState) -> str:
     """Return the last known state of the host, without text that the run's reason already contains."""
     said = str(fact)
     if fact.amiss and fact.amiss.removeprefix(f"{past.current}: ") in past.why:
@@ -232,7 +232,7 @@ def _accepted(manifest: Mapping[str, str]) -> str:
     return f"{manifest['file']} as changed on {manifest['host']}, at {stamp(manifest['at'])}"
 
 
-def _advice(document: Mapping[str, Any], past: Replay) -> Sequence[NextStep]:
+def _advice(document: Mapping[str, Any], past: RunState) -> Sequence[NextStep]:
     """Return the next commands, each with a note."""
     if document["engine"]:
         return [NextStep(command, "wait: a runbook process is working on this run") for command in document["next"]]

@@ -20,7 +20,7 @@ import pytest
 from runbook.drill.sandbox import RUNBOOK
 from runbook.lab.guest.etcdkv import Etcd
 from runbook.lab.guest.jsonhttp import Client
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.stores.registry import open_store
 from runbook.snapshots.upload import Facts, ship
 from tests.stores.conftest import access
@@ -42,7 +42,7 @@ def timed(*argv: str | Path) -> tuple[float, int]:
     return time.monotonic() - began, peak
 
 
-def stored(place: Place, mib: int) -> Path:
+def stored(place: StoreLocation, mib: int) -> Path:
     """Put a snapshot of about this size into the store, and return etcdutl."""
     with source() as etcd, contextlib.closing(Etcd(Client(etcd.url, etcd.tls, 60))) as client:
         for number in range((mib << 20) // VALUE):

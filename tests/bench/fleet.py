@@ -16,7 +16,7 @@ import pytest
 from runbook.base import sshsig
 from runbook.drill.evidence.signatures import NAMESPACE
 from runbook.drill.sandbox import RUNBOOK
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.format import content
 from runbook.snapshots.stores.registry import open_store
 from runbook.snapshots.upload import Facts, ship
@@ -56,7 +56,7 @@ def _cpu() -> float:
 
 def drill(home: Path, server: Server, count: int) -> None:
     """Drill from S3 with two workers. Memory is the resident size of all processes, with etcd."""
-    stored(Place(home.as_uri()), MIB)
+    stored(StoreLocation(home.as_uri()), MIB)
     plain, place = home / "plain.db", server.place("evidence")
     timed(*RUNBOOK, "snapshot", "fetch", f"{home.as_uri()}?latest=verified", "-o", plain)
     revision, clusters = content.read(plain).revision, []

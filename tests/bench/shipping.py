@@ -31,7 +31,7 @@ import yaml
 
 from runbook.lab import Lab
 from runbook.lab.errors import Missing
-from runbook.model.backup_plan import Place
+from runbook.model.backup_plan import StoreLocation
 from tests.stores import building
 from tests.stores.servers import BUCKET, running
 
@@ -84,7 +84,7 @@ def ours(path: Path, url: str, endpoint: str, key: str, name: str, lab: str = ""
     from runbook.snapshots.stores.objects import Objects
 
     sealed = Sealed(fetched(path, lab) if lab else pieces(path), [key])
-    Objects(Place(url, endpoint=endpoint)).write(name, sealed)
+    Objects(StoreLocation(url, endpoint=endpoint)).write(name, sealed)
     peak = re.search(r"VmHWM:\s+(\d+)", Path("/proc/self/status").read_text())
     assert peak
     print(sealed.stored.size, int(peak[1]) // 1024)
@@ -93,7 +93,7 @@ def ours(path: Path, url: str, endpoint: str, key: str, name: str, lab: str = ""
 class Run:
     """Both ways to the same server, with the same key."""
 
-    def __init__(self, path: Path, place: Place, age: Path, lab: Lab | None = None) -> None:
+    def __init__(self, path: Path, place: StoreLocation, age: Path, lab: Lab | None = None) -> None:
         import pyrage
 
         self.path, self.place, self.age, self.lab = path, place, age, lab
@@ -165,7 +165,7 @@ def over(stack: ExitStack, path: Path, room: Path, age: Path) -> Run:
         name, _, value = rest.partition("=")
         os.environ[name] = value.strip("'")
     place = yaml.safe_load(rest)["store"]
-    run = Run(path, Place(place["url"], endpoint=place["endpoint"]), age, lab)
+    run = Run(path, StoreLocation(place["url"], endpoint=place["endpoint"]), age, lab)
     run.path = there
     return run
 

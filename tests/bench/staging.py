@@ -20,7 +20,7 @@ from pathlib import Path
 from runbook.hosts.parallel import connect
 from runbook.lab import Lab
 from runbook.model.plan import Node, RestorePlan, Snapshot, Ssh
-from runbook.model.step import Action, Binding, Command, Result, Target, Upload
+from runbook.model.step import Action, Command, Result, RunInputs, Target, Upload
 from runbook.model.transport import Claim
 
 ROUNDS = 4
@@ -46,7 +46,7 @@ def targets(lab: Lab, user: str) -> list[Target]:
     ssh = Ssh(user=user, identity_file=lab.identity, known_hosts_file=lab.known_hosts)
     nodes = tuple(Node(h.name, h.ip, (f"https://{h.ip}:2380",), (), ssh=ssh) for h in lab.nodes)
     plan = RestorePlan("bench", nodes, snapshot=Snapshot("x", Path("x")))
-    return [Target(plan, Binding(run=f"bench-{user}"), node) for node in nodes]
+    return [Target(plan, RunInputs(run=f"bench-{user}"), node) for node in nodes]
 
 
 def big_file(path: Path, mib: int) -> str:

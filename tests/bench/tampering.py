@@ -14,7 +14,7 @@ from runbook.drill.evidence.audit import Policy, audit
 from runbook.drill.evidence.statement import statement
 from runbook.drill.record import Record
 from runbook.model.drill_plan import Drill
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 
 
 class Signed:
@@ -31,7 +31,7 @@ class Signed:
         """Sign a statement with these facts, and return its path."""
         self.count += 1
         file = self.folder / f"prod-{self.count}.drill.json"
-        made = statement(Drill(Place("s3://backups/prod")), Record(print, "prod", rpo=3600, rto=4.2), None)
+        made = statement(Drill(StoreLocation("s3://backups/prod")), Record(print, "prod", rpo=3600, rto=4.2), None)
         made["predicate"] |= {"file": file.name, **facts}
         for name, content in archive.files(made, self.key).items():
             (self.folder / name).write_bytes(content)

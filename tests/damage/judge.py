@@ -15,7 +15,7 @@ from runbook.drill import programs
 from runbook.drill.sandbox import sandbox
 from runbook.model.plan import Recovery
 from runbook.snapshots.recovery import sources
-from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import CopiedDisk
 from tests.damage import formats
 from tests.damage.cases import Case
@@ -45,7 +45,7 @@ class Verdict:
     why: str = ""
 
 
-def recover(disks: Mapping[str, Path], out: Path, member: str = "freshest") -> Account:
+def recover(disks: Mapping[str, Path], out: Path, member: str = "freshest") -> RecoveryReport:
     with contextlib.ExitStack() as held:
         found = [held.enter_context(contextlib.closing(CopiedDisk(path, name))) for name, path in disks.items()]
         for disk in found:
@@ -115,7 +115,7 @@ def differences(built: Content, truth: Truth, last: int = 0) -> set[bytes]:
     return wrong or ({b"the revision"} if last > truth.revision else set())
 
 
-def _named(account: Account, built: Content, truth: Truth, needed: int) -> bool:
+def _named(account: RecoveryReport, built: Content, truth: Truth, needed: int) -> bool:
     """The warning that every lone disk gets names nothing. Another one counts only for what it says."""
     warnings = {note["id"]: note["data"] for note in account.notes if note["do"]}
     if built.revision < needed:

@@ -15,7 +15,7 @@ from click.testing import CliRunner
 from runbook.cli.main import cli
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim, RunHosts
 from runbook.planfile import load as planfile
 from runbook.runs.directory import Run, all_runs
@@ -77,7 +77,7 @@ class Desk:
         for module in ("runbook.engine.executor", "runbook.checks.runner"):
             everywhere(self.patch, f"{module}.inspect", lambda group, *_, **__: list(self.findings.get(group.name, [])))
         everywhere(self.patch, "runbook.base.clock.RealClock", lambda: self.world)
-        known = (Binding(sha256=SHA256), "a small snapshot")
+        known = (RunInputs(sha256=SHA256), "a small snapshot")
         for name in (
             "binding.preview_binding",
             "prefetch.preview_binding",
@@ -99,11 +99,11 @@ class Desk:
         """The plan's file as a word to type."""
         return shlex.quote(str(self.plan_path))
 
-    def _hosts_of(self, plan: Plan, claim: Claim) -> Callable[[Binding], RunHosts]:
+    def _hosts_of(self, plan: Plan, claim: Claim) -> Callable[[RunInputs], RunHosts]:
         for host in self.world.hosts.values():
             host.reachable = host.name not in self.silent
 
-        def connect(bound: Binding) -> RunHosts:
+        def connect(bound: RunInputs) -> RunHosts:
             return FakeHosts(self.world, [Target(plan, bound, n) for n in plan.nodes], claim.epoch, self.fuse)
 
         return connect

@@ -17,7 +17,7 @@ from runbook.guidance import host_facts
 from runbook.model.generation import FORWARD, OLD, RESTORED
 from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
 from runbook.model.services import COMPONENTS
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from runbook.model.transport import LOCK
 from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.procedures.replay import replay
@@ -31,7 +31,7 @@ from tests.fake.world import OWNER, FakeHost, World
 
 RUN = "fake-20260409t140000z-0001"
 SHA256 = hashlib.sha256(b"s").hexdigest()
-BOUND = Binding(RUN, SHA256, "nobody@nowhere")
+BOUND = RunInputs(RUN, SHA256, "nobody@nowhere")
 LEARNED = {"snapshot_sha256": SHA256, "preview_digest": "d"}
 STAMP = now()
 
@@ -183,7 +183,7 @@ class Life:
         """An engine of the next epoch."""
         fuse = fuse or Fuse()
         known = replay(self.lines).header.get("snapshot_sha256")  # learned after the first checks, and journalled
-        bound = BOUND if known else replace(BOUND, sha256=Binding.sha256)
+        bound = BOUND if known else replace(BOUND, sha256=RunInputs.sha256)
         targets = [Target(self.plan, bound, node) for node in self.plan.nodes]
         journal = MemoryJournal(fuse, self.lines)
         journal.epoch += 1

@@ -12,7 +12,7 @@ import pytest
 
 from runbook.engine.executor import FRESH
 from runbook.lab.fill import etcd_of
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
 from runbook.procedures.etcd.proof import same_data_everywhere
 from runbook.snapshots.format.integrity import inspect_source
@@ -181,7 +181,7 @@ def test_one_member_has_other_data(row: Row) -> None:
     other_copy(row, "m3", snapshot="/root/other.db")
     said = row.runbook("resume", code=4)
     plan = load(row.plan)
-    proof = same_data_everywhere(Target(plan, Binding(run_of(row)), plan.nodes[0]))
+    proof = same_data_everywhere(Target(plan, RunInputs(run_of(row)), plan.nodes[0]))
     (claim,) = [question.says for question in proof.questions if clause_of(question) == HASHES]
     assert objection(proof, HASHES) in said.stderr or claim in said.stderr
     assert not begun(row, "StartApiServers")

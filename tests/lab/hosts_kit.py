@@ -17,7 +17,7 @@ from runbook.hosts.parallel import Fleet, connect
 from runbook.lab import Lab
 from runbook.lab.guest import kernel
 from runbook.model.plan import Node, RestorePlan, Snapshot, Ssh
-from runbook.model.step import Action, Binding, Command, Result, Target
+from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import Claim
 from tests.patience import patient
 
@@ -54,7 +54,7 @@ class Bench:
         how = {"identity_file": self.lab.identity, "known_hosts_file": self.lab.known_hosts}
         how |= {"connect_timeout": patient(5), "transport": self.transport}
         node = Node(name, host or self.lab.host(name).ip, ("https://10.0.1.10:2380",), (), ssh=Ssh(**{**how, **ssh}))
-        return Target(RestorePlan("prod", (node,), snapshot=Snapshot("x", Path("x"))), Binding(run=RUN), node)
+        return Target(RestorePlan("prod", (node,), snapshot=Snapshot("x", Path("x"))), RunInputs(run=RUN), node)
 
     def connect(self, *names: str, epoch: int = 1, **ssh: Any) -> Fleet:
         return self.fleet(*(self.target(name, **ssh) for name in names or ("m1",)), epoch=epoch)

@@ -24,7 +24,7 @@ from runbook.lab import Lab
 from runbook.lab.fill import etcd_of
 from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, Ssh, Worker
 from runbook.model.states import Verdict, View, judge
-from runbook.model.step import Action, Binding, Command, Probe, Question, Result, Target
+from runbook.model.step import Action, Command, Probe, Question, Result, RunInputs, Target
 from runbook.model.transport import Claim
 from tests.lab.conftest import eventually
 from tests.patience import PATIENT
@@ -116,7 +116,7 @@ class Rig:
 
     def __init__(self, lab: Lab, plan: Plan, run: str) -> None:
         sha256 = hashlib.sha256(plan.snapshot.path.read_bytes()).hexdigest()
-        self.lab, self.plan, self.bound = lab, plan, Binding(run, sha256, "tester@here")
+        self.lab, self.plan, self.bound = lab, plan, RunInputs(run, sha256, "tester@here")
         self.nodes = tuple(Target(plan, self.bound, n) for n in plan.nodes)
         self.workers = tuple(Target(plan, self.bound, w) for w in plan.workers)
         self._fleet: Fleet = connect([*self.nodes, *self.workers], Claim(1))

@@ -29,7 +29,7 @@ from runbook.lab import Lab
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Node, Plan, RestorePlan, Snapshot, Ssh, Timeouts, Tools, Verify
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk, mentions
@@ -59,7 +59,7 @@ def plan(lab: Lab, snapshot: Path) -> Plan:
 
 
 def survey(lab: Lab, plan: Plan, group: str = "preflight", checks: Sequence[Check] | None = None) -> list[Finding]:
-    bound = Binding(run=RUN)
+    bound = RunInputs(run=RUN)
     targets = [Target(plan, bound, n) for n in plan.nodes]
     asked = CheckList(group, all_checks(group) if checks is None else tuple(checks))
 

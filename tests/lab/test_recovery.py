@@ -13,7 +13,7 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.lab.handle import WAL_DIR
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
 from runbook.snapshots.recovery.disks import HostDisk, host_disks
 from runbook.snapshots.recovery.rebuild import opened
@@ -99,7 +99,7 @@ def test_a_running_member_streams_its_database(desk: Desk, monkeypatch: pytest.M
     monkeypatch.delattr(HostDisk, "download")
 
     def copied() -> int:
-        with host_disks([Target(plan, Binding(), plan.nodes[0])]) as (disk,), desk.snapshot.open("w+b") as out:
+        with host_disks([Target(plan, RunInputs(), plan.nodes[0])]) as (disk,), desk.snapshot.open("w+b") as out:
             disk.copy_database(out)
             return opened(out).revision()
 

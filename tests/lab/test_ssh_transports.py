@@ -24,7 +24,7 @@ from runbook.hosts.script_output import script_output
 from runbook.hosts.session import Ended, Session
 from runbook.hosts.throughput import measure
 from runbook.model.plan import Node, Paths, RestorePlan, Snapshot, Ssh
-from runbook.model.step import Action, Binding, Command, Result, Target, Upload
+from runbook.model.step import Action, Command, Result, RunInputs, Target, Upload
 from runbook.model.transport import Claim
 from runbook.model.trouble import Cause
 from tests.lab import ssh_kit
@@ -64,7 +64,7 @@ class Hosts:
         ssh = Ssh(port=int(laptop.server.words[port]), connect_timeout=30.0, transport=transport)
         nodes = tuple(Node(n, "cp1", (), (), ssh=ssh, paths=Paths(workspace=str(root / n))) for n in ("m1", "m2"))
         targets = [
-            Target(RestorePlan("p", nodes, snapshot=Snapshot("x", Path("x"))), Binding(run="run"), node)
+            Target(RestorePlan("p", nodes, snapshot=Snapshot("x", Path("x"))), RunInputs(run="run"), node)
             for node in nodes
         ]
         self.dirs = {t.name: Path(t.run_dir) for t in targets}

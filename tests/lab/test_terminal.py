@@ -19,7 +19,7 @@ from runbook.base.waits import WAITS
 from runbook.hosts.connecting import targets
 from runbook.hosts.parallel import connect
 from runbook.lab import Lab
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 from runbook.model.transport import Claim
 from runbook.planfile.load import load
 from runbook.view.progress import waiting
@@ -81,7 +81,7 @@ def test_the_rate_to_the_nodes_is_measured(desk: Desk) -> None:
     plan = load(desk.write_plan())
 
     def rate() -> float | None:
-        with contextlib.closing(connect(targets(plan, Binding()), Claim(0))) as hosts:
+        with contextlib.closing(connect(targets(plan, RunInputs()), Claim(0))) as hosts:
             return hosts.rate(["m1", "m2"])
 
     assert (desk.lab.in_operator(rate) or 0) > 100_000

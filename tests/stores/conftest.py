@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab.errors import Missing
-from runbook.model.backup_plan import Place
+from runbook.model.backup_plan import StoreLocation
 from runbook.snapshots.stores.base import Store
 from runbook.snapshots.stores.files import Files
 from runbook.snapshots.stores.objects import Objects
@@ -43,7 +43,7 @@ class Site:
             return Files(self.room)
         return Objects(self.place(end))
 
-    def place(self, end: str = "") -> Place:
+    def place(self, end: str = "") -> StoreLocation:
         assert self.server
         return self.server.place(self.prefix + end)
 

@@ -29,7 +29,7 @@ from urllib.parse import quote
 
 import pytest
 
-from runbook.model.backup_plan import Place
+from runbook.model.backup_plan import StoreLocation
 from tests.stores import building, signing
 
 BUCKET = "snapshots"
@@ -59,9 +59,9 @@ class Server(ABC):
     def no_metadata(self) -> dict[str, str]:
         return no_metadata(self.port)
 
-    def place(self, prefix: str = "", bucket: str = BUCKET) -> Place:
+    def place(self, prefix: str = "", bucket: str = BUCKET) -> StoreLocation:
         """A place in it, as a plan says it."""
-        return Place(f"{self.scheme}://{bucket}{'/' if prefix else ''}{prefix}", endpoint=self.endpoint)
+        return StoreLocation(f"{self.scheme}://{bucket}{'/' if prefix else ''}{prefix}", endpoint=self.endpoint)
 
     def start(self) -> None:
         """And wait until it answers."""

@@ -188,9 +188,9 @@ def test_a_prefix_is_no_beginning_of_a_name(bucket: Site) -> None:
 
 PEAK = r"""
 import os, re, sys
-from runbook.model.backup_plan import Place
+from runbook.model.backup_plan import StoreLocation
 from runbook.snapshots.stores.objects import Objects
-store, count = Objects(Place(sys.argv[1], endpoint=sys.argv[2])), int(sys.argv[3])
+store, count = Objects(StoreLocation(sys.argv[1], endpoint=sys.argv[2])), int(sys.argv[3])
 block = os.urandom(1 << 20)
 store.write("big.db", (block for _ in range(count)))
 assert sum(map(len, store.read("big.db"))) == count << 20

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.model.backup_plan import Place
+from runbook.model.backup_plan import StoreLocation
 from runbook.snapshots.stores.objects import Objects
 from tests.stores.conftest import Site
 from tests.stores.kit import NAME, everything, pieces, told
@@ -127,14 +127,14 @@ def test_the_bucket_is_elsewhere(aws: Site) -> None:
     "url", ["s3://", "s3:///x", "http://x/y", "s3://key:secret@bucket/x", "s3://bucket/x?secret=1", ""]
 )
 def test_no_place(url: str) -> None:
-    text = told(lambda: Objects(Place(url)))
+    text = told(lambda: Objects(StoreLocation(url)))
     assert "s3://BUCKET/PREFIX" in text
     assert "secret@" not in text
 
 
 @pytest.mark.parametrize("url", ["gs://bucket/x", "az://bucket/x"])
 def test_encryption_is_s3s(url: str) -> None:
-    assert "serverSideEncryption" in told(lambda: Objects(Place(url, server_side="AES256")))
+    assert "serverSideEncryption" in told(lambda: Objects(StoreLocation(url, server_side="AES256")))
 
 
 @pytest.mark.parametrize("size", [1, 20])
@@ -181,7 +181,7 @@ def test_a_certificate_of_ones_own(aws: Site, monkeypatch: pytest.MonkeyPatch, t
     server.trust.load_verify_locations(tmp_path / "ca.pem")
     server.start()
     try:
-        place = Place(f"s3://{BUCKET}/p", endpoint=f"https://127.0.0.1:{server.port}")
+        place = StoreLocation(f"s3://{BUCKET}/p", endpoint=f"https://127.0.0.1:{server.port}")
         golden(told(Objects(place).entries, "unreachable"))
         monkeypatch.setenv("AWS_CA_BUNDLE", str(tmp_path / "ca.pem"))
         store = Objects(place)

@@ -240,7 +240,7 @@ def test_somebody_else_was_there_in_between(bucket: Site, monkeypatch: pytest.Mo
 
 WRITER = """
 import os, sys, time
-from runbook.model.backup_plan import Place
+from runbook.model.backup_plan import StoreLocation
 from runbook.snapshots.stores.objects import Objects
 def slow():
     for _ in range(int(sys.argv[3])):
@@ -249,7 +249,7 @@ def slow():
     time.sleep(float(sys.argv[4]))
     yield os.urandom(1 << 20)
 try:
-    Objects(Place(sys.argv[1], endpoint=sys.argv[2])).write("a.db", slow())
+    Objects(StoreLocation(sys.argv[1], endpoint=sys.argv[2])).write("a.db", slow())
 except KeyboardInterrupt:
     print("interrupted", flush=True)
     sys.exit(130)

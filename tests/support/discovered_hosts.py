@@ -12,7 +12,7 @@ from runbook.checks.preflight import certificates, client_access, etcd_tools, ho
 from runbook.cluster import member_database, tools
 from runbook.discovery import questions as asks
 from runbook.discovery.draft import Draft, Source
-from runbook.discovery.observations import Seen, survey
+from runbook.discovery.observations import HostSurvey, survey
 from runbook.discovery.plan_writer import render
 from runbook.discovery.validation import judge
 from runbook.model.plan import Node, Plan, Ssh
@@ -221,7 +221,7 @@ def places(machines: Sequence[Machine]) -> list[Node]:
     return [Node(m.ip, m.ip, (), (), ssh=Ssh()) for m in machines]
 
 
-def seen_of(machines: Sequence[Machine], snapshot: tuple[str, str] = ("", "")) -> tuple[Seen, ...]:
+def seen_of(machines: Sequence[Machine], snapshot: tuple[str, str] = ("", "")) -> tuple[HostSurvey, ...]:
     hosts = Machines({m.ip: m for m in machines})
     return survey(hosts, places(machines), snapshot)  # type: ignore[arg-type]
 

@@ -13,7 +13,7 @@ from runbook.drill.evidence import archive
 from runbook.drill.evidence.statement import SUFFIX, statement
 from runbook.drill.record import Json, Record
 from runbook.model.drill_plan import Drill
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.upload import rfc3339
 
 EXAMPLE = Path(__file__).parents[2] / "plans/fleet.yaml"
@@ -33,7 +33,7 @@ def inventory(folder: Path, clusters: list[Any], **spec: Any) -> Path:
 def invented(name: str, hours: float, **facts: Any) -> Json:
     """Return the statement of a drill of this cluster, so many hours ago."""
     at = datetime.now(UTC) - timedelta(hours=hours)
-    made = statement(Drill(Place(f"s3://backups/{name}")), Record(print, name, rpo=3600, rto=4), None)
+    made = statement(Drill(StoreLocation(f"s3://backups/{name}")), Record(print, name, rpo=3600, rto=4), None)
     made["predicate"] |= {"file": f"{name}-{at:%Y%m%dt%H%M%Sz}-0000{SUFFIX}", "finished": rfc3339(at), **facts}
     return made
 

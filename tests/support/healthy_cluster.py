@@ -57,7 +57,7 @@ from runbook.hosts.address import Address
 from runbook.model.check import places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Node, Plan, RestorePlan, Snapshot, Ssh, Timeouts, Verify, Worker
-from runbook.model.step import Action, Binding, Command, Result, Target
+from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import Witness
 from runbook.snapshots.format.content import read
 from runbook.snapshots.format.integrity import inspect_file
@@ -82,7 +82,7 @@ PLAN = RestorePlan(
     timeouts=Timeouts(nodes_ready=1, quorum=1, command=1),
     verify=Verify(secrets=("default/known",), rbac=("clusterrole/cluster-admin", "role/kube-system/x")),
 )
-BOUND = Binding(run=RUN, sha256="$SHA256")
+BOUND = RunInputs(run=RUN, sha256="$SHA256")
 LIVING = 4711
 TOOLS_FOUND = "".join(f"{name} host 3.5.24 /usr/bin/{name}\n" for name in tools.ETCD_TOOLS)
 
@@ -499,7 +499,7 @@ def findings(
     *changes: Change,
     group: str = "preflight",
     plan: Plan = PLAN,
-    bound: Binding = BOUND,
+    bound: RunInputs = BOUND,
     silent: Sequence[str] = (),
     hosts: FakeHosts | None = None,
     fetching: Fetching | None = None,

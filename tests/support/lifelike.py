@@ -19,7 +19,7 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.model.check import CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line, scan
 from runbook.view.report import document, html
@@ -169,7 +169,7 @@ ALL: dict[str, Callable[[], Told]] = {
 def checked(patch: pytest.MonkeyPatch) -> None:
     """The checks find ``SEEN``, and hosts that do not answer; the fake hosts cannot answer the real ones."""
 
-    def inspect(group: CheckList, _plan: Plan, _bound: Binding, hosts: FakeHosts, *_: object) -> list[Finding]:
+    def inspect(group: CheckList, _plan: Plan, _bound: RunInputs, hosts: FakeHosts, *_: object) -> list[Finding]:
         silent = [name for name, host in hosts.world.hosts.items() if not host.reachable]
         blocks = [Finding("Reachable", m, Severity.BLOCKS, "no answer on port 22", "start the host") for m in silent]
         return [*SEEN, *blocks] if group.name == "preflight" else []

@@ -19,7 +19,7 @@ from runbook.drill.sandbox import Sandbox, free_ports, sandbox
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.recovery import sources
-from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import CopiedDisk
 
 Json = dict[str, Any]
@@ -128,7 +128,7 @@ def disks_of(members: Sequence[Member]) -> Iterator[list[CopiedDisk]]:
         yield disks
 
 
-def recover(members: Sequence[Member], until: object = "", base: Path | None = None, **how: Any) -> Account:
+def recover(members: Sequence[Member], until: object = "", base: Path | None = None, **how: Any) -> RecoveryReport:
     """Build ``built.db`` in the sandbox."""
     with disks_of(members) as disks, (members[0].box.directory / "built.db").open("w+b") as out:
         if base is None:
@@ -137,5 +137,5 @@ def recover(members: Sequence[Member], until: object = "", base: Path | None = N
             return sources.from_snapshot(file, disks, Recovery(base=str(base), until=str(until), **how), out)
 
 
-def noted(account: Account) -> dict[str, Json]:
+def noted(account: RecoveryReport) -> dict[str, Json]:
     return {note["id"]: note["data"] for note in account.notes}

@@ -23,7 +23,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 import pytest
 
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.stores import objects
 from tests.stores.servers import isolate, no_metadata
 from tests.waits import set_waits
@@ -78,8 +78,8 @@ class MockStore:
         self.rules: list[Rule] = []
         self._parts: dict[int, bytes] | None = None
 
-    def place(self, scheme: str = "s3") -> Place:
-        return Place(f"{scheme}://bucket/p", self.endpoint + (f"/{ACCOUNT}" if scheme == "az" else ""))
+    def place(self, scheme: str = "s3") -> StoreLocation:
+        return StoreLocation(f"{scheme}://bucket/p", self.endpoint + (f"/{ACCOUNT}" if scheme == "az" else ""))
 
     def open(self, scheme: str = "s3") -> objects.Objects:
         return objects.Objects(self.place(scheme))

@@ -22,10 +22,10 @@ from runbook.procedures.replay import replay, replay_run
 from runbook.runs.directory import AtWork, Run
 from runbook.runs.journal import Line
 from runbook.runs.signing import as_text
-from runbook.view.board.access import Access
-from runbook.view.board.content import Content, content
-from runbook.view.board.page import page
-from runbook.view.board.server import PageServer
+from runbook.view.status_page.access import Access
+from runbook.view.status_page.content import Content, content
+from runbook.view.status_page.page import page
+from runbook.view.status_page.server import PageServer
 from tests.support import lifelike
 
 ENGINE = AtWork(4711, "ops@laptop", "2026-04-09T14:02:11Z")

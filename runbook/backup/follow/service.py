@@ -26,7 +26,7 @@ from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.registry import open_store
 from runbook.view.textfile import Textfile
 
-PATIENCE = 60.0
+GIVE_UP_AFTER = 60.0
 """Seconds of failed rounds after which a follower that has worked gives up."""
 LOOK = 60
 """Rounds between two checks that the store still has the whole chain."""
@@ -82,13 +82,13 @@ def _loop(backup: Backup, follower: Follower, tell: Tell, once: bool) -> Chain:
                 with unavailable():
                     follower.look()
             follower.round()
-            deadline, failures, waiting = time.monotonic() + backup.follow.every + PATIENCE, 0, False
+            deadline, failures, waiting = time.monotonic() + backup.follow.every + GIVE_UP_AFTER, 0, False
         except RunbookError as error:
             if not once and (lock := _lock(follower, error)):
                 # A restore takes as long as it takes, and backups are needed most right after it.
                 if not waiting:
                     tell(f"waiting for a restore to end: {lock.message}")
-                deadline, failures, waiting = time.monotonic() + backup.follow.every + PATIENCE, 1, True
+                deadline, failures, waiting = time.monotonic() + backup.follow.every + GIVE_UP_AFTER, 1, True
             elif time.monotonic() > deadline:
                 raise
             else:

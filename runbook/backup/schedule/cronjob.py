@@ -25,7 +25,7 @@ from runbook.model.backup_plan import Backup
 from runbook.model.durations import format_duration
 from runbook.planfile.locations import url_address
 from runbook.planfile.writer import document, scalar
-from runbook.view.manifests import fill
+from runbook.view.templating import fill
 
 DAY = 24 * 3600
 KEPT = 7 * DAY

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from runbook.backup.schedule.naming import Facts
 from runbook.model.cron import parse_cron
-from runbook.view.manifests import fill
+from runbook.view.templating import fill
 from runbook.view.units import calendar, quote
 
 

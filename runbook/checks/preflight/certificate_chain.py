@@ -12,7 +12,7 @@ from runbook.cluster import certificates
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 
 
 def _pairs(node: Node) -> dict[str, tuple[str, bool]]:
@@ -43,7 +43,7 @@ class SnapshotsCluster(OnFiles, id="SnapshotsCluster"):
         """Only for snapshots with CA fingerprints in their sidecar."""
         return bool(plan.restore.snapshot.fingerprints)
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Compare the CA fingerprints in the sidecar: one store may hold snapshots of several clusters.
 
         Differences are only a warning: a drill restores into another cluster, and a CA may have been replaced since.
@@ -78,7 +78,7 @@ class Chain(OnFiles, id="Chain"):
 
     advice = "Replace the certificate, or the CA, with the right one."
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Find a renewed CA with old certificates, or files of another cluster. Other checks report missing files."""
         for node, seen in all_seen(plan, answers):
             wrong: dict[bool, list[str]] = {True: [], False: []}

@@ -25,7 +25,7 @@ from runbook.cluster.host_config import MemberConfig
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 
 SOON = timedelta(days=30)
 ETCD_CA = "the etcd CA"
@@ -96,7 +96,7 @@ def _same(node: Node) -> dict[str, str]:
 
 
 @dataclass(frozen=True)
-class Seen:
+class HostCertificates:
     """One host's answer: its time, and the output of :data:`READ` for each path; None for a missing file."""
 
     now: datetime
@@ -120,7 +120,7 @@ class Seen:
         return hashlib.sha256("\n".join(lines).encode()).hexdigest() if lines else ""
 
 
-def seen(text: str) -> Seen:
+def seen(text: str) -> HostCertificates:
     """Parse the output of :data:`READ`. Raises ParseError."""
     head, *parts = ("\n" + text).split("\n== ")
     try:
@@ -131,10 +131,10 @@ def seen(text: str) -> Seen:
     for part in parts:
         path, _, body = part.partition("\n")
         texts[path] = None if body.strip() == "missing" else body
-    return Seen(now, texts)
+    return HostCertificates(now, texts)
 
 
-def all_seen(plan: Plan, answers: Answers) -> Iterator[tuple[Node, Seen]]:
+def all_seen(plan: Plan, answers: Answers) -> Iterator[tuple[Node, HostCertificates]]:
     """Yield the answers that can be parsed."""
     for node, (result, *_) in heard(answers, plan.nodes):
         try:
@@ -158,7 +158,7 @@ class Certificates(OnFiles, id="Certificates"):
 
     advice = "Renew the certificate, or correct the plan."
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the host's own clock, because its programs use that too."""
         read = {node.name: seen for node, seen in all_seen(plan, answers)}
         configs = member_configs(plan, answers, 1)
@@ -175,7 +175,7 @@ class Certificates(OnFiles, id="Certificates"):
             well = "the certificates are valid for at least 30 days, and for the host's addresses"
             yield from findings or [self.ok(node.name, well)]
 
-    def _file(self, node: Node, file: _File, seen: Seen) -> Iterator[Finding]:
+    def _file(self, node: Node, file: _File, seen: HostCertificates) -> Iterator[Finding]:
         if seen.texts.get(file.path) is None:
             say = self.blocks if file.vital else self.warns
             yield say(node.name, f"{file.path} is missing", "put the file back, or correct spec.paths in the plan")
@@ -269,7 +269,7 @@ class SameCertificates(OnFiles, id="SameCertificates"):
 
     advice = "Copy the right file, with its key, to all hosts."
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Compare checksums. A restore does not fix differences, and many of them would break the restored cluster."""
         sums: dict[str, dict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
         for node, seen in all_seen(plan, answers):

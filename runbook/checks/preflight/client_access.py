@@ -18,7 +18,7 @@ from runbook.cluster.host_config import MemberConfig, is_true
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Paths, Plan
-from runbook.model.step import SECOND_CHANCE, Binding, Command, Result, Target
+from runbook.model.step import SECOND_CHANCE, Command, Result, RunInputs, Target
 from runbook.model.timeouts import timed_out
 
 HANDSHAKE = 4.0
@@ -118,7 +118,7 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
             return ()
         return [*super().asks(n), own_status(n), handshakes(n, pairs(n.node.paths))]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The response of a running etcd decides. If none answers, the content of the certificate decides."""
         read = {node.name: seen for node, seen in all_seen(plan, answers)}
         configs = member_configs(plan, answers, 1)
@@ -165,7 +165,7 @@ class StepCommands(Check, id="StepCommands"):
             return ()
         return [own_status(n), members_listing(n), nodes_listing(n), handshakes(n, pairs(n.node.paths))]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Errors of an unreachable server are ignored. Errors that do not depend on a server block."""
         for node, (own, members, listing, tls) in heard(answers, plan.nodes):
             lives = any(t.verdict == "accepted" for t in verdicts(tls))

@@ -11,7 +11,7 @@ from runbook.cluster import etcd
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 
 DEFAULT = "etcd-cluster"
 """etcd's own token if ``--initial-cluster-token`` is not set; kubeadm does not set it."""
@@ -31,7 +31,7 @@ class Token(Check, id="Token"):
         """The manifests, and the ID of the running cluster, which depends on its token."""
         return [read_config(n), own_status(n)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """etcd.yaml has the token of the cluster's first start. The cluster ID also reveals the token of a restore."""
         configs = member_configs(plan, answers)
         for node, (_, status) in heard(answers, plan.nodes):

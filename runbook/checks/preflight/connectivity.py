@@ -15,7 +15,7 @@ from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.trouble import Cause, Trouble
 
 
@@ -114,7 +114,7 @@ class Reachable(Check, id="Reachable"):
         """The user ID. An answer shows that the host key and sudo work."""
         return [ask("id", "-u")]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The only check that reports hosts that do not answer."""
         return _reached(self, plan, answers, bound.absent)
 
@@ -133,7 +133,7 @@ class StillReachable(Check, id="StillReachable"):
         """As before the restore."""
         return [ask("id", "-u")]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """As before the restore."""
         return _reached(self, plan, answers)
 
@@ -149,11 +149,11 @@ class Clocks(Check, id="Clocks"):
         """Seconds since the epoch, with nanoseconds."""
         return [ask("date", "+%s.%N")]
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The local time, just before the hosts are queried."""
         return [Result(0, repr(time.time()))]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Etcd's leases and the validity of certificates depend on the clocks. Etcd itself warns above one second."""
         here, took = float(answers[""][0].out), answers[""][0].seconds
         for place, (result,) in heard(answers, places(plan)):
@@ -194,7 +194,7 @@ class PeerNames(Check, id="PeerNames"):
         """The names that the host cannot resolve."""
         return [script(RESOLVE, *_names(n.plan))] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that cannot resolve its peers would wait indefinitely."""
         for node, (result,) in heard(answers, plan.nodes):
             if not result.ok:

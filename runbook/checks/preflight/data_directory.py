@@ -12,7 +12,7 @@ from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 
 LOOK = shell("data_directories", "mounts.LOOK")
 
@@ -50,7 +50,7 @@ class DataDirectory(Check, id="DataDirectory"):
         """Data and WAL directory: type, mount points, hidden files."""
         return [script(LOOK, n.node.paths.data_dir, n.node.paths.wal_dir)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The directory itself may be a mount point, because only its children are renamed."""
         for node, (result,) in heard(answers, plan.nodes):
             seen = _directories(result.out)
@@ -84,7 +84,7 @@ class DataDirectory(Check, id="DataDirectory"):
         if d.path == node.paths.wal_dir and f"{d.path}/".startswith(f"{node.paths.data_dir.rstrip('/')}/member/"):
             yield f"the WAL directory {d.path} is inside {node.paths.data_dir}/member, which the restore replaces"
 
-    def _usable(self, node: Node, bound: Binding, seen: Sequence[_Directory]) -> Iterator[Finding]:
+    def _usable(self, node: Node, bound: RunInputs, seen: Sequence[_Directory]) -> Iterator[Finding]:
         missing = [d.path for d in seen if "directory" not in d.facts]
         if missing:
             do = "no action needed if the disk was lost; otherwise correct spec.paths in the plan"

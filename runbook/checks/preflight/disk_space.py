@@ -15,7 +15,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 
 MIB = 1 << 20
 WAL = 128 * MIB
@@ -59,7 +59,7 @@ class DiskSpace(Check, id="DiskSpace"):
             there.append(script(DISCARDED, f"{data_places.before_swap(n)}/member/snap/db", port))
         return [script(ROOM, *(path for path, _ in _needs(n, 0))), *there]
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The size of a snapshot on this machine."""
         if plan.restore.snapshot.node:
             return ()
@@ -68,7 +68,7 @@ class DiskSpace(Check, id="DiskSpace"):
         except OSError as error:
             return [Result(1, err=str(error))]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The needs of paths on the same file system are added up."""
         octets = snapshot_size(plan, answers)
         if octets is None:
@@ -121,7 +121,7 @@ def _needs(n: Target, octets: int) -> list[tuple[str, int]]:
     return [*needs, (paths.wal_dir, WAL)] if paths.wal_dir else needs
 
 
-def _discards(plan: Plan, bound: Binding) -> str:
+def _discards(plan: Plan, bound: RunInputs) -> str:
     """Return the host on which a rollback keeps a snapshot of the discarded data; "" for the plan's own restore."""
     first = next(node.name for node in plan.nodes if node.name not in bound.absent)
     return first if bound.back.number else ""

@@ -16,7 +16,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 
 LOOK = k3s_server.before(shell("signs_of_distributions", "distribution.LOOK"))
 
@@ -72,7 +72,7 @@ class Distribution(Check, id="Distribution"):
         """Signs of other distributions. This comes first, because most other checks would make no sense there."""
         return [ask(n.node.paths.manifests), read_config(n)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Other distributions are named, with their own restore command."""
         members = {place for node in plan.nodes for place in places_of(node)}
         results = [

@@ -11,7 +11,7 @@ from runbook.checks.preflight.disk_space import DiskSpace, snapshot_size
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 
 DEFAULT = 2 << 30
 """Bytes: etcd's own quota if ``--quota-backend-bytes`` is not set, or 0."""
@@ -34,7 +34,7 @@ class Quota(DiskSpace, id="Quota"):
         """The manifests, and the size of the snapshot."""
         return [read_config(n), *super().asks(n)[1:]] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Check this early: etcd raises its alarm only at the first write, when a rollback already loses data."""
         octets = snapshot_size(plan, answers)
         if octets is None:

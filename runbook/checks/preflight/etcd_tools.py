@@ -19,7 +19,7 @@ from runbook.cluster.host_config import MemberConfig
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 
 COMMON = {
     "sh": "dash",
@@ -107,7 +107,7 @@ class Tools(Check, id="Tools"):
         """Missing tools and missing options; for the download command, the machine and etcd's version."""
         return [*inventory(n), *((ask("uname", "-m"), read_config(n), own_status(n)) if is_node(n) else ())]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Missing tools block, unless they are uploaded or etcd's image has them."""
         for place, results in heard(answers, places(plan)):
             asked, version, machine = results[:3], None, ""
@@ -149,12 +149,12 @@ class EtcdTools(Check, id="EtcdTools"):
         ]
         return [tools.where(n), *asked] if asked else ()
 
-    def local(self, plan: Plan, bound: Binding) -> Sequence[Command]:
+    def local(self, plan: Plan, bound: RunInputs) -> Sequence[Command]:
         """The same for tools that will be uploaded, if they run on this machine."""
         uploads = tools.uploaded(plan, bound)
         return [ask(f"{plan.tools.upload}/{name}", *words) for name, *words in OPTION_QUESTIONS if name in uploads]
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """Tools to upload that are not executable files."""
         if not plan.tools.upload:
             return ()
@@ -162,7 +162,7 @@ class EtcdTools(Check, id="EtcdTools"):
         bad = [str(f) for f in files if not (f.is_file() and os.access(f, os.X_OK))]
         return [Result(0, "\n".join(bad))]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without the flags for the revision bump, a restore to an old revision would leave every watch stale."""
         uploads, own = tools.uploaded(plan, bound), tools.of_hosts(plan, bound)
         if uploads:
@@ -224,12 +224,12 @@ class EtcdVersion(Check, id="EtcdVersion"):
             return ()
         return [read_config(n), own_status(n), tools.where(n)]
 
-    def local(self, plan: Plan, bound: Binding) -> Sequence[Command]:
+    def local(self, plan: Plan, bound: RunInputs) -> Sequence[Command]:
         """The versions of the tools that will be uploaded."""
         uploads = tools.uploaded(plan, bound)
         return [ask(f"{plan.tools.upload}/{name}", "version") for name in tools.ETCD_TOOLS if name in uploads]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The tools must have the major and minor version of the etcd that will run on the data."""
         brought = [_tool_version(r.out) for r in answers[""]]
         reported: dict[str, Version] = {}

@@ -12,7 +12,7 @@ from runbook.model.command_lines import adoption
 from runbook.model.finding import Finding, Severity
 from runbook.model.host_lock import Holder, holder
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import LOCK
 
 READ = shell("read_lock", "locks.READ")
@@ -29,7 +29,7 @@ class Locks(Check, id="Locks"):
         """The lock at its fixed path, regardless of the other run's workspace."""
         return [script(READ, LOCK, n.place.paths.workspace)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Two restores at the same time would undo each other."""
         one: dict[str, str] = {}  # by run: adopt takes over all hosts of a run, from any of them
         for node, (result,) in heard(answers, plan.nodes):

@@ -14,7 +14,7 @@ from runbook.cluster.kept_server import ask_server, kept_version
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 
 
 class KeptServer(Check, id="KeptServer"):
@@ -27,7 +27,7 @@ class KeptServer(Check, id="KeptServer"):
         """The version of the kept server."""
         return [ask_server(n)] if is_node(n) else []
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A missing server is only a warning: another host's log may be used, and a server may be installed later."""
         versions = {node.name: kept_version(result) for node, (result, *_) in heard(answers, plan.nodes)}
         kept = [name for name, version in versions.items() if version]

@@ -19,7 +19,7 @@ from runbook.cluster import clients, etcd, kubernetes
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import longer
 
 LISTING = 10.0
@@ -47,7 +47,7 @@ QUICK = 5.0
 """Seconds for one query to etcd: a running member answers at once, and a dead cluster must not delay the checks."""
 
 
-def take_in(bound: Binding, add: str) -> str:
+def take_in(bound: RunInputs, add: str) -> str:
     """Return the advice for a running member outside the plan: ``add``, or in a rollback, to stop the member."""
     return LEAVES if bound.back.number else add
 
@@ -103,7 +103,7 @@ class Members(Check, id="Members"):
         """The member list and the statuses, with more time."""
         return [longer(members_listing(n)), longer(all_statuses(n))] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A listed member outside the plan blocks if it answers; otherwise it is a warning."""
         answered = list(heard(answers, plan.nodes))
         no_tool = [node.name for node, results in answered if results[0].code in (126, 127)]
@@ -141,7 +141,7 @@ class Members(Check, id="Members"):
     def _listed(
         self,
         plan: Plan,
-        bound: Binding,
+        bound: RunInputs,
         members: dict[int, etcd.Member],
         living: dict[int, str],
         clusters: set[int],
@@ -209,7 +209,7 @@ class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
             return ()
         return [nodes_listing(n)]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Match nodes by name (kubeadm gives node and member the same name) or by address."""
         known: dict[str, kubernetes.KubeNode] = {}
         odd: dict[str, str] = {}

@@ -14,7 +14,7 @@ from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 
 WRITTEN = shell("log_written", "newest_data.WRITTEN")
 BEHIND = 60
@@ -32,7 +32,7 @@ class SnapshotChoice(Check, id="SnapshotChoice"):
         """Only for a snapshot from a store."""
         return plan.restore.snapshot.store is not None
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Report what was found when the snapshot was selected, so that it stands before the question."""
         for warning in plan.restore.snapshot.warnings:
             yield self.warns("", warning.saw, warning.do, {"id": warning.id})
@@ -58,7 +58,7 @@ class FollowedLogEnd(Check, id="FollowedLogEnd"):
             return ()
         return [script(WRITTEN, n.node.paths.wal_dir or f"{n.node.paths.data_dir}/member/wal"), own_status(n)]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A chain of hashes cannot show that its last segments were removed. Only the members can."""
         account = json.loads(plan.restore.snapshot.account or "{}")
         ends = [note["data"]["end"] for note in account.get("notes", ()) if note["id"] == "followed"]

@@ -10,7 +10,7 @@ from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 
 LOOK = shell("data_owner", "ownership.LOOK")
 
@@ -24,7 +24,7 @@ class Ownership(Check, id="Ownership"):
         """The data directory, which is the model for the new data, and the manifest, which names etcd's user."""
         return [script(LOOK, n.node.paths.data_dir), read_config(n)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """With ``owner: keep``, the new data gets the old data's owner, even if that is wrong."""
         configs = member_configs(plan, answers, 1)
         for node, (result, _) in heard(answers, plan.nodes):

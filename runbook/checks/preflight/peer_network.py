@@ -15,9 +15,9 @@ from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 
-PATIENCE = 3
+CONNECT_TIMEOUT = 3
 """Seconds for a connection between two hosts of one control plane."""
 
 RESTARTING = 15.0
@@ -52,9 +52,9 @@ class PeerPorts(Check, id="PeerPorts"):
         if not is_node(n):
             return ()
         words = [word for node in n.plan.nodes for pair in _peers(node) for word in pair]
-        return [replace(script(REACH, str(PATIENCE), *words), parallel=True), own_status(n)]
+        return [replace(script(REACH, str(CONNECT_TIMEOUT), *words), parallel=True), own_status(n)]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only connections between hosts that both answer are judged; dead hosts are reported already.
 
         A dead cluster usually refuses connections. But if an etcd is known to listen there, from its own host or from
@@ -109,7 +109,7 @@ def _answered(words: list[str] | None) -> bool:
 
 def _why(words: list[str] | None) -> str:
     if words is None or words[0] == "124":
-        return f"no answer in {PATIENCE} s"
+        return f"no answer in {CONNECT_TIMEOUT} s"
     return words[-1].rpartition(": ")[2].strip() if len(words) > 3 else f"exit code {words[0]}"
 
 
@@ -139,7 +139,7 @@ class ApiAddress(Check, id="ApiAddress"):
         """The API URLs of the kubelet and the administrator, and the static pods that may hold a virtual IP."""
         return [api_address(n), read_config(n)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A virtual IP or load balancer is down during the outage, and some need the API in order to recover."""
         own = {"localhost", "127.0.0.1", "::1"}
         for place in places(plan):

@@ -14,7 +14,7 @@ from runbook.cluster.identity import Identity, Profile
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.snapshots.format import identity_keys
 from runbook.snapshots.format.content import Content
 
@@ -45,11 +45,11 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
         """Only the API server's manifest has the prefix."""
         return _questions(n, "$PREFIX") if is_node(n) else ()
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks."""
         return snapshot_content.look(plan)
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Warn if the cluster is healthy, and if it is not the snapshot's cluster. Never block.
 
         ``state`` in the data is ``healthy``, ``failing``, ``unknown``, or a result of ``identity.mismatch``.

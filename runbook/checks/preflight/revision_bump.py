@@ -20,7 +20,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.generation import HIGHEST
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.snapshots.format.bolt import Database, NotBolt
 
 UNREAD = "snapshot-revision-unknown"
@@ -76,7 +76,7 @@ class Bump(Check, id="Bump"):
             return ()
         return [own_status(n), *([status_there(n)] if n.plan.restore.snapshot.node == n.name else [])]
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's revision; for a snapshot on a node, that of the downloaded copy."""
         now = Result(0, str(beyond(time.time())))
         if not plan.restore.snapshot.node:
@@ -86,7 +86,7 @@ class Bump(Check, id="Bump"):
         except (ValueError, OSError) as error:
             return [Result(1, err=str(error)), now]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """With a lower revision, watches would continue at revisions that now have another meaning."""
         snapshot = _snapshot_revision(plan, answers)
         if snapshot is None:

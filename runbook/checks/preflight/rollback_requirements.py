@@ -18,7 +18,7 @@ from runbook.model import data_places
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 
 LOOK = shell("rollback_requirements", "way_back.LOOK")
 
@@ -39,7 +39,7 @@ class WayBack(Check, id="WayBack"):
         paths, plan_etcd = n.node.paths, n.plan.tools.etcd
         return [script(LOOK, paths.data_dir, paths.wal_dir, paths.workspace, plan_etcd, data_places.hidden(n))]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only warn: the restore itself needs none of this."""
         snapshot = snapshot_size(plan, answers) or 0
         for node, (look, *_) in heard(answers, plan.nodes):
@@ -71,7 +71,7 @@ class WayBack(Check, id="WayBack"):
             if has_server and not short:
                 yield self.ok(node.name, "this host has the etcd program and the disk space for a rollback")
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The size of a snapshot on this machine."""
         return DiskSpace().look(plan, bound)
 

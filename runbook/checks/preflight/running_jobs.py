@@ -10,7 +10,7 @@ from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 
 LOOK = shell("running_etcd_jobs", "jobs.LOOK")
 
@@ -24,7 +24,7 @@ class OtherJobs(Check, id="OtherJobs"):
         """Running jobs of etcdctl and etcdutl."""
         return [script(LOOK)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Two restores at once destroy each other's work. An interrupted backup leaves a file that looks new."""
         for node, (result,) in heard(answers, plan.nodes):
             if not result.ok:

@@ -22,7 +22,7 @@ from runbook.hosts.address import Address
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import Changed, Content, NotWhole
 from runbook.snapshots.format.integrity import inspect_source
@@ -114,11 +114,11 @@ class OfContent(Check):
     skip_on_catch_up = True
     slow, fetches = True, True
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks. The copy of a node's snapshot leaves no trace."""
         return look(plan)
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Skipped if the content cannot be read, which one check reports."""
         seen, *rest = answers[""]
         if seen.ok:
@@ -137,7 +137,7 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
     advice = "Use another snapshot."
     always_shown = True
 
-    def unread(self, plan: Plan, bound: Binding, seen: Result) -> Iterator[Finding]:
+    def unread(self, plan: Plan, bound: RunInputs, seen: Result) -> Iterator[Finding]:
         """Report why the content is unknown. The connection check reports a silent host."""
         unknown = (
             "test a copy of the file with `runbook snapshot verify FILE`; what a restore would lose is unknown, and "

@@ -19,7 +19,7 @@ from runbook.cluster import clients, etcd, tools
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.snapshots.format import file_kind
 from runbook.snapshots.format.content import NotWhole
 from runbook.snapshots.format.integrity import TRAILER, inspect_source
@@ -88,7 +88,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
         wait = n.plan.timeouts.restore
         return [script(READ, str(source.path), timeout=wait), status_there(n)]
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The local file, or the copy downloaded from elsewhere, read from end to end."""
         source = plan.restore.snapshot
         if source.node:
@@ -101,7 +101,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
             return [Result(1, err=json.dumps({"saw": error.message, "do": " ".join(error.next)}))]
         return [Result(0, _facts(facts.sha256, facts.size, facts.revision, facts.warnings()))]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge a local file directly; for a file on a node, first the host's answer, then the downloaded copy."""
         looked = answers[""][0]
         if plan.restore.snapshot.node is None:
@@ -109,7 +109,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
         for node, (read, status) in heard(answers, [n for n in plan.nodes if n.name == plan.restore.snapshot.node]):
             yield from self._there(plan, bound, node, read, status, looked)
 
-    def _looked(self, plan: Plan, bound: Binding, host: str, result: Result) -> Iterator[Finding]:
+    def _looked(self, plan: Plan, bound: RunInputs, host: str, result: Result) -> Iterator[Finding]:
         if not result.ok:
             problem = json.loads(result.err)
             yield self.blocks(host, problem["saw"], problem["do"])
@@ -127,7 +127,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
         for text in facts["warns"]:
             yield self.warns(host, text, MIND)
 
-    def _changed(self, bound: Binding, host: str, path: str, sha256: str) -> Finding | None:
+    def _changed(self, bound: RunInputs, host: str, path: str, sha256: str) -> Finding | None:
         """Report a file that was replaced after the run was bound to it."""
         if not (bound.known and bound.sha256) or bound.sha256 == sha256:
             return None
@@ -135,7 +135,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
         return self.blocks(host, saw, "the file was changed or replaced: put the original back, or start a new run")
 
     def _there(
-        self, plan: Plan, bound: Binding, node: Node, read: Result, status: Result, copy: Result
+        self, plan: Plan, bound: RunInputs, node: Node, read: Result, status: Result, copy: Result
     ) -> Iterator[Finding]:
         path = str(plan.restore.snapshot.path)
         if path.lower().endswith(".part"):
@@ -153,7 +153,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
             yield self.blocks(node.name, f"{path}: {status.tail()}", do)
             return
         facts = dict(line.split(" ", 1) for line in read.out.splitlines() if " " in line)
-        if (odd := file_kind.told(facts)) and odd.packed:
+        if (odd := file_kind.parse(facts)) and odd.packed:
             command, _ = file_kind.unpacking(path, odd.packed)
             do = f"unpack the file on the host: {ssh_command(node, *command)}" if command else UNPACK
             yield self.blocks(node.name, f"{path}: {odd.found}. {odd.do}", do)
@@ -209,7 +209,7 @@ def _damage(plan: Plan, facts: Mapping[str, str]) -> str:
     sha256, body = facts.get("whole", ""), facts.get("body", "")
     if octets == 0:
         return "the file is empty"
-    if odd := file_kind.told(facts) or (file_kind.NOT_BOLT if not facts.get("magic") else None):
+    if odd := file_kind.parse(facts) or (file_kind.NOT_BOLT if not facts.get("magic") else None):
         return odd.found
     if octets % 512 not in (0, TRAILER):
         size_is = f"it has {octets} bytes, but a snapshot has a multiple of 512, or 32 more"

@@ -15,7 +15,7 @@ from runbook.base.text import listed
 from runbook.checks.commands import is_node, script
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import ADD_MEMBER, NEVER_START, members_listing, own_status, statuses, take_in
-from runbook.checks.preflight.peer_network import PATIENCE, REACH
+from runbook.checks.preflight.peer_network import CONNECT_TIMEOUT, REACH
 from runbook.checks.scripts import shell
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
@@ -26,7 +26,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import Address, host_and_port, loops_back
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 
 EACH = 4.0
 """Seconds for one peer to answer."""
@@ -79,7 +79,7 @@ class Known:
 
 
 @dataclass(frozen=True)
-class Seen:
+class MemberSigns:
     """The answers of one host."""
 
     node: Node
@@ -89,7 +89,7 @@ class Seen:
     data: tuple[str, ...]
 
     @classmethod
-    def of(cls, plan: Plan, node: Node, results: Sequence[Result]) -> Seen:
+    def of(cls, plan: Plan, node: Node, results: Sequence[Result]) -> MemberSigns:
         """Parse the answers to :meth:`Peers.asks`."""
         read, status, listing, data = results[:4]
         try:
@@ -161,7 +161,7 @@ class Peers(Check, id="Peers"):
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Query the unplanned members that this host's files name: does etcd answer clients, is the peer port open?"""
-        found = Seen.of(n.plan, n.node, results).strangers(n.plan)[:LIMIT]
+        found = MemberSigns.of(n.plan, n.node, results).strangers(n.plan)[:LIMIT]
         if not found:
             return ()
         ports = _client_ports(n.node)
@@ -173,9 +173,9 @@ class Peers(Check, id="Peers"):
         """Return both commands, for members that only the answers name."""
         return _questions(n, ["$URLS"], ["$HOST", "$PORT"]) if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that answers any host is running; one with an open peer port may be running. Both block."""
-        asked = [(Seen.of(plan, node, results), results[4:]) for node, results in heard(answers, plan.nodes)]
+        asked = [(MemberSigns.of(plan, node, results), results[4:]) for node, results in heard(answers, plan.nodes)]
         # One member per host: further statuses from a host do not make other members planned.
         planned = {seen.statuses[0].member_id for seen, _ in asked if seen.statuses}
         found: dict[tuple[str, tuple[str, ...]], _Stranger] = {}
@@ -212,7 +212,7 @@ class Peers(Check, id="Peers"):
         # If the planned member answers there, this is another name of its host.
         it.listens = it.listens or (not known_ids and bool(open_.intersection(k.peers())))
 
-    def _findings(self, plan: Plan, bound: Binding, found: Sequence[_Stranger]) -> Iterator[Finding]:
+    def _findings(self, plan: Plan, bound: RunInputs, found: Sequence[_Stranger]) -> Iterator[Finding]:
         names = {node.name for node in plan.nodes}
         if not found:
             yield self.ok("", "neither the manifests nor etcd's data name a member that is not in the plan")
@@ -241,7 +241,7 @@ class Peers(Check, id="Peers"):
 
 def _questions(n: Target, urls: Sequence[str], knocks: Sequence[str]) -> list[Command]:
     status = script(ASK, " ".join(urls), *kube.etcdctl_words(n, EACH), timeout=EACH * 5)
-    return [replace(status, parallel=True), script(REACH, str(PATIENCE), *knocks)]
+    return [replace(status, parallel=True), script(REACH, str(CONNECT_TIMEOUT), *knocks)]
 
 
 def _client_ports(node: Node) -> list[int]:

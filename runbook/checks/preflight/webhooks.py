@@ -8,7 +8,7 @@ from dataclasses import replace
 from runbook.model.check import Answers, Check
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Result
+from runbook.model.step import Result, RunInputs
 from runbook.model.webhook import MEANINGS, Webhook
 from runbook.planfile.webhooks import Unusable, secrets_of
 
@@ -23,11 +23,11 @@ class Webhooks(Check, id="Webhooks"):
         """Only if the plan has webhooks."""
         return bool(plan.notify)
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The environment variables and files with the URLs, headers and routing keys."""
         return [_looked(webhook) for webhook in plan.notify]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A missing or wrong secret never stops a restore: the webhook gets no events."""
         for index, result in enumerate(answers[""]):
             where = f"spec.notify[{index}]"

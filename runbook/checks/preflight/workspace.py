@@ -10,7 +10,7 @@ from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 
 LOOK = shell("owners_of_parents", "workspace.LOOK")
 EVERYBODY, GROUP, STICKY = 0o002, 0o020, 0o1000
@@ -29,7 +29,7 @@ class WorkspaceOwner(Check, id="WorkspaceOwner"):
         """Owner and mode of the directory and all its parents."""
         return [script(LOOK, n.node.paths.workspace)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """In a sticky directory such as /tmp, other users cannot replace root's files, but can create them first."""
         for node, (result,) in heard(answers, plan.nodes):
             path = node.paths.workspace

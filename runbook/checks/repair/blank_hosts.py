@@ -15,7 +15,7 @@ from runbook.model.finding import Finding
 from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import Verb
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import blank_host, pod_manifest
 
 KUBEADMS_OWN = "/etc/kubernetes"
@@ -43,7 +43,7 @@ class BlankHosts(Check, id="BlankHosts"):
             return [script(blank_host.IS_BLANK, *places), ask("kubeadm", "version"), kubelet, ask("ip", "-o", "addr")]
         return ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The keys of the CAs leave their host, so the responder is told before the question."""
         asked = {node.name: results for node, results in heard(answers, plan.nodes)}
         donor = blank_host.donor(plan, bound.absent)

@@ -23,7 +23,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import blank_host, etcd_pod, manifest_files, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 from runbook.supervisors.static_pods.repair_scripts import EDITED, SOURCE_OF
@@ -65,7 +65,7 @@ class RepairFiles(Check, id="RepairFiles"):
         needed = (paths.etcd_ca, paths.etcd_cert, f"{of_etcd}/peer.crt", f"{pki}/apiserver-etcd-client.crt")
         return [script(LACKS, *words, *needed), script(blank_host.IS_BLANK, *blank_host.places(n.node))]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An etcd without a log must never be started as it is: the first node would serve an empty cluster."""
         for node, (result, blank) in heard(answers, plan.nodes):
             lacks: dict[str, list[str]] = {}
@@ -118,7 +118,7 @@ class RepairSettings(Check, id="RepairSettings"):
         as_repaired = script(AS_REPAIRED, n.node.paths.manifests, *files, _joins(n.plan, n.name))
         return [as_repaired, manifest_files.read_all(n), own_status(n)]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The other check reports a missing manifest."""
         in_place = {node.name: manifest_files.etcd_pod_in(results[1]) for node, results in heard(answers, plan.nodes)}
         for node, (result, _, status) in heard(answers, plan.nodes):
@@ -188,11 +188,11 @@ class Renewal(Check, id="Renewal"):
             return ()
         return [ask("date", "+%s"), script(RENEWAL_LACKS, *repair_files.certificate_places(n.node))]
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The local time, just before the hosts are queried."""
         return [Result(0, repr(time.time()))]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A new certificate gets its dates from the host's clock."""
         here, took = float(answers[""][0].out), answers[""][0].seconds
         for node, (date, lacks) in heard(answers, plan.nodes):
@@ -222,7 +222,7 @@ class RepairRoom(Check, id="RepairRoom"):
         version = [ask(*tools.early(n, "etcdutl"), "version")] if _saves(n.plan, n.bound) == n.name else []
         return [script(ROOM, n.node.paths.workspace, n.node.paths.data_dir), own_status(n), *version]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each copy is taken to be as large as the largest database."""
         asked = list(heard(answers, plan.nodes))
         copy = max((status.db_size for _, results in asked for status in statuses(results[1])), default=0)
@@ -248,7 +248,7 @@ class RepairRoom(Check, id="RepairRoom"):
             yield from found or [self.ok(node.name, "there is enough room")]
 
 
-def _saves(plan: Plan, bound: Binding) -> str:
+def _saves(plan: Plan, bound: RunInputs) -> str:
     """Return the node that takes the snapshot; "" if the plan needs none."""
     first = next((at for at, r in enumerate(plan.repair) if r.verb in (*LEAVING, Verb.CLEAR_ALARM)), None)
     return "" if first is None else repair_order.witness_of(plan, first, bound.absent)

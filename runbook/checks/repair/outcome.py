@@ -18,7 +18,7 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import Verb
 from runbook.model.services import COMPONENTS
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import crictl
 
 
@@ -45,7 +45,7 @@ class Repaired(Check, id="Repaired"):
         ready = clients.kubectl(n, "get", "--raw", "/readyz", early=True)
         return [own_status(n), ready, tools.with_crictl(n, ask("crictl", "ps", "-o", "json")), nodes]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A witness must still serve. Other hosts are only compared."""
         asked = list(heard(answers, plan.nodes))
         serving = {node.name: s for node, results in asked for s in statuses(results[0]) if s.leader}

@@ -18,7 +18,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import longer
 
 TRIAGE = "type `runbook triage` with all hosts, which finds the way that loses least"
@@ -72,7 +72,7 @@ class Quorum(Check, id="Quorum"):
         config, api = clients.etcdctl(n, *key, timeout=30, early=True), clients.kubectl(n, "get", "--raw", "/readyz")
         return [longer(members_listing(n)), longer(all_statuses(n)), config, api]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the first witness. A plan that needs none only gets its warnings."""
         views = {node.name: _View.of(results) for node, results in heard(answers, plan.nodes)}
         witnesses = list(dict.fromkeys(repair_order.witnesses(plan, bound.absent)))
@@ -172,7 +172,7 @@ class SameData(Check, id="SameData"):
         """The hashes of the members that stay and answer."""
         return [_hashes(n, "$URLS")] if self.asks(n)[1:] else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each member that serves must have a hash. Whether enough of them serve is the other check's question."""
         asked = {node.name: results for node, results in heard(answers, plan.nodes)}
         views = (_View.of(asked[name][:1]) for name in _staying(plan) if name in asked)

@@ -15,7 +15,7 @@ from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.static_pods import crictl
 
 
@@ -28,7 +28,7 @@ class KubeletActive(Check, id="KubeletActive"):
         """The state of the kubelet's systemd unit."""
         return [ask("systemctl", "is-active", "kubelet")]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An inactive kubelet does not stop or start pods."""
         for place, (result,) in heard(answers, places(plan)):
             state = result.out.strip()
@@ -52,7 +52,7 @@ class Runtime(Check, id="Runtime"):
         """The same command as in the steps."""
         return [ask("crictl", "ps", "-a", "-o", "json")] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without crictl, the steps cannot confirm that a container is gone."""
         for node, (result,) in heard(answers, plan.nodes):
             try:
@@ -87,7 +87,7 @@ class KubeletObeys(Check, id="KubeletObeys"):
             return ()
         return [ask("crictl", "ps", "-a", "-o", "json"), nodes_listing(n), api_address(n)]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A kubelet that started while its API server was down deletes no pod until it has reached that server.
 
         That server is the one in its kubelet.conf (the kubelet's "sources are ready").
@@ -150,7 +150,7 @@ class OwnerExists(Check, id="OwnerExists"):
         user, _, group = n.plan.restore.owner.partition(":")
         return [script(OWNER, user, group or user)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Numeric IDs need no name."""
         for node, (result,) in heard(answers, plan.nodes):
             unknown = [line for line in result.out.splitlines() if line.strip() and not line.split()[-1].isdigit()]

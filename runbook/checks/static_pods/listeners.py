@@ -18,7 +18,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.static_pods.manifest_files import read_all
 
 ETCD, API = "etcd", "kube-apiserver"
@@ -46,7 +46,7 @@ class Socket:
 
 
 @dataclass
-class Seen:
+class ListeningSockets:
     """The parsed output of :data:`LOOK`. ``parents`` and ``groups`` are keyed by process ID."""
 
     sockets: list[Socket] = field(default_factory=list)
@@ -81,9 +81,9 @@ class Seen:
         return units[-1] if own else ""
 
 
-def seen(text: str) -> Seen:
+def seen(text: str) -> ListeningSockets:
     """Parse the output of :data:`LOOK`; unknown lines are skipped."""
-    found = Seen()
+    found = ListeningSockets()
     for line in text.splitlines():
         kind, _, rest = line.partition(" ")
         words = rest.split()
@@ -126,7 +126,7 @@ class Listeners(Check, id="Listeners"):
             return ()
         return [script(LOOK, "|".join(map(str, [*ports(n.node), METRICS_PORT])), ETCD, API), read_all(n)]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each socket separately: programs may share a port on different addresses. A dead cluster has none."""
         pods = member_configs(plan, answers, 1)
         for node, (result, _) in heard(answers, plan.nodes):
@@ -155,7 +155,7 @@ class Listeners(Check, id="Listeners"):
                 )
                 yield self.ok(node.name, saw)
 
-    def _odd(self, node: Node, found: Seen, odd: Sequence[tuple[Socket, str]]) -> Iterator[Finding]:
+    def _odd(self, node: Node, found: ListeningSockets, odd: Sequence[tuple[Socket, str]]) -> Iterator[Finding]:
         used = []
         for socket, name in odd:
             who = (
@@ -177,7 +177,7 @@ class Listeners(Check, id="Listeners"):
         yield self.blocks(node.name, "; ".join(used), f"a restore does not free the port; {do}")
 
 
-def _strange(found: Seen, socket: Socket, name: str) -> bool:
+def _strange(found: ListeningSockets, socket: Socket, name: str) -> bool:
     """Return True if no process of the socket belongs to the container; without a process, if no container runs."""
     if not socket.processes:
         return name not in found.containers

@@ -9,7 +9,7 @@ from runbook.checks.commands import is_node, script, ssh_command
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.static_pods.manifest_files import FOUR
 
 REPLACED = load(__file__, "replaced_links", "manifest_links.REPLACED")
@@ -25,7 +25,7 @@ class ManifestLinks(Check, id="ManifestLinks"):
         """The links that the run has saved and not put back."""
         return [script(REPLACED, n.node.paths.manifests, f"{n.run_dir}/manifests", *FOUR)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A link returns only if its target has the saved content; otherwise the saved content returns as a file."""
         for node, (result,) in heard(answers, plan.nodes):
             rows = (line.partition(" ") for line in result.out.splitlines())

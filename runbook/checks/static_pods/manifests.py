@@ -12,7 +12,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import host_config, pod_manifest
 from runbook.supervisors.static_pods.manifest_files import FOUR, File, not_running, read_all, readable
 
@@ -27,7 +27,7 @@ class OnManifests(Check):
         """The whole manifests directory."""
         return [read_all(n)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host separately."""
         for node, (result, *more) in heard(answers, plan.nodes):
             found = readable(result)

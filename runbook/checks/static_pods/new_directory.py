@@ -14,7 +14,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.data_places import host_path_pattern
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import pod_manifest
 from runbook.supervisors.static_pods.manifest_files import File
 
@@ -63,7 +63,7 @@ class OldDirectory(Check, id="OldDirectory"):
         """The entries of the data directory, and the mount points in it."""
         return [script(CONTENT, n.node.paths.data_dir)] if is_node(n) else ()
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Everything in the directory moves with it, and `finish` removes it."""
         for node, (result,) in heard(answers, plan.nodes):
             data, lines = node.paths.data_dir, [line.partition(" ") for line in result.out.splitlines()]

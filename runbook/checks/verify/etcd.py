@@ -17,7 +17,7 @@ from runbook.cluster.member_view import total
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 
 
 class EtcdHealthy(OnCluster, id="EtcdHealthy"):
@@ -38,7 +38,7 @@ class EtcdHealthy(OnCluster, id="EtcdHealthy"):
         ]
         return [*views, *([_hashes_of_all(n)] if n.name == n.present[0].name else [])]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Every host must see the same cluster, and it must be the planned one."""
         for node, results in heard(answers, plan.nodes):
             n = Target(plan, bound, node)

@@ -18,7 +18,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import host_key, url_address
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 
 KUBE_PROXY, CNI, GITOPS, OLD_ADDRESSES = "kube_proxy", "cni", "gitops", "old_addresses"
 """The keys of the finding's data. Each has a list of names, or is missing if the question had no answer."""
@@ -45,7 +45,7 @@ class WorkByHand(Check, id="WorkByHand"):
         lists = [replace(kubectl(n, "get", "--raw", path, timeout=LISTING), large=True) for path in paths]
         return [*lists, list_addresses(n), read_config(n)]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One host's answer to a question is enough. Without any, the work is listed with its condition."""
         answered = [results for _, results in heard(answers, plan.nodes)]
         apis = (config_of(plan, node, results[-1]).api for node, results in heard(answers, plan.api_hosts))

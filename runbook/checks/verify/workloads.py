@@ -21,7 +21,7 @@ from runbook.model.finding import LATER, Finding
 from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan
 from runbook.model.services import KUBE_SYSTEM
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.runs.local_checks import WITHHELD, digest
 
 QUICK = 10.0
@@ -94,7 +94,7 @@ class NodesReady(OnCluster, id="NodesReady"):
         lists = [replace(kubectl(n, "get", "--raw", path, timeout=LISTING), large=True) for path in (NODES, HEARTBEATS)]
         return [*lists, Command(("cat", "--", f"{n.generation_dir}/snapshot.json"), QUICK, changes=False)]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Nodes that are not ready block, with the reason. Absent nodes are ignored.
 
         Control planes outside the plan only warn: after a restore on the survivors, the dead ones never become ready.
@@ -174,7 +174,7 @@ class Pods(_FromApi, id="Pods"):
         """Also query the host's containers, because their names contain the kubelet's name for this node."""
         return [*super().of(n), with_crictl(n, ask("crictl", "ps", "-a", "-o", "json"))]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Control-plane pods block. Other unhealthy pods are only a warning: they may have been unhealthy before."""
         text, instead = self.first(plan, answers)
         if not text:
@@ -247,7 +247,7 @@ class _Objects(OnCluster):
         gets = (kubectl(n, "get", "--raw", path, timeout=QUICK) for path in self.named(n.plan).values())
         return [script(THERE, *get.words(), timeout=QUICK + 2) for get in gets]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host separately: its API server may use other keys than the next one."""
         names = list(self.named(plan))
         for node, results in heard(answers, plan.nodes):
@@ -328,11 +328,11 @@ class OwnChecks(OnCluster, id="OwnChecks"):
         """The plan's shell commands, on the hosts that it names; ``all`` means the control-plane hosts."""
         return [_own(c.run, c.within) for c in n.plan.verify.checks if _runs_on(c.on, n.place)]
 
-    def local(self, plan: Plan, bound: Binding) -> Sequence[Command]:
+    def local(self, plan: Plan, bound: RunInputs) -> Sequence[Command]:
         """The plan's checks for the responder's machine."""
         return [_own(c.run, c.within) for c in plan.verify.checks if c.on == "local"]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the exit code."""
         yield from self._results("", [c.name for c in plan.verify.checks if c.on == "local"], answers.get("", ()))
         for node, results in heard(answers, plan.nodes):
@@ -361,7 +361,7 @@ class HeldBack(OnCluster, id="HeldBack"):
         """Do not repeat: waiting does not approve a check."""
         return 0.0
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each check is pending until a person approves it."""
         command = f"runbook resume {bound.run} --approve-local {digest(plan)}"
         for check in plan.verify.checks:

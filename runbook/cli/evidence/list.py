@@ -9,7 +9,7 @@ from runbook.cli.snapshot.options import ENDPOINT, OUTPUT, REGION
 from runbook.cli.snapshot.output import show
 from runbook.drill.evidence.audit import Policy, in_store, table
 from runbook.drill.plan import store_of
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 
 
 @click.command("list", epilog="Example: runbook evidence list s3://backups/prod --allowed-signers signers")
@@ -23,5 +23,5 @@ def list_(store: str, allowed_signers: bytes | None, endpoint: str, region: str,
 
     STORE is a URL or a directory. Without --allowed-signers, no signature is checked.
     """
-    audited = in_store(Place(store_of(store), endpoint, region), Policy(allowed_signers))
+    audited = in_store(StoreLocation(store_of(store), endpoint, region), Policy(allowed_signers))
     show({"evidence": [one.document() for one in audited]}, table(audited), output)

@@ -12,7 +12,7 @@ from runbook.cli.time_options import age
 from runbook.drill.evidence.audit import Policy, in_store, table
 from runbook.drill.plan import store_of
 from runbook.model.drill_plan import LEVELS
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 
 
 @click.command(epilog="Example: runbook evidence verify *.drill.json --allowed-signers signers --max-age 24h")
@@ -43,7 +43,7 @@ def verify(
     policy, audited = Policy(allowed_signers, cluster, max_age, level), []
     for file in files:
         folder, slash, name = file.rstrip("/").rpartition("/")
-        audited += in_store(Place(store_of(folder + slash), endpoint, region), policy, name or ".")
+        audited += in_store(StoreLocation(store_of(folder + slash), endpoint, region), policy, name or ".")
     error = next((one.refusal for one in audited if one.refusal), None)
     if error:
         explain(error, "runbook evidence verify --help")

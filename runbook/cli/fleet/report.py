@@ -17,7 +17,7 @@ from runbook.drill.plan import store_of
 from runbook.fleet import pages
 from runbook.fleet.report import report as read
 from runbook.model.fleet_plan import FleetSchedule
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 
 
 @click.command(epilog="Example: runbook fleet report s3://backups/evidence --allowed-signers signers --output html")
@@ -48,8 +48,8 @@ def report(
     inventory = None if "://" in where or Path(where).is_dir() else inventory_of(Path(where), selector)
     if selector and not inventory:
         raise click.UsageError("--selector needs the labels of an inventory; give the inventory instead of the store")
-    place = inventory.evidence if inventory else Place(store_of(where))
-    place = Place(place.url, endpoint or place.endpoint, region or place.region)
+    place = inventory.evidence if inventory else StoreLocation(store_of(where))
+    place = StoreLocation(place.url, endpoint or place.endpoint, region or place.region)
     schedule = inventory.schedule if inventory else FleetSchedule()
     document = read(place, inventory, allowed_signers, max_age or schedule.overdue)
     page, error = pages.of_report(document), None

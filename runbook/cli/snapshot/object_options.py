@@ -22,7 +22,7 @@ from runbook.cli.options import namespace_option
 from runbook.cli.snapshot.options import ENDPOINT, IDENTITY, OUTPUT, REGION
 from runbook.cli.snapshot.output import show, snapshot_of, tell
 from runbook.model.object_name import parse_objects
-from runbook.model.plan import Place, RestorePlan
+from runbook.model.plan import RestorePlan, StoreLocation
 from runbook.model.recovery_url import FRESHEST, needs_log, with_fixed_times
 from runbook.planfile import load as planfile
 from runbook.restore import recovered_copy
@@ -122,7 +122,7 @@ class Request:
         """Return a source with the store's settings. Options override those of either kind of plan."""
         if not (restore := self._restore_plan):
             return snapshot_of(word, self.plan, self.identity_file, self.endpoint, self.region)
-        store = (restore.snapshot.base or restore.snapshot).store or Place("")
+        store = (restore.snapshot.base or restore.snapshot).store or StoreLocation("")
         found = snapshot_of(
             word, None, self._identity_file(), self.endpoint or store.endpoint, self.region or store.region
         )

@@ -6,7 +6,7 @@ import json
 
 import click
 
-from runbook.backup.arguments import plan_of, told, typed
+from runbook.backup.arguments import plan_of, translate_errors, typed
 from runbook.backup.save import save as work
 from runbook.base.text import size
 from runbook.cli.log_options import logged
@@ -26,7 +26,7 @@ def save(plan: str, new_cluster: bool, output: str) -> None:
     A snapshot of an empty or foreign cluster is stored as suspect, and never becomes ?latest.
     """
     backup = plan_of(plan, "save", tell)
-    with told([typed("list", plan), typed("save", plan)], "the previous snapshot is still the newest"):
+    with translate_errors([typed("list", plan), typed("save", plan)], "the previous snapshot is still the newest"):
         saved = work(backup, tell, new_cluster=new_cluster)
     for text in saved.warnings:
         tell(f"warning: {text}")

@@ -17,7 +17,7 @@ from runbook.drill.evidence.signatures import signed_by
 from runbook.drill.evidence.statement import PREDICATE, SUFFIX, TYPE
 from runbook.drill.record import Json
 from runbook.model.drill_plan import LEVELS
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.catalogue import AHEAD
 from runbook.snapshots.stores.base import NotThere, Store, StoreTrouble
 from runbook.snapshots.stores.registry import open_store
@@ -117,7 +117,7 @@ def _accept(name: str, facts: Json, policy: Policy) -> None:
         raise Refused(f"{name} is only of the level {facts['level']}", reference="evidence-level-too-low")
 
 
-def in_store(place: Place, policy: Policy, name: str = "") -> list[Audited]:
+def in_store(place: StoreLocation, policy: Policy, name: str = "") -> list[Audited]:
     """Judge the statement of this name, or all statements, by cluster and time. Raises Unavailable."""
     try:
         store = open_store(place, None)

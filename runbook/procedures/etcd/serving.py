@@ -16,7 +16,7 @@ from runbook.supervisors.registry import supervisor
 
 ANSWER = 8.0
 """Seconds for one question to etcd."""
-PATIENCE = 5.0
+RETRY_FOR = 5.0
 """Seconds for which a "no" is asked again: an API server may be busy for a moment."""
 
 
@@ -24,14 +24,14 @@ def serves(n: Target) -> Probe:
     """The manifests are as saved, this run's data is in place, etcd answers, and the API server is ready."""
     ask = etcdctl(n, "endpoint", "status", "-w", "json", timeout=ANSWER, early=True)
     member = probe("etcd serves the restored cluster", ask, total(_restored, n), slow=True)
-    return (supervisor(n).enabled(*COMPONENTS) & data.ours(n) & member & api_ready(n)).within(PATIENCE)
+    return (supervisor(n).enabled(*COMPONENTS) & data.ours(n) & member & api_ready(n)).within(RETRY_FOR)
 
 
 def serves_old(n: Target) -> Probe:
     """After a rollback: the manifests and the old data are in place, and the old cluster answers."""
     ask = etcdctl(n, "member", "list", "-w", "json", timeout=ANSWER, early=True)
     member = probe("etcd serves the old cluster", ask, total(_old, n), slow=True)
-    return (supervisor(n).config_present() & data.old(n) & member & api_ready(n)).within(PATIENCE)
+    return (supervisor(n).config_present() & data.old(n) & member & api_ready(n)).within(RETRY_FOR)
 
 
 def _restored(n: Target, result: Result) -> str:

@@ -57,7 +57,7 @@ class AdoptRequest:
 
 
 @dataclass(frozen=True)
-class Seen:
+class KnownRuns:
     """The runs that a host knows: the one that its lock names ("" if none), and their directories."""
 
     lock: str = ""
@@ -108,14 +108,14 @@ class HostCopy:
         return frozenset(claim.public for claim in self.claims) or frozenset(self.signers)
 
 
-def look(hosts: Hosts, targets: Sequence[Target], workspaces: Sequence[str]) -> dict[str, Seen | Trouble]:
+def look(hosts: Hosts, targets: Sequence[Target], workspaces: Sequence[str]) -> dict[str, KnownRuns | Trouble]:
     """Return the runs that each host knows, or why the host could not be asked."""
     ask = Command(("sh", "-c", LOOK, "runbook", LOCK, *workspaces), TIME, changes=False)
     answers = hosts.ask({t.name: [ask] for t in targets})
     return {name: _seen(results[0]) for name, results in answers.items()}
 
 
-def _seen(result: Result) -> Seen | Trouble:
+def _seen(result: Result) -> KnownRuns | Trouble:
     if why := bad(result):
         return result.trouble or Trouble(why)
     lock: dict[str, object] = {}
@@ -131,7 +131,7 @@ def _seen(result: Result) -> Seen | Trouble:
     if directory.startswith("/") and directory.endswith(f"/{run}"):
         dirs.append(directory)
     dirs = [d for d in dict.fromkeys(dirs) if RUN_ID.fullmatch(d.rpartition("/")[2])][-MOST:]
-    return Seen(run if RUN_ID.fullmatch(run) else "", str(lock.get("holder", "")), tuple(dirs))
+    return KnownRuns(run if RUN_ID.fullmatch(run) else "", str(lock.get("holder", "")), tuple(dirs))
 
 
 def _json(text: str) -> dict[str, object]:
@@ -184,10 +184,10 @@ def held(
     return HostCopy(found, epoch, owner, tuple(lines), good, fault, tuple(commands), here, tuple(claims), later)
 
 
-def run_of(seen: Mapping[str, Seen | Trouble], typed: AdoptRequest) -> str:
+def run_of(seen: Mapping[str, KnownRuns | Trouble], typed: AdoptRequest) -> str:
     """Return the run to take over. Raises UsageError if no single run fits, Halted if no host could be asked."""
     wanted = typed.run
-    known = [s for s in seen.values() if isinstance(s, Seen)]
+    known = [s for s in seen.values() if isinstance(s, KnownRuns)]
     if not known:
         raise _unasked({host: why for host, why in seen.items() if isinstance(why, Trouble)}, typed)
     locked = sorted({s.lock for s in known if s.lock})

@@ -28,7 +28,7 @@ from runbook.restore.adopt.host_copies import GONE, MOST, PLAN, SETTINGS, AdoptR
 from runbook.runs import first_release, program_source
 from runbook.runs.journal import Line, first_line
 from runbook.runs.replicas import JOURNAL
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 Word = tuple[int, str]
 """An engine: its epoch and its owner token. If the token is "", only the epoch counts."""
@@ -55,7 +55,7 @@ class Choice:
     journal: bytes
     plan: bytes
     settings: bytes
-    past: Replay
+    past: RunState
     epoch: int
     differs: tuple[str, ...]
     alone: tuple[str, ...] = ()
@@ -157,7 +157,7 @@ def _epoch(known: Mapping[str, HostCopy], best: HostCopy) -> int:
     return max([middle, int(best.lines[-1]["epoch"]), *(epoch for epoch in spoken.values() if epoch <= MAX_EPOCH)])
 
 
-def _settings(past: Replay, known: Mapping[str, HostCopy]) -> tuple[bytes, list[str]]:
+def _settings(past: RunState, known: Mapping[str, HostCopy]) -> tuple[bytes, list[str]]:
     """Return the settings that match the SHA-256 in a signed line, else none, and notes on the other copies."""
     texts = {name: h.files[SETTINGS] for name, h in known.items() if SETTINGS in h.files}
     wanted = past.settings_sha256
@@ -207,7 +207,7 @@ def _contradiction(voters: Mapping[str, HostCopy], run: str, typed: AdoptRequest
     )
 
 
-def _plan(past: Replay, known: Mapping[str, HostCopy], run: str) -> bytes:
+def _plan(past: RunState, known: Mapping[str, HostCopy], run: str) -> bytes:
     wanted = past.header.get("plan_sha256")
     plans = [h.files[PLAN] for h in known.values() if PLAN in h.files]
     plan = next((text for text in plans if hashlib.sha256(text).hexdigest() == wanted), None)

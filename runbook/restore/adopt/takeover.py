@@ -17,7 +17,7 @@ from runbook.model.command_lines import adoption
 from runbook.model.events import Event
 from runbook.model.plan import OwnCheck, Paths, Plan, Ssh
 from runbook.model.states import StepState, complaint
-from runbook.model.step import Binding, Phase, Result, Step, Target
+from runbook.model.step import Phase, Result, RunInputs, Step, Target
 from runbook.model.transport import ANY, NO_DIRECTORY, SUPERSEDED, Claim, RunHosts
 from runbook.model.trouble import Trouble
 from runbook.planfile import load as planfile
@@ -26,13 +26,13 @@ from runbook.planfile.yaml_tree import as_text, parse
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay_run
 from runbook.restore.adopt import host_copies, journal_choice
-from runbook.restore.adopt.host_copies import PLAN, SETTINGS, AdoptRequest, HostCopy, Seen
+from runbook.restore.adopt.host_copies import PLAN, SETTINGS, AdoptRequest, HostCopy, KnownRuns
 from runbook.restore.adopt.journal_choice import Choice
 from runbook.runs import directory as runs
 from runbook.runs import host_records, local_checks, program_source, regular_files
 from runbook.runs.journal import Journal, now
 from runbook.runs.replicas import JOURNAL, Copies
-from runbook.runs.run_state import ADOPTED, LEFT_OUT, Replay
+from runbook.runs.run_state import ADOPTED, LEFT_OUT, RunState
 
 LOCAL = "this machine"
 ENDED = (StepState.DONE, StepState.SKIPPED, StepState.FAILED)
@@ -51,7 +51,7 @@ class Adopted:
     """
 
     run: runs.Run
-    past: Replay
+    past: RunState
     choice: Choice
     informed: tuple[str, ...]
     silent: Mapping[str, str]
@@ -81,7 +81,7 @@ def take_over(typed: AdoptRequest, ssh: Ssh, connect: Connect) -> Adopted:
     steps = of_run(choice.past.header).steps_of(choice.past.back)
     unknown = host_records.gather(commands, choice.past, steps)
     found = [*host_records.lines(unknown, choice.past, steps), *_unproven(choice, steps)]
-    choice = replace(choice, differs=(*choice.differs, *unknown.told()))
+    choice = replace(choice, differs=(*choice.differs, *unknown.messages()))
     past, shared = _write(_Found(run, choice, plan, settings, everyone), found, commands, connect)
     informed = tuple(name for name, result in shared.items() if result.ok)
     silent = {t.name: _why(shared.get(t.name)) for t in everyone if t.name not in informed}
@@ -118,7 +118,7 @@ def _everyone(run: runs.Run, copies: Mapping[str, HostCopy | str], typed: AdoptR
 
 
 def _targets(run: runs.Run, plan: Plan) -> list[Target]:
-    return [Target(plan, Binding(run=run.id, holder=runs.holder()), node) for node in plan.nodes]
+    return [Target(plan, RunInputs(run=run.id, holder=runs.holder()), node) for node in plan.nodes]
 
 
 def _plan(run: runs.Run, choice: Choice, typed: AdoptRequest) -> tuple[Plan, bytes]:
@@ -187,8 +187,8 @@ def _why(result: Result | None) -> str:
     return complaint(result)
 
 
-def _dirs(seen: Mapping[str, Seen | Trouble], run_id: str) -> dict[str, str]:
-    known = {host: s.dirs for host, s in seen.items() if isinstance(s, Seen)}
+def _dirs(seen: Mapping[str, KnownRuns | Trouble], run_id: str) -> dict[str, str]:
+    known = {host: s.dirs for host, s in seen.items() if isinstance(s, KnownRuns)}
     return {host: dir_ for host, dirs in known.items() for dir_ in dirs if dir_.rsplit("/", 1)[-1] == run_id}
 
 
@@ -234,7 +234,7 @@ class _Found:
 
 def _write(
     over: _Found, lines: Sequence[host_records.Found], commands: Mapping[str, Sequence[str]], connect: Connect
-) -> tuple[Replay, dict[str, Result]]:
+) -> tuple[RunState, dict[str, Result]]:
     """Write the run's directory here and the epoch on the hosts. Return state and answers. Raises Halted.
 
     ``lines`` are added to the journal, then the ``commands`` that each host has started, by host.

@@ -19,9 +19,9 @@ from runbook.snapshots import catalogue
 from runbook.snapshots.followed import segment
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.reader import beside
-from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.moment import rfc3339
-from runbook.snapshots.recovery.rebuild import Replay, opened, rebuild
+from runbook.snapshots.recovery.rebuild import LogToApply, opened, rebuild
 from runbook.snapshots.sealing import Unsealable
 from runbook.snapshots.selection import refuse_gap, usable
 from runbook.snapshots.sidecar import Sidecar, named_time, segment_name
@@ -153,17 +153,17 @@ class StoredLog:
     later: bool = False
     """The log continues with a segment of a later release."""
 
-    def build(self, snapshot: IO[bytes], until: str, out: IO[bytes]) -> Account:
+    def build(self, snapshot: IO[bytes], until: str, out: IO[bytes]) -> RecoveryReport:
         """Apply the log to the verified ``snapshot`` of the base. Raises Refused, StoreTrouble and OSError.
 
         The part before a bad segment can be restored, but only by asking for a moment in that part.
         """
-        account, name = Account(complete=False), self.base.sidecar.name
+        account, name = RecoveryReport(complete=False), self.base.sidecar.name
         with contextlib.closing(Entries()) as entries:
             try:
                 fault = self._load(opened(snapshot).applied(), entries)
                 self._note(account, fault, until)
-                rebuild(snapshot, Replay(entries, entries.last), Recovery(base=name, until=until), out, account)
+                rebuild(snapshot, LogToApply(entries, entries.last), Recovery(base=name, until=until), out, account)
             except NotBolt as error:
                 raise Refused(f"{name} {error}", reference="snapshot-invalid") from error
             except Refused as error:
@@ -207,7 +207,7 @@ class StoredLog:
             reads = [beside(partial(segment.read, store, name)) for name in names[start : start + AT_ONCE]]
             yield from (read.result() for read in reads)
 
-    def _note(self, account: Account, fault: str, until: str) -> None:
+    def _note(self, account: RecoveryReport, fault: str, until: str) -> None:
         name, end = self.base.sidecar.name, rfc3339(self.end)
         if self.base.segments:
             saw = f"applies the followed log to {name}; the log has the writes up to {end}"

@@ -90,7 +90,7 @@ def is_text(head: bytes) -> bool:
     return all(b in b"\t\n\r\f\x1b" or 0x20 <= b < 0x7F or b >= 0x80 for b in head) and not head.startswith(b"\xff")
 
 
-def told(facts: Mapping[str, str]) -> Kind | None:
+def parse(facts: Mapping[str, str]) -> Kind | None:
     """Return the kind from the parsed output of :data:`LOOK`; None for a bbolt database, or without output."""
 
     def octets(word: str) -> bytes:

@@ -12,7 +12,7 @@ from runbook.snapshots.format.object_names import RESTLESS, kind_of
 from runbook.snapshots.objects import cleaning
 from runbook.snapshots.objects.decoding import Json
 from runbook.snapshots.objects.index import Index, label
-from runbook.snapshots.objects.key_table import Place, paired
+from runbook.snapshots.objects.key_table import EntryLocation, paired
 
 VERBS = ("removed", "added", "changed")
 _UNCHANGED, _IGNORED, _REMOVED, _ADDED, _DIFFERENT = range(5)
@@ -47,7 +47,7 @@ class Comparison:
         self.unchanged, self.ignored = self._verdicts.count(_UNCHANGED), self._verdicts.count(_IGNORED)
         self.kinds: dict[str, Counter[str]] = defaultdict(Counter)
 
-    def _verdict(self, key: bytes, old: Place | None, new: Place | None) -> int:
+    def _verdict(self, key: bytes, old: EntryLocation | None, new: EntryLocation | None) -> int:
         if old and new and self._before.stored(key, old)[1] == self._after.stored(key, new)[1]:
             return _UNCHANGED
         if key.startswith(_NOISE) and not (self._everything or self._before.wanted.names):

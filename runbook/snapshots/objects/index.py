@@ -12,7 +12,7 @@ from runbook.snapshots.format.object_names import in_namespace, kind_of, matches
 from runbook.snapshots.format.protobuf import varint
 from runbook.snapshots.objects.decoding import Decoded, decode, fields
 from runbook.snapshots.objects.encryption import EncryptionKey, decrypt
-from runbook.snapshots.objects.key_table import KeyTable, Place
+from runbook.snapshots.objects.key_table import EntryLocation, KeyTable
 
 
 def label(key: bytes) -> str:
@@ -66,7 +66,7 @@ class Index:
         found = [key for key in self.live if matches(name, key)]
         return found if name.key else [key for key in found if kind_of(key).partition(".")[2] in name.groups] or found
 
-    def stored(self, key: bytes, place: Place | None = None) -> tuple[int, bytes]:
+    def stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
         """Return the revision of a live key's last change, and its value. ``place`` spares a search. Raises Refused."""
         try:
             entry = dict(fields(self._database.read(*(place or self.live.place(key) or ()))))

@@ -16,7 +16,7 @@ CREATE TABLE keys (key BLOB PRIMARY KEY, offset, size, deleted) WITHOUT ROWID;
 """
 
 
-class Place(NamedTuple):
+class EntryLocation(NamedTuple):
     """Where an entry is in the database file, in bytes."""
 
     offset: int
@@ -50,22 +50,22 @@ class KeyTable:
     def __bool__(self) -> bool:
         return next(self.items(), None) is not None
 
-    def place(self, key: bytes) -> Place | None:
+    def place(self, key: bytes) -> EntryLocation | None:
         """Return the place of a key, or None."""
         row = self._db.execute("SELECT offset, size FROM keys WHERE key = ? AND NOT deleted", (key,)).fetchone()
-        return Place(*row) if row else None
+        return EntryLocation(*row) if row else None
 
-    def items(self) -> Iterator[tuple[bytes, Place]]:
+    def items(self) -> Iterator[tuple[bytes, EntryLocation]]:
         """Yield each key with its place, in the order of the keys."""
         for key, offset, size in self._db.execute("SELECT key, offset, size FROM keys WHERE NOT deleted ORDER BY key"):
-            yield key, Place(offset, size)
+            yield key, EntryLocation(offset, size)
 
     def deletions(self) -> Iterator[tuple[bytes, int]]:
         """Yield each deleted key with the revision of its deletion."""
         return iter(self._db.execute("SELECT key, deleted FROM keys WHERE deleted"))
 
 
-def paired(one: KeyTable, other: KeyTable) -> Iterator[tuple[bytes, Place | None, Place | None]]:
+def paired(one: KeyTable, other: KeyTable) -> Iterator[tuple[bytes, EntryLocation | None, EntryLocation | None]]:
     """Yield each key of either table once, in order, with its place in each."""
     lefts, rights = one.items(), other.items()
     left, right = next(lefts, None), next(rights, None)

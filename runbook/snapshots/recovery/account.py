@@ -16,7 +16,7 @@ NAMES = 20
 
 
 @dataclass
-class Account:
+class RecoveryReport:
     """Plain JSON data, for the journal. Each note has an ``id``, ``saw``, ``do`` ("" if all is well) and ``data``.
 
     ``complete`` is False if acknowledged writes may be missing from the log. ``lost`` counts the objects that were

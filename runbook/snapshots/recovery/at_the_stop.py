@@ -17,7 +17,7 @@ from runbook.snapshots.recovery.candidate import Candidate, started_empty
 from runbook.snapshots.recovery.disks import Disk, in_parallel
 from runbook.snapshots.recovery.election import Election, Standing, elect
 from runbook.snapshots.recovery.keyspace import Change, Keyspace
-from runbook.snapshots.recovery.rebuild import Replay, opened, readable, replay
+from runbook.snapshots.recovery.rebuild import LogToApply, opened, readable, replay
 from runbook.snapshots.wal.records import MOST
 from runbook.snapshots.wal.remote_reader import Unreadable
 
@@ -181,7 +181,7 @@ def _read(history: Sequence[Disk]) -> tuple[Disk, _Keys] | None:
             with scratch.room(0) as copy, scratch.room(0) as spool, readable():
                 disk.copy_database(copy)
                 keyspace = Keyspace(opened(copy), spool)
-                replay(keyspace, Replay(disk.entries, disk.entries.last))
+                replay(keyspace, LogToApply(disk.entries, disk.entries.last))
                 return disk, _keys(keyspace.revision, keyspace.newest_first())
         except Refused as error:
             disk.why = error.message

@@ -13,11 +13,11 @@ from runbook.hosts.upload import SourceTrouble
 from runbook.snapshots import scratch
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.recovery import comparison
-from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import Disk, in_parallel
 from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.snapshots.recovery.keyspace import Keyspace
-from runbook.snapshots.recovery.rebuild import Replay, Replayed, granted, opened, readable, replay
+from runbook.snapshots.recovery.rebuild import LogToApply, Replayed, granted, opened, readable, replay
 from runbook.snapshots.wal.entries import Entries
 from runbook.snapshots.wal.remote_reader import Unanswered, Unreadable
 
@@ -48,7 +48,7 @@ class Choice:
     differs_from: list[str] = field(default_factory=list)
     faults: dict[str, str] = field(default_factory=dict)
 
-    def note(self, account: Account) -> None:
+    def note(self, account: RecoveryReport) -> None:
         """Say what was verified, and what was not."""
         name = self.disk.name
         for other, fault in self.faults.items():
@@ -159,7 +159,7 @@ class _Vote:
                 if log and not log.restored:
                     comparison.equals_the_whole_log(keyspace, entries)
                 keyspace.ttls |= granted(entries)  # the log has checksums
-            replayed = replay(keyspace, Replay(entries, min(self.committed, entries.last), landmarks))
+            replayed = replay(keyspace, LogToApply(entries, min(self.committed, entries.last), landmarks))
         self._loaded = copy, replayed
         return replayed
 

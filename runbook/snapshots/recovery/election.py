@@ -14,7 +14,7 @@ from enum import StrEnum
 
 from runbook.base.errors import Refused
 from runbook.model.recovery_url import FRESHEST
-from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, memberships, relation, started_empty
 from runbook.snapshots.recovery.disks import Disk
 
@@ -83,7 +83,7 @@ def elect(candidates: Sequence[Candidate], member: str = FRESHEST) -> Election:
     return Election(winner.name, best.name, standing, members.voters, members.learners, complete, committed, empty)
 
 
-def choose(disks: Sequence[Disk], member: str, account: Account) -> Election:
+def choose(disks: Sequence[Disk], member: str, account: RecoveryReport) -> Election:
     """Hold the election among disks that were read, and enter its result in the account. Raises Refused."""
     chosen = elect([disk.candidate() for disk in disks], member)
     account.member, account.complete = chosen.winner, chosen.complete

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.model.recovery_url import FRESHEST
-from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import Disk
 from runbook.snapshots.recovery.election import Election, Standing
 from runbook.snapshots.wal.summary import Tail
@@ -13,7 +13,7 @@ from runbook.snapshots.wal.summary import Tail
 _ANOTHER_DISK = "if another member's disk can be brought back, do that first"
 
 
-def note(chosen: Election, disks: Sequence[Disk], member: str, account: Account) -> None:
+def note(chosen: Election, disks: Sequence[Disk], member: str, account: RecoveryReport) -> None:
     """Note each disk's figures, the winner, and the data that is left out. ``member``: a name, or ``freshest``."""
     for disk in disks:
         _note_disk(disk, chosen.standing[disk.name], account)
@@ -32,14 +32,14 @@ def note(chosen: Election, disks: Sequence[Disk], member: str, account: Account)
     _note_choice(chosen, winner, member, account)
 
 
-def note_damage(disk: Disk, account: Account) -> None:
+def note_damage(disk: Disk, account: RecoveryReport) -> None:
     """Warn if the log that is used was cut."""
     if disk.log and disk.log.tail is Tail.CORRUPT:
         saw = f"the log of {disk.name} is damaged, and its entries after {disk.log.last_index} are lost: {disk.log.why}"
         account.note("damaged", saw, _ANOTHER_DISK)
 
 
-def _note_choice(chosen: Election, winner: Disk, member: str, account: Account) -> None:
+def _note_choice(chosen: Election, winner: Disk, member: str, account: RecoveryReport) -> None:
     why = "its log ends with the highest term and index of its cluster" if member == FRESHEST else "the plan names it"
     saw = f"uses the data of {winner.name}, because {why}"
     if not winner.log:
@@ -54,7 +54,7 @@ def _note_choice(chosen: Election, winner: Disk, member: str, account: Account) 
         account.note("behind", f"{saw}; but the log of {chosen.best} is newer", f"use member://{FRESHEST}")
 
 
-def _note_disk(disk: Disk, standing: Standing, account: Account) -> None:
+def _note_disk(disk: Disk, standing: Standing, account: RecoveryReport) -> None:
     facts: dict[str, object] = {"name": disk.name, "revision": disk.revision, "standing": str(standing)}
     if log := disk.log:
         facts |= {"term": log.last_term, "index": log.last_index, "commit": log.known_commit, "tail": log.tail}

@@ -15,7 +15,7 @@ from runbook.model.times import parse_time
 from runbook.snapshots.format.object_names import RESTLESS, matches, namespace_of
 from runbook.snapshots.format.protobuf import renewed, terminating
 from runbook.snapshots.format.similar_names import similar
-from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.keyspace import Change, Keyspace
 
 LEASES, NAMESPACES = b"/registry/leases/", b"/registry/namespaces/"
@@ -69,7 +69,7 @@ def window_of(keyspace: Keyspace, first: int) -> Window:
     return Window(first, keyspace.revision, tuple(reversed(clock)))
 
 
-def find(keyspace: Keyspace, window: Window, until: str, account: Account) -> tuple[int, str]:
+def find(keyspace: Keyspace, window: Window, until: str, account: RecoveryReport) -> tuple[int, str]:
     """Return the revision, and how exact it is. Raises Refused if it is outside the window."""
     if name := deleted_object(until):
         revision, how = _before_delete(keyspace, window, name, account)
@@ -113,7 +113,7 @@ def _at_time(window: Window, until: str) -> int:
     return window.last + 1
 
 
-def _before_delete(keyspace: Keyspace, window: Window, name: ObjectName, account: Account) -> tuple[int, str]:
+def _before_delete(keyspace: Keyspace, window: Window, name: ObjectName, account: RecoveryReport) -> tuple[int, str]:
     """Find the start of the newest deletion. Kubernetes first marks an object, and removes its key last."""
     start: Change | None = None
     how = f"the last revision before the deletion of {name} began"

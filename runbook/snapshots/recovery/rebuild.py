@@ -15,7 +15,7 @@ from runbook.snapshots import changes, scratch
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.bolt_writer import Pair, write_snapshot
 from runbook.snapshots.recovery import moment
-from runbook.snapshots.recovery.account import NAMES, Account, by_kind_and_name, names
+from runbook.snapshots.recovery.account import NAMES, RecoveryReport, by_kind_and_name, names
 from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.undone import undone
 from runbook.snapshots.wal import requests
@@ -35,7 +35,7 @@ _LOST = {
 
 
 @dataclass(frozen=True)
-class Replay:
+class LogToApply:
     """A log to apply. Entries above ``committed`` may or may not have been acknowledged.
 
     ``landmarks`` are pairs of index and revision from real members. The replay must reach the same revisions.
@@ -74,13 +74,13 @@ def readable() -> Iterator[None]:
         raise Refused(said, reference="member-data-unreadable") from error
 
 
-def rebuild(base: IO[bytes], log: Replay, how: Recovery, out: IO[bytes], account: Account) -> None:
+def rebuild(base: IO[bytes], log: LogToApply, how: Recovery, out: IO[bytes], account: RecoveryReport) -> None:
     """Apply a log to the snapshot ``base``, and continue as :func:`write_moment`. Raises Refused and OSError."""
     with readable(), scratch.room(0) as spool:
         write_moment(replay(Keyspace(opened(base), spool), log), how, out, account)
 
 
-def replay(keyspace: Keyspace, log: Replay) -> Replayed:
+def replay(keyspace: Keyspace, log: LogToApply) -> Replayed:
     """Apply all of the log. Raises Refused, and what :func:`readable` translates."""
     base = keyspace.revision
     _at_landmark(keyspace, log)
@@ -90,7 +90,7 @@ def replay(keyspace: Keyspace, log: Replay) -> Replayed:
     return Replayed(keyspace, log.entries, base, certain)
 
 
-def write_moment(replayed: Replayed, how: Recovery, out: IO[bytes], account: Account) -> None:
+def write_moment(replayed: Replayed, how: Recovery, out: IO[bytes], account: RecoveryReport) -> None:
     """Write a snapshot to ``out``, and complete the account. Raises Refused and OSError.
 
     The database is a snapshot if ``how.base`` is set. Otherwise it is a member's, and the window also has the revisions
@@ -111,7 +111,7 @@ def write_moment(replayed: Replayed, how: Recovery, out: IO[bytes], account: Acc
         write_at(keyspace, revision, out)
 
 
-def _replay(keyspace: Keyspace, log: Replay, last: int) -> None:
+def _replay(keyspace: Keyspace, log: LogToApply, last: int) -> None:
     if keyspace.applied < last and not log.entries.first - 1 <= keyspace.applied <= last <= log.entries.last:
         has = f"the log has only the entries {log.entries.first} to {log.entries.last}"
         said = f"the data ends at entry {keyspace.applied} (revision {keyspace.revision}), but {has}"
@@ -121,7 +121,7 @@ def _replay(keyspace: Keyspace, log: Replay, last: int) -> None:
         _at_landmark(keyspace, log)
 
 
-def _at_landmark(keyspace: Keyspace, log: Replay) -> None:
+def _at_landmark(keyspace: Keyspace, log: LogToApply) -> None:
     for index, revision in log.landmarks:
         if index == keyspace.applied:
             if revision != keyspace.revision:
@@ -136,7 +136,7 @@ def granted(entries: Entries) -> dict[int, int]:
     return {lease: ttl for ttl, lease in (numbers(body, 1, 2) for kind, body in asked if kind == requests.GRANT)}
 
 
-def _uncertain(keyspace: Keyspace, certain: int, last: int, drop: bool, account: Account) -> None:
+def _uncertain(keyspace: Keyspace, certain: int, last: int, drop: bool, account: RecoveryReport) -> None:
     keys: dict[str, None] = {}
     for change in keyspace.newest_first():
         if change.revision <= certain:
@@ -149,7 +149,7 @@ def _uncertain(keyspace: Keyspace, certain: int, last: int, drop: bool, account:
     account.note("uncertain", saw, f"{other} spec.snapshot.from", keys=list(reversed(keys)), kept=not drop)
 
 
-def _describe(keyspace: Keyspace, window: moment.Window, exact: str, how: Recovery, account: Account) -> None:
+def _describe(keyspace: Keyspace, window: moment.Window, exact: str, how: Recovery, account: RecoveryReport) -> None:
     revision = account.revision
     before, after = window.around(revision)
     when = f"; the next Lease renewal is at {after}" if after else ""

@@ -9,17 +9,17 @@ from runbook.base.errors import Refused
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.recovery import databases, election_notes
-from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import Disk, in_parallel
 from runbook.snapshots.recovery.election import Election, Standing, choose
-from runbook.snapshots.recovery.rebuild import Replay, opened, rebuild, write_moment
+from runbook.snapshots.recovery.rebuild import LogToApply, opened, rebuild, write_moment
 from runbook.snapshots.wal.summary import Tail
 
 
-def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> Account:
+def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> RecoveryReport:
     """Write the snapshot to ``out``. The disks' positions were read. Raises Refused and OSError."""
     in_parallel(disks, Disk.read_log)
-    member, account = how.member or FRESHEST, Account()
+    member, account = how.member or FRESHEST, RecoveryReport()
     chosen = choose(disks, member, account)
     winner = next(disk for disk in disks if disk.name == chosen.winner)
     # An etcd that was started on a database without its log answers reads, and drops writes.
@@ -57,7 +57,7 @@ def in_order(disks: Sequence[Disk], chosen: Election, winner: Disk, first: Disk 
     return sorted(usable, key=rank, reverse=True)
 
 
-def from_snapshot(base: IO[bytes], disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> Account:
+def from_snapshot(base: IO[bytes], disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> RecoveryReport:
     """Like :func:`from_members`, for a verified snapshot. One log is enough, so the others are read only if needed."""
     database = opened(base)
     members = {key for key, *_ in database.newest_first(b"members")}
@@ -69,13 +69,13 @@ def from_snapshot(base: IO[bytes], disks: Sequence[Disk], how: Recovery, out: IO
             known = any(b"%x" % member in members for member in (disk.log.node_id, *(disk.log.voters or ())))
             if not known or disk.log.last_term < database.term() or disk.log.last_index < database.applied():
                 raise Refused("its log does not continue this snapshot", reference="wal-of-other-cluster")
-            account = Account(disk.name, complete=disk.log.tail is not Tail.CORRUPT)
+            account = RecoveryReport(disk.name, complete=disk.log.tail is not Tail.CORRUPT)
             election_notes.note_damage(disk, account)
             account.note("log", f"applies the log of {disk.name} to the snapshot of revision {database.revision()}")
             committed = min(max(disk.applied, disk.log.known_commit), disk.log.last_index)
             landmarks = ((disk.applied, disk.revision),) if disk.settled else ()
             out.truncate(out.seek(0))
-            rebuild(base, Replay(disk.entries, committed, landmarks), how, out, account)
+            rebuild(base, LogToApply(disk.entries, committed, landmarks), how, out, account)
             return account
         except Refused as error:
             error.message = f"{disk.name}: {error.message}"

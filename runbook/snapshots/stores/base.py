@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import ClassVar
 
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.model.snapshot_url import about
 
 
@@ -93,7 +93,7 @@ class Store(ABC):
 
     def typed(self, verb: str, name: str = "", plan: str = "") -> str:
         """Return a command to type for this store, or for its snapshot of that name."""
-        return about(verb, Place(self.url, self.endpoint, self.region), name, plan or self.plan)
+        return about(verb, StoreLocation(self.url, self.endpoint, self.region), name, plan or self.plan)
 
     def read_small(self, name: str, most: int) -> bytes:
         """Return the content of a small file. Raises StoreTrouble if it has more than ``most`` bytes."""

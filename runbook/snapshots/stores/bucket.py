@@ -10,7 +10,7 @@ from obstore.exceptions import BaseError
 from obstore.store import AzureStore, GCSStore, ObjectStore, S3Store
 
 from runbook.base.redaction.typed import masked
-from runbook.model.backup_plan import Place
+from runbook.model.backup_plan import StoreLocation
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.providers import aws, azure, google
 
@@ -26,7 +26,7 @@ _PAUSE = {"init_backoff": timedelta(milliseconds=100), "max_backoff": timedelta(
 class Bucket:
     """A place's bucket, below its prefix."""
 
-    def __init__(self, place: Place) -> None:
+    def __init__(self, place: StoreLocation) -> None:
         """Raises StoreTrouble for invalid settings."""
         self._url = place.url
         self._scheme, self._name, self._prefix = parts(place.url)

@@ -18,11 +18,11 @@ from obstore.store import ObjectStore
 
 from runbook.base.background import Beside, Feed, ahead
 from runbook.base.waits import WAITS
-from runbook.model.backup_plan import Place
+from runbook.model.backup_plan import StoreLocation
 from runbook.snapshots.stores.base import AlreadyThere, Entry, NotThere, Store, StoreTrouble
 from runbook.snapshots.stores.bucket import Bucket
 from runbook.snapshots.stores.bucket_errors import is_missing, is_taken, trouble
-from runbook.snapshots.stores.patience import Silence, Tell, nobody
+from runbook.snapshots.stores.stall_warning import Silence, Tell, nobody
 
 if TYPE_CHECKING:
     from obstore import GetOptions, GetResult, PutMode, PutResult  # the library has these for type checkers only
@@ -79,7 +79,7 @@ class _Source:
 class Objects(Store):
     """The objects directly below one prefix of a bucket. Objects of deeper prefixes belong to others."""
 
-    def __init__(self, place: Place, tell: Tell = nobody) -> None:
+    def __init__(self, place: StoreLocation, tell: Tell = nobody) -> None:
         """Does not connect yet. Raises StoreTrouble for invalid settings or credentials.
 
         ``tell`` is called with a line of text if the store is silent for long.

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import importlib
 
-from runbook.model.plan import Place, Plan
+from runbook.model.plan import Plan, StoreLocation
 from runbook.model.snapshot_url import SCHEMES
 from runbook.snapshots.stores import schemes
 from runbook.snapshots.stores.base import Store, StoreTrouble
-from runbook.snapshots.stores.patience import Tell, nobody
+from runbook.snapshots.stores.stall_warning import Tell, nobody
 
 
-def open_store(place: Place, hosts: Plan | None, tell: Tell = nobody) -> Store:
+def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell = nobody) -> Store:
     """Return the store at ``place``; see :mod:`runbook.snapshots.stores.schemes`. Raises StoreTrouble.
 
     Connects only if necessary.

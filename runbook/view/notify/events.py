@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from runbook.base.text import duration
 from runbook.model.events import Event
 from runbook.runs.replay import update
-from runbook.runs.run_state import Replay, at
+from runbook.runs.run_state import RunState, at
 
 if TYPE_CHECKING:
     from runbook.model.step import Effect
@@ -77,7 +77,7 @@ class Events:
     def __init__(self, plan: str, run: str, effects: Mapping[Effect, str], past: Iterable[Line]) -> None:
         self._plan, self._run = plan, run
         self._lines: list[Line] = []
-        self._past = Replay(effects, lines=self._lines)
+        self._past = RunState(effects, lines=self._lines)
         self._seen: set[tuple[str, int, datetime | None]] = set()
         for line in past:
             self.take(line)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from runbook import __version__
 from runbook.model.check import CheckList, CheckStep
 from runbook.model.plan import Plan, RestorePlan
-from runbook.model.step import Action, Binding, Command, Effect, Irreversible, Probe, Step, Target, Upload
+from runbook.model.step import Action, Command, Effect, Irreversible, Probe, RunInputs, Step, Target, Upload
 
 if TYPE_CHECKING:
     from runbook.model.check import Check
@@ -52,7 +52,7 @@ class RunOutline:
     """Everything that a run would do, with placeholders for the run ID and its holder."""
 
     plan: Plan
-    bound: Binding
+    bound: RunInputs
     effects: Mapping[Effect, str]
     steps: tuple[StepPart, ...]
     unlock: dict[str, tuple[Action, ...]]
@@ -60,7 +60,7 @@ class RunOutline:
     sweep: dict[str, tuple[Command, ...]]
 
 
-def placeholders(plan: Plan, bound: Binding) -> Binding:
+def placeholders(plan: Plan, bound: RunInputs) -> RunInputs:
     """Return the binding as known before the run: the same for every run of this plan.
 
     The SHA-256 of a snapshot on a node or in a store is not known yet, unless the plan has it.
@@ -70,7 +70,7 @@ def placeholders(plan: Plan, bound: Binding) -> Binding:
     return replace(bound, run="$RUN", holder="$HOLDER", sha256=sha256)
 
 
-def gather(plan: Plan, bound: Binding, procedure: Procedure) -> RunOutline:
+def gather(plan: Plan, bound: RunInputs, procedure: Procedure) -> RunOutline:
     """Collect all steps for every host except the binding's absent nodes."""
     plan, bound = plan.as_written(), placeholders(plan, bound)
     nodes = [Target(plan, bound, n) for n in plan.nodes if n.name not in bound.absent]
@@ -108,7 +108,7 @@ def _actions(undo: Sequence[Action] | Irreversible) -> tuple[Action, ...]:
     return () if isinstance(undo, Irreversible) else tuple(undo)
 
 
-def _checks(checks: CheckList, plan: Plan, bound: Binding, targets: Sequence[Target]) -> tuple[CheckPart, ...]:
+def _checks(checks: CheckList, plan: Plan, bound: RunInputs, targets: Sequence[Target]) -> tuple[CheckPart, ...]:
     found = []
     for check in checks:
         if check.applies(plan):
@@ -151,7 +151,7 @@ def steps_digest(plan: Plan, procedure: Procedure) -> str:
 
     It is the same on every responder's machine, so it leaves out the paths of files there.
     """
-    whole = gather(plan, Binding(), procedure)
+    whole = gather(plan, RunInputs(), procedure)
     plain = _steps(whole)
     for step in plain["steps"]:
         for check in step["checks"]:

@@ -26,7 +26,7 @@ from runbook.view.preview import estimate
 if TYPE_CHECKING:
     from runbook.model.finding import Finding
     from runbook.model.plan import Plan
-    from runbook.model.step import Binding
+    from runbook.model.step import RunInputs
 
 LABEL = 17
 KINDS = 3
@@ -51,7 +51,7 @@ UNNAMED = "every account, binding and Secret that was deleted since"
 
 def render(
     plan: Plan,
-    bound: Binding,
+    bound: RunInputs,
     note: str,
     findings: Sequence[Finding],
     rate: float | None = None,
@@ -94,7 +94,7 @@ def _rows(screen: Screen, rows: Sequence[tuple[str, str]]) -> Iterator[str]:
 
 
 def _circumstances(
-    plan: Plan, bound: Binding, note: str, findings: Sequence[Finding], rate: float | None
+    plan: Plan, bound: RunInputs, note: str, findings: Sequence[Finding], rate: float | None
 ) -> list[tuple[str, str]]:
     there = listed(f"{n.name} ({n.host})" for n in plan.nodes if n.name not in bound.absent)
     absent = f"without {listed(bound.absent)}: the steps run there when the node is back" if bound.absent else ""
@@ -179,7 +179,7 @@ def _listing(screen: Screen, plan: Plan, lost: Sequence[Finding]) -> list[str]:
 
 
 def _warning(screen: Screen, group: finding_text.Group) -> list[str]:
-    saw, *do = finding_text.told([group])
+    saw, *do = finding_text.as_lines([group])
     return [*screen.wrapped(saw, "", "  "), *(row for line in do for row in screen.wrapped(line.strip(), "  "))]
 
 

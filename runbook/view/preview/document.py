@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
 from runbook.model.plan import RestorePlan
-from runbook.model.step import Action, Binding, Command, Effect, Irreversible, Probe, Upload
+from runbook.model.step import Action, Command, Effect, Irreversible, Probe, RunInputs, Upload
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import repair
 from runbook.view.preview.follow_up import follow_up
@@ -36,7 +36,7 @@ OUTAGE_COVERS = (
 """Effects of the outage, from the first parked manifest to the last ready API server."""
 
 
-def digest(plan: Plan, bound: Binding, procedure: Procedure) -> str:
+def digest(plan: Plan, bound: RunInputs, procedure: Procedure) -> str:
     """Return the digest: the SHA-256, in hex, of everything that this program would do for this plan.
 
     It is the same before and during a run, because the run ID and its holder are placeholders.
@@ -44,7 +44,7 @@ def digest(plan: Plan, bound: Binding, procedure: Procedure) -> str:
     return outlook.digest(outlook.gather(plan, bound, procedure))
 
 
-def document(plan: Plan, bound: Binding, procedure: Procedure) -> dict[str, Any]:
+def document(plan: Plan, bound: RunInputs, procedure: Procedure) -> dict[str, Any]:
     """Return the preview for programs. Long scripts appear as ``<NAME>``, with their texts in ``scripts``."""
     whole = outlook.gather(plan, bound, procedure)
     scripts = Scripts()
@@ -76,7 +76,7 @@ def document(plan: Plan, bound: Binding, procedure: Procedure) -> dict[str, Any]
 # Parts of the document.
 
 
-def _restore(plan: RestorePlan, bound: Binding) -> dict[str, Any]:
+def _restore(plan: RestorePlan, bound: RunInputs) -> dict[str, Any]:
     return {
         "snapshot": {"from": plan.snapshot.source, "sha256": None if "$" in bound.sha256 else bound.sha256 or None},
         "cluster": {

@@ -17,7 +17,7 @@ from runbook.model.states import StepState
 from runbook.model.step import Effect
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs, state_path
-from runbook.runs.run_state import Replay, at
+from runbook.runs.run_state import RunState, at
 
 if TYPE_CHECKING:
     from runbook.model.finding import Finding
@@ -63,7 +63,7 @@ def measured(plan: Plan) -> Measured | None:
     return None
 
 
-def _figures(past: Replay) -> Measured | None:
+def _figures(past: RunState) -> Measured | None:
     """Only the first engine's lines count: the time of a halt is no measurement."""
     first = next((line["epoch"] for line in past.lines if line["event"] == Event.ENGINE), None)
     lines = [line for line in past.lines if line["epoch"] == first]

@@ -10,7 +10,7 @@ from runbook.cluster import add_ons
 from runbook.cluster.clients import etcdctl
 from runbook.model import data_places
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.view.preview.quoting import quote
 
 Found = Mapping[str, Sequence[str]]
@@ -19,7 +19,7 @@ _Work = Iterator[tuple[str, str, str]]
 """Condition, reason and command."""
 
 
-def follow_up(plan: Plan, bound: Binding, found: Found | None = None) -> list[dict[str, str]]:
+def follow_up(plan: Plan, bound: RunInputs, found: Found | None = None) -> list[dict[str, str]]:
     """Return the work for what was found in the cluster. What nobody has looked for is listed with a condition."""
     if plan.repair:
         return []

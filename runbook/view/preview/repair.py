@@ -12,7 +12,7 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.repair import JOINING, LEAVING, Verb
-from runbook.model.step import Binding, Phase
+from runbook.model.step import Phase, RunInputs
 
 PHASES = {
     Phase.PREPARE: "PREPARE: nothing is stopped yet",
@@ -53,7 +53,7 @@ def without_undo(procedure: Procedure) -> list[str]:
     return [step.name() for step in procedure.steps if step.stays]
 
 
-def question(plan: Plan, bound: Binding, procedure: Procedure, findings: Sequence[Finding]) -> str:
+def question(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequence[Finding]) -> str:
     """Return the question before a repair. ``findings`` are those of its first checks."""
     screen, groups, final = Screen.current(), finding_text.grouped(findings), without_undo(procedure)
     facts = [
@@ -65,6 +65,6 @@ def question(plan: Plan, bound: Binding, procedure: Procedure, findings: Sequenc
         ("Way back", f"`runbook rollback`{', until a step without an undo begins' if final else ''}. {KEPT}"),
     ]
     lines = [line for label, text in facts for line in screen.labelled(label, printable(text), LABEL)]
-    lines += [line for said in finding_text.told(groups) for line in screen.wrapped(said, "", "  ")]
+    lines += [line for said in finding_text.as_lines(groups) for line in screen.wrapped(said, "", "  ")]
     read = f" Read the {plural(len(groups), 'warning')} above." if groups else ""
     return visible("\n".join([*lines, "", *screen.wrapped(f"Repair the cluster {plan.name}?{read}")]))

@@ -20,7 +20,7 @@ from runbook.view.preview.text import head
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
     from runbook.model.procedure import Procedure
-    from runbook.model.step import Binding
+    from runbook.model.step import RunInputs
     from runbook.view.preview.collect import RunOutline, StepPart
     from runbook.view.preview.text import Checked
 
@@ -36,7 +36,7 @@ PAGE = 60
 
 def render(
     plan: Plan,
-    bound: Binding,
+    bound: RunInputs,
     procedure: Procedure,
     *,
     note: str = "",

@@ -21,7 +21,7 @@ from runbook.view.preview.quoting import Scripts, action_line, grouped, in_order
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
     from runbook.model.procedure import Procedure
-    from runbook.model.step import Binding
+    from runbook.model.step import RunInputs
     from runbook.model.webhook import Webhook
     from runbook.view.preview.collect import CheckPart, RunOutline, StepPart
 
@@ -71,7 +71,7 @@ NAMES = "In the commands, $RUN is the run's ID, $HOLDER the user and machine tha
 
 def render(
     plan: Plan,
-    bound: Binding,
+    bound: RunInputs,
     procedure: Procedure,
     *,
     note: str = "",

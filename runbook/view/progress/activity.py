@@ -18,7 +18,7 @@ from runbook.runs.replay import replay_by
 from runbook.view.progress import sentences
 
 if TYPE_CHECKING:
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
     from runbook.view.progress.tracker import Tracker
 
 SAFE = "Ctrl-C is safe"
@@ -106,7 +106,7 @@ def sending(files: Mapping[str, Upload]) -> str:
     return f"{said}; slowest: {slowest}" if len(files) > 1 else f"{said}, {'on' if one.on_host else 'to'} {slowest}"
 
 
-def if_interrupted(past: Replay, run: str, screen: Screen = UNLIMITED) -> list[str]:
+def if_interrupted(past: RunState, run: str, screen: Screen = UNLIMITED) -> list[str]:
     """Return what Ctrl-C would do now: its effect, then the next commands, each with a note."""
     if past.state in UNDER_WAY:  # as the command itself would journal it
         now = {"seq": 0, "epoch": 0, "at": past.known_until.isoformat()}

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TextIO
 
 from runbook.base import formats
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from runbook.runs.signing import MECHANICS
 from runbook.view.progress.listener import dropped, utc_now
 from runbook.view.progress.relay import Outlet, drain
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
     from runbook.base.errors import RunbookError
     from runbook.model.plan import Plan
     from runbook.model.procedure import Procedure
-    from runbook.model.step import Binding, Command, Result
+    from runbook.model.step import Command, Result, RunInputs
     from runbook.runs.journal import Line
 
 
-Summary = Callable[[Replay, "Plan | None"], dict[str, Any]]
+Summary = Callable[[RunState, "Plan | None"], dict[str, Any]]
 """Returns further fields of the ``result``."""
 
 
@@ -42,7 +42,7 @@ class Json:
         procedure: Procedure,
         run: str,
         past: Sequence[Line] = (),
-        bound: Binding | None = None,
+        bound: RunInputs | None = None,
     ) -> None:
         """Print the plan, the hosts and the steps."""
         self.run = run
@@ -68,7 +68,7 @@ class Json:
     def answered(self, host: str, command: Command, result: Result) -> None:
         """Ignore answers: they are not events."""
 
-    def stop(self, error: RunbookError | None, past: Replay) -> None:
+    def stop(self, error: RunbookError | None, past: RunState) -> None:
         """Print the result: state and exit code, and after a failure the facts, their meaning and the next commands."""
         failure: dict[str, Any] = error.document() if error else {"exit_code": 0, "error": None}
         after: dict[str, Any] = {}

@@ -8,18 +8,18 @@ from typing import TYPE_CHECKING, Any, Protocol
 from runbook.base.text import duration, plural
 from runbook.guidance.outage import outage
 from runbook.runs.journal import now
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 
 if TYPE_CHECKING:
     from runbook.base.errors import RunbookError
     from runbook.model.plan import Plan
     from runbook.model.procedure import Procedure
-    from runbook.model.step import Action, Binding, Command, Result
+    from runbook.model.step import Action, Command, Result, RunInputs
     from runbook.model.transport import Copy, RunHosts, Witness
     from runbook.runs.journal import Line
 
 
-PATIENCE = 10.0
+LONG_SILENCE = 10.0
 """Seconds of silence after which ``Plain`` prints the reason for the wait."""
 
 
@@ -32,7 +32,7 @@ class Progress(Protocol):
         procedure: Procedure,
         run: str,
         past: Sequence[Line] = (),
-        bound: Binding | None = None,
+        bound: RunInputs | None = None,
     ) -> None:
         """Called before the first line. ``past``: lines of the run's earlier engines; ``bound``: the run's binding."""
 
@@ -48,7 +48,7 @@ class Progress(Protocol):
     def moved(self) -> float:
         """Return when this view's reader last took something (``time.monotonic``); 0 if unknown."""
 
-    def stop(self, error: RunbookError | None, past: Replay) -> None:
+    def stop(self, error: RunbookError | None, past: RunState) -> None:
         """Called after the last line. The caller prints the error's text, not this view."""
 
 
@@ -62,7 +62,7 @@ def not_shown(count: int) -> str:
     return f"dropped {plural(count, 'line')} here, because nothing read this output in time; the journal has all events"
 
 
-def ending(error: RunbookError | None, past: Replay, seconds: float) -> str:
+def ending(error: RunbookError | None, past: RunState, seconds: float) -> str:
     """Return the outcome of the run in one line."""
     down = f"; {outage(past)}" if past.outages else "; nothing was changed" if past.refused else ""
     failed = f" with exit code {error.code}" if error else ""

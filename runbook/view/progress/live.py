@@ -30,9 +30,9 @@ if TYPE_CHECKING:
     from runbook.base.errors import RunbookError
     from runbook.model.plan import Plan
     from runbook.model.procedure import Procedure
-    from runbook.model.step import Binding, Command, Result
+    from runbook.model.step import Command, Result, RunInputs
     from runbook.runs.journal import Line
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
 
 PER_SECOND = 8
 CLOCK = 3
@@ -74,7 +74,7 @@ class Live:
         procedure: Procedure,
         run: str,
         past: Sequence[Line] = (),
-        bound: Binding | None = None,
+        bound: RunInputs | None = None,
     ) -> None:
         """Start drawing, at most eight times a second."""
         self.board, self.run = Tracker(plan, procedure, past, bound, brief=True), run
@@ -120,7 +120,7 @@ class Live:
         with self._mutex:
             self.helps = key == "?" and not self.helps
 
-    def stop(self, error: RunbookError | None, past: Replay) -> None:
+    def stop(self, error: RunbookError | None, past: RunState) -> None:
         """Stop drawing. The last view stays on the screen."""
         with self._mutex:
             self.end = ending(error, past, between(self.began, self.time.now()))

@@ -13,9 +13,9 @@ from runbook.base.layout import Screen
 from runbook.base.text import duration, listed, printable, utc
 from runbook.model.events import Event
 from runbook.model.states import FINISHED
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from runbook.view.progress.activity import activity, answering, away, unanswered
-from runbook.view.progress.listener import PATIENCE, ending, not_shown, timer
+from runbook.view.progress.listener import LONG_SILENCE, ending, not_shown, timer
 from runbook.view.progress.relay import Outlet, drain
 from runbook.view.progress.sentences import of_findings
 from runbook.view.progress.tracker import Tracker
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from runbook.model.finding import Finding
     from runbook.model.plan import Plan
     from runbook.model.procedure import Procedure
-    from runbook.model.step import Binding, Command, Result
+    from runbook.model.step import Command, Result, RunInputs
     from runbook.runs.journal import Line
 
 LOOK = 0.2
@@ -35,7 +35,7 @@ LOOK = 0.2
 class Plain:
     """One line for each notable event: the time since the start, the outage clock, step, host, message."""
 
-    def __init__(self, stream: TextIO | Outlet, patience: float = PATIENCE) -> None:
+    def __init__(self, stream: TextIO | Outlet, patience: float = LONG_SILENCE) -> None:
         self.stream, self.patience = stream, patience
         self.board: Tracker | None = None
         self.time = SteadyTime()
@@ -57,7 +57,7 @@ class Plain:
         procedure: Procedure,
         run: str,
         past: Sequence[Line] = (),
-        bound: Binding | None = None,
+        bound: RunInputs | None = None,
     ) -> None:
         """Print the heading. From now on, print a message during long waits."""
         self.board, self._heard = Tracker(plan, procedure, past, bound, brief=True), not past
@@ -104,7 +104,7 @@ class Plain:
         """When the reader last took a line."""
         return self.stream.moved if isinstance(self.stream, Outlet) else 0.0
 
-    def stop(self, error: RunbookError | None, past: Replay) -> None:
+    def stop(self, error: RunbookError | None, past: RunState) -> None:
         """Print the last line. Return when all lines are written, or the reader has stopped reading."""
         self._over.set()
         with self._mutex:

@@ -23,9 +23,9 @@ if TYPE_CHECKING:
     from runbook.base.errors import RunbookError
     from runbook.model.plan import Plan
     from runbook.model.procedure import Procedure
-    from runbook.model.step import Binding, Command, Result
+    from runbook.model.step import Command, Result, RunInputs
     from runbook.runs.journal import Line
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
     from runbook.view.progress.listener import Progress
 
 T = TypeVar("T")
@@ -176,7 +176,7 @@ class Relay:
         procedure: Procedure,
         run: str,
         past: Sequence[Line] = (),
-        bound: Binding | None = None,
+        bound: RunInputs | None = None,
     ) -> None:
         """See :meth:`runbook.view.progress.listener.Progress.start`.
 
@@ -202,7 +202,7 @@ class Relay:
         """Return when the view last took something."""
         return max(self._queue.moved, self._view.moved())
 
-    def stop(self, error: RunbookError | None, past: Replay) -> None:
+    def stop(self, error: RunbookError | None, past: RunState) -> None:
         """Queue the end, and wait until the view has shown everything, as long as its reader reads.
 
         The run has ended, so Ctrl-C only ends this wait.

@@ -18,7 +18,7 @@ from runbook.view.progress.rows import Row, objections
 if TYPE_CHECKING:
     from runbook.model.finding import Finding
     from runbook.runs.journal import Line
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
 
 STOPS = "this run stops"
 
@@ -87,7 +87,7 @@ def of_findings(found: Sequence[Finding], *, brief: bool) -> list[str]:
     ]
 
 
-def of_outage(past: Replay, outages: int, *, down: bool) -> list[str]:
+def of_outage(past: RunState, outages: int, *, down: bool) -> list[str]:
     """Return the messages if an outage has just begun or ended; before, there were ``outages``, one of them on."""
     if len(past.outages) > outages and past.in_outage:
         again = " AGAIN" if outages else ""

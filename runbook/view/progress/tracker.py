@@ -19,10 +19,10 @@ from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.reason import PREPARING_FAILED
 from runbook.model.states import FINISHED, UNDER_WAY, StepState, Verdict, journalled_view, judge
-from runbook.model.step import Binding, Command, Effect, Result, Target
+from runbook.model.step import Command, Effect, Result, RunInputs, Target
 from runbook.model.webhook import MEANINGS
 from runbook.runs.replay import update
-from runbook.runs.run_state import Replay, at
+from runbook.runs.run_state import RunState, at
 from runbook.runs.signing import MECHANICS
 from runbook.snapshots.format.reader import coming
 from runbook.view.progress.rows import EVERYWHERE, SAW, Mark, Row, waits
@@ -51,12 +51,12 @@ class Tracker:
         plan: Plan | None,
         procedure: Procedure,
         past: Iterable[Line] = (),
-        bound: Binding | None = None,
+        bound: RunInputs | None = None,
         *,
         brief: bool = False,
     ) -> None:
         self.brief = brief
-        self.plan, self.bound, self.procedure = plan, bound or Binding(), procedure
+        self.plan, self.bound, self.procedure = plan, bound or RunInputs(), procedure
         self.hosts = [n.name for n in plan.nodes] + [w.name for w in plan.workers] if plan else []
         self.rows = self._rows(FORWARD)
         self.lines: list[Line] = []
@@ -74,7 +74,7 @@ class Tracker:
         """The command that works on the run, such as ``resume``."""
         self.found: list[Finding] = []
         """Findings to be reported with the next line, so that equal ones are merged."""
-        self.past = Replay(procedure.effects, lines=self.lines)
+        self.past = RunState(procedure.effects, lines=self.lines)
         for line in past:
             self.take(line)
 
@@ -82,7 +82,7 @@ class Tracker:
         """Return a row for each step of a generation, with the hosts of the step."""
         run = self.bound.run
         plan = generation.applied(self.plan, run) if self.plan else None
-        sha256 = generation.sha256 or (Binding.sha256 if generation.number else self.bound.sha256)
+        sha256 = generation.sha256 or (RunInputs.sha256 if generation.number else self.bound.sha256)
         bound = replace(self.bound, back=generation, sha256=sha256)
         nodes = tuple(Target(plan, bound, n) for n in plan.nodes) if plan else ()
         workers = tuple(Target(plan, bound, w) for w in plan.workers) if plan else ()

@@ -18,7 +18,7 @@ CLEAR = "\r\x1b[K"
 
 
 @contextlib.contextmanager
-def told(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[None]:
+def notices(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[None]:
     """Print messages while the block runs. Write errors are ignored.
 
     ``says`` returns the message, "" for none; by default, the progress of a snapshot from a host.
@@ -34,9 +34,9 @@ def told(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[None
 
 
 def busy(stream: TextIO, doing: str) -> contextlib.AbstractContextManager[None]:
-    """Like :func:`told`, but never silent: without other news, it shows ``doing`` and the seconds so far."""
+    """Like :func:`notices`, but never silent: without other news, it shows ``doing`` and the seconds so far."""
     began = time.monotonic()
-    return told(stream, lambda: _reading() or f"{doing}, {time.monotonic() - began:.0f} s")
+    return notices(stream, lambda: _reading() or f"{doing}, {time.monotonic() - began:.0f} s")
 
 
 def say(stream: TextIO, text: str) -> None:

@@ -17,7 +17,7 @@ from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.cluster import tools
 from runbook.model.finding import LATER, reference
 from runbook.model.generation import tag
-from runbook.model.step import Binding, Effect
+from runbook.model.step import Effect, RunInputs
 from runbook.runs.directory import Run, state_path
 from runbook.snapshots.changes import some
 from runbook.view.preview.follow_up import Found, follow_up, sentence
@@ -26,7 +26,7 @@ from runbook.view.report.newest_findings import newest
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
 
 LASTING = {reference(check.id()) for check in (Members, Peers)}
 """Checks for members outside the plan. Their advice also holds after the restore."""
@@ -34,19 +34,19 @@ INDENT = 15
 """Of the text at the end of a command; the indent is that of ``What it means:``."""
 
 
-def to_do(past: Replay, plan: Plan | None) -> list[dict[str, str]]:
+def to_do(past: RunState, plan: Plan | None) -> list[dict[str, str]]:
     """Return the work by hand: ``why``, ``on`` (hosts), ``command`` ("" if there is none) and ``when`` (a condition).
 
     First the commands for what the cluster has, then the advice of checks that was for after the restore.
     """
     if not restored(past):
         return []
-    bound = tools.as_journalled(Binding(past.run, absent=tuple(past.absent), back=past.back), past.header)
+    bound = tools.as_journalled(RunInputs(past.run, absent=tuple(past.absent), back=past.back), past.header)
     always = follow_up(plan, bound, _found(past)) if plan else []
     return [*_revoke_again(past), *always, *_grow(past), *_from_checks(past)]
 
 
-def _revoke_again(past: Replay) -> list[dict[str, str]]:
+def _revoke_again(past: RunState) -> list[dict[str, str]]:
     """Return the item about access that the restore has brought back; without names if the loss is not known."""
     found = lost(past.lines, past)
     if found["what"] != SINCE_SNAPSHOT or not (found["access"]["count"] or (found["why"] and found["created"] is None)):
@@ -59,21 +59,21 @@ def _revoke_again(past: Replay) -> list[dict[str, str]]:
     return [{"why": why, "on": "", "command": "", "when": ""}]
 
 
-def _grow(past: Replay) -> Iterator[dict[str, str]]:
+def _grow(past: RunState) -> Iterator[dict[str, str]]:
     if (file := Run(state_path() / "runs" / past.run).growing_path).exists():
         why = "grow the cluster again: this plan adds them as members, also after `kubeadm reset`"
         when = "once the hosts of the other control planes answer"
         yield {"why": why, "on": "", "command": f"runbook run {quote(str(file))}", "when": when}
 
 
-def _found(past: Replay) -> Found:
+def _found(past: RunState) -> Found:
     """Return the add-ons that the newest check found; nothing if the run has not looked."""
     data = next((line.get("data") for line in newest(past.lines) if line.get("check") == WorkByHand.id()), None)
     pairs = data.items() if isinstance(data, dict) else ()
     return {key: list(map(str, names)) for key, names in pairs if isinstance(names, list)}
 
 
-def _from_checks(past: Replay) -> Iterator[dict[str, str]]:
+def _from_checks(past: RunState) -> Iterator[dict[str, str]]:
     """Yield the advice of the newest checks, with all hosts that it is for."""
     hosts: dict[str, dict[str, None]] = {}
     for line in newest(past.lines):
@@ -88,13 +88,13 @@ def _later(line: Mapping[str, Any]) -> bool:
     return isinstance(data, dict) and LATER.items() <= data.items()
 
 
-def restored(past: Replay) -> bool:
+def restored(past: RunState) -> bool:
     """Return True if the run has put data in place by a restore, and is not closed."""
     returned = past.state == "rolled-back" and past.back.number > 0
     return not (past.closed or past.repairs) and (past.state in ("complete", "unverified") or returned)
 
 
-def warnings(past: Replay) -> list[dict[str, str]]:
+def warnings(past: RunState) -> list[dict[str, str]]:
     """Return the open warnings: ``reference``, ``on`` (hosts), ``saw``, ``do``, ``seen`` (before or after the restore).
 
     The loss and the work by hand have their own lists. Whether a restore is needed is no longer a question.
@@ -126,12 +126,12 @@ def warning(found: Mapping[str, str]) -> str:
     return f"{said}; do: {found['do']}" if found["do"] else said
 
 
-def document(past: Replay, plan: Plan | None) -> dict[str, Any]:
+def document(past: RunState, plan: Plan | None) -> dict[str, Any]:
     """Return the loss, the work by hand and the open warnings, for programs."""
     return {"lost": lost(past.lines, past), "follow_up": to_do(past, plan), "open_warnings": warnings(past)}
 
 
-def text(past: Replay, plan: Plan | None) -> list[str]:
+def text(past: RunState, plan: Plan | None) -> list[str]:
     """Return the lines for the end of a command."""
     if not restored(past):
         return []
@@ -153,7 +153,7 @@ def _wrapped(label: str, said: str) -> list[str]:
     return Screen.current().labelled(label, said)
 
 
-def _kept(found: Mapping[str, Any], past: Replay, plan: Plan | None) -> str:
+def _kept(found: Mapping[str, Any], past: RunState, plan: Plan | None) -> str:
     """Say where the lost changes are until `runbook finish`; "" if nothing is known to be lost."""
     if not past.back.number:
         there = found["created"] or found["changed"] or found["beside"]

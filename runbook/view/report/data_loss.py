@@ -16,7 +16,7 @@ from runbook.view.report import newest_findings
 
 if TYPE_CHECKING:
     from runbook.runs.journal import Line
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
 
 SINCE_SNAPSHOT, SINCE_RESTORE, NOTHING, OPEN = "since-snapshot", "since-restore", "nothing", "open"
 """What is lost: all changes after the snapshot, all changes to the restored cluster, nothing; or not decided yet."""
@@ -24,7 +24,7 @@ REPAIR = "repair"
 """The run keeps the cluster's data. A member that it drops may have had other writes, which nobody counts."""
 
 
-def lost(lines: Sequence[Line], past: Replay) -> dict[str, Any]:
+def lost(lines: Sequence[Line], past: RunState) -> dict[str, Any]:
     """Return what was lost: as counted in the old data if that was done (``final``), else as the first checks saw it.
 
     ``created``, ``changed`` and ``deleted`` count objects since the snapshot, None if they were not counted. With
@@ -67,7 +67,7 @@ def lost(lines: Sequence[Line], past: Replay) -> dict[str, Any]:
     }
 
 
-def _lacking(figures: Mapping[str, Any], past: Replay, *, counted: bool, early: bool) -> str:
+def _lacking(figures: Mapping[str, Any], past: RunState, *, counted: bool, early: bool) -> str:
     """Say what the counts lack, or else why there are none. ``early``: they are from before the outage."""
     why = str(figures.get("why") or ("changes that runbook could not see" if figures.get("at_least") else ""))
     if not counted:
@@ -99,7 +99,7 @@ def _beside(one: Mapping[str, Any]) -> dict[str, Any]:
     return {"hosts": list(map(str, _list(one.get("hosts")))), "writes": _number(one.get("writes")), **_merged([one])}
 
 
-def _what(past: Replay) -> str:
+def _what(past: RunState) -> str:
     if past.repairs:
         return REPAIR
     if past.state == "rolled-back" and not past.back.number:
@@ -110,7 +110,7 @@ def _what(past: Replay) -> str:
     return SINCE_RESTORE if past.back.to == OLD else SINCE_SNAPSHOT
 
 
-def _served(past: Replay) -> tuple[str, str]:
+def _served(past: RunState) -> tuple[str, str]:
     """Return when the discarded data served: from the end of the last outage but one to the start of the last."""
     if len(past.outages) < 2 or not past.outages[-2][1]:
         return "", ""

@@ -12,7 +12,7 @@ from runbook.model.events import Event
 from runbook.model.generation import tag
 from runbook.model.plan import RestorePlan
 from runbook.model.states import FINISHED, StepState
-from runbook.model.step import Binding, Effect, Target
+from runbook.model.step import Effect, RunInputs, Target
 from runbook.procedures.registry import of_run
 from runbook.runs import program_source
 from runbook.runs.journal import head
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from runbook.model.plan import Plan
     from runbook.model.procedure import Procedure
     from runbook.runs.journal import Line
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
 
 PROVEN = (
     "only the planned members, all with the restored cluster ID",
@@ -40,7 +40,7 @@ PROVEN = (
 COMPACTED = "older revisions are compacted, so watches must start again"
 
 
-def document(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> dict[str, Any]:
+def document(lines: Sequence[Line], past: RunState, plan: Plan | None = None) -> dict[str, Any]:
     """Return the report for programs. The plan adds exact paths on the hosts, and the steps to do by hand."""
     work = read(lines)
     return {
@@ -92,12 +92,12 @@ def document(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> d
     }
 
 
-def markdown(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> str:
+def markdown(lines: Sequence[Line], past: RunState, plan: Plan | None = None) -> str:
     """Return the report for people."""
     return text(document(lines, past, plan))
 
 
-def engines(lines: Sequence[Line], past: Replay) -> list[dict[str, Any]]:
+def engines(lines: Sequence[Line], past: RunState) -> list[dict[str, Any]]:
     """Return every process that worked on the run: command, holder, version and build, first and last line."""
     found: list[dict[str, Any]] = []
     for line in lines:
@@ -106,7 +106,7 @@ def engines(lines: Sequence[Line], past: Replay) -> list[dict[str, Any]]:
         elif line["event"] == Event.ADOPTED:
             found.append({**_pick(line, "epoch", "at", "holder", "version"), "command": "adopt"})
         if line["event"] in (Event.ENGINE, Event.ADOPTED):
-            found[-1]["build"] = program_source.told(past.build if line.get("command") == "run" else line)
+            found[-1]["build"] = program_source.describe(past.build if line.get("command") == "run" else line)
         if found:
             found[-1]["last"] = line["at"]
     return found
@@ -121,7 +121,7 @@ def _failures(commands: Sequence[Ran]) -> list[dict[str, Any]]:
     ]
 
 
-def proof(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> dict[str, Any] | None:
+def proof(lines: Sequence[Line], past: RunState, plan: Plan | None = None) -> dict[str, Any] | None:
     """Return the cross-member check: its time, hosts and results; None if it never succeeded.
 
     A host that caught up later is included: it saw the same results then, together with the others.
@@ -137,14 +137,14 @@ def proof(lines: Sequence[Line], past: Replay, plan: Plan | None = None) -> dict
     return {"at": whole[0]["at"], "hosts": list(dict.fromkeys(hosts)), "says": [*PROVEN, *compacted]}
 
 
-def remains(past: Replay, plan: Plan | None) -> list[str]:
+def remains(past: RunState, plan: Plan | None) -> list[str]:
     """Return the files that the run left on the hosts, until ``finish``."""
     if past.closed:
         return [f"on {host}: all files of this run, because the run was closed without this host" for host in past.left]
     if not past.began(Effect.LOCKS):
         return []
     run = past.run
-    nodes = [Target(plan, Binding(run), node) for node in plan.nodes] if plan else []
+    nodes = [Target(plan, RunInputs(run), node) for node in plan.nodes] if plan else []
     places = sorted({d for n in nodes for d in (data_places.hidden(n), n.node.paths.wal_dir) if d})
     discarded, restored = ("new", "new") if plan and plan.moves else ("discarded", "restored")
     spaces = sorted({n.paths.workspace for n in plan.nodes}) if plan else []
@@ -181,13 +181,13 @@ def remains(past: Replay, plan: Plan | None) -> list[str]:
     return [*left, *_absent(past)]
 
 
-def _absent(past: Replay) -> list[str]:
+def _absent(past: RunState) -> list[str]:
     return [
         f"on {host}: all files of this run, because this host is absent" for host in past.absent if past.holds(host)
     ]
 
 
-def _of_generations(past: Replay, data_dirs: str, of_run: str) -> list[str]:
+def _of_generations(past: RunState, data_dirs: str, of_run: str) -> list[str]:
     """Return the data that was set aside by a run with a rollback that restores, oldest first."""
     left = [f".{past.run}.old in {data_dirs}: the old data, complete, from before the run"]
     for back in [earlier.back for earlier in past.earlier[1:]] + [past.back]:
@@ -199,13 +199,13 @@ def _of_generations(past: Replay, data_dirs: str, of_run: str) -> list[str]:
     return left
 
 
-def timeline(lines: Sequence[Line], past: Replay) -> list[dict[str, Any]]:
+def timeline(lines: Sequence[Line], past: RunState) -> list[dict[str, Any]]:
     """Return the messages for all lines."""
     board = Tracker(None, of_run(past.header))
     return [{"at": line["at"], "epoch": line["epoch"], "text": s.strip()} for line in lines for s in board.take(line)]
 
 
-def _hosts(lines: Sequence[Line], past: Replay) -> dict[str, dict[str, Any]]:
+def _hosts(lines: Sequence[Line], past: RunState) -> dict[str, dict[str, Any]]:
     facts = host_facts.told_by(lines, past)
     found: dict[str, dict[str, Any]] = {
         host: {"true": fact, "commands": 0, "failed": 0} for host, fact in facts.items()

@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 import yaml
 
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.planfile.writer import scalar
-from runbook.view.manifests import fill
+from runbook.view.templating import fill
 from tests.support.backup_plan import backup, containers, cronjob, rules, units
 
 ODD = [
@@ -83,7 +83,7 @@ def test_every_place_of_a_manifest_keeps_an_odd_text(name: str) -> None:
 def test_odd_names_of_files_and_directories(tmp_path: Path, odd: str) -> None:
     (tmp_path / odd).mkdir()
     plan = backup(tmp_path / odd)
-    plan = replace(plan, store=Place(f"file:///{odd.replace('%', '%25')}"))
+    plan = replace(plan, store=StoreLocation(f"file:///{odd.replace('%', '%25')}"))
     volumes = cronjob(plan)[1]["spec"]["jobTemplate"]["spec"]["template"]["spec"]["volumes"]
     assert volumes[-1]["hostPath"]["path"] == f"/{odd}"
     assert containers(cronjob(plan)[1])[-1]["volumeMounts"][-1]["mountPath"] == f"/{odd}"

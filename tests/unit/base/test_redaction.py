@@ -434,7 +434,7 @@ def test_own_words_are_never_masked() -> None:
     texts = [(where, text) for where, text in own_texts() if "\n" not in text.strip()]
     assert len(texts) > 5000
     lost = [(where, redact(text)) for where, text in texts if redact(text) != text]
-    with_a_token = "view/board/access.py"  # the URL of the page, which is a credential
+    with_a_token = "view/status_page/access.py"  # the URL of the page, which is a credential
     assert [where for where, _ in lost if where.startswith(with_a_token)], "a token in a URL is masked"
     assert [(where, text) for where, text in lost if not where.startswith(with_a_token)] == []
 

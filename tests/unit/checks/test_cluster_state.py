@@ -13,7 +13,7 @@ from runbook.checks.commands import is_node
 from runbook.checks.preflight import members, newest_data
 from runbook.cluster.identity import EMPTY, OTHER
 from runbook.model.finding import Finding, Severity
-from runbook.model.plan import BY_TRIAGE, ChoiceWarning, Place, Plan, Recovery, Snapshot
+from runbook.model.plan import BY_TRIAGE, ChoiceWarning, Plan, Recovery, Snapshot, StoreLocation
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots.recovery.moment import rfc3339
 from runbook.supervisors.static_pods import manifest_files
@@ -83,7 +83,9 @@ def test_the_prefix_is_the_api_servers(tmp_path: Path) -> None:
 
 
 def test_a_warning_of_the_selection_stands_before_the_question() -> None:
-    source = replace(PLAN.snapshot, store=Place("s3://bucket"), warnings=(ChoiceWarning("newer-log", "a", "b"),))
+    source = replace(
+        PLAN.snapshot, store=StoreLocation("s3://bucket"), warnings=(ChoiceWarning("newer-log", "a", "b"),)
+    )
     (found,) = of("SnapshotChoice", replace(PLAN, snapshot=source))
     assert (found.severity, found.data) == (Severity.WARNS, {"id": "newer-log"})
 

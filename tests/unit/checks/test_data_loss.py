@@ -17,7 +17,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Paths, Plan, Recovery, Snapshot, Verify
 from runbook.model.step import Result, Target
 from runbook.snapshots.changes import Changes
-from runbook.snapshots.recovery.account import Account
+from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.wal.summary import Tail
 from tests.support.broken_clusters import no_etcd, tail
 from tests.support.healthy_cluster import BOUND, NODES, PLAN, Change, findings, says, status_json, where
@@ -72,7 +72,7 @@ def named(plan: Plan, *changes: Change) -> dict[str, list[str]]:
     return {f.data["about"]: f.data["names"] for f in of("WhatIsLost", plan, *changes) if "about" in f.data}
 
 
-def built(plan: Plan, account: Account, **how: Any) -> Plan:
+def built(plan: Plan, account: RecoveryReport, **how: Any) -> Plan:
     source = replace(plan.snapshot, recovery=Recovery(**how), account=json.dumps(asdict(account)))
     return replace(plan, snapshot=source)
 
@@ -118,8 +118,8 @@ def test_an_empty_cluster_that_has_passed_the_snapshot_does_not_show_the_loss(pl
     assert figures.data["at_least"]
 
 
-def account_until(last: int) -> Account:
-    account, lost = Account("m2", LAST), Changes([b"/registry/configmaps/shop/a"])
+def account_until(last: int) -> RecoveryReport:
+    account, lost = RecoveryReport("m2", LAST), Changes([b"/registry/configmaps/shop/a"])
     account.note("window", "window", first=2, last=last)
     account.note("changes", "changes", **lost.summary())
     account.note("created", "1 created", "save it", count=1)
@@ -156,7 +156,7 @@ def test_a_wiped_node_is_not_taken_for_the_chosen_history(plan: Plan, revision: 
 def test_no_bump_is_advised_if_the_disks_show_the_revision(
     plan: Plan, how: dict[str, str], on_disk: int, severity: Severity, wiped: bool
 ) -> None:
-    account = Account("m3", LAST)
+    account = RecoveryReport("m3", LAST)
     account.note("disk", "a disk", name="m2", revision=on_disk)
     empty = where(tail("endpoint", "status", "-w", "json"), says(status_json(PLAN, revision=7)), on="")
     (found,) = of("Bump", built(plan, account, **how), empty if wiped else no_etcd())
@@ -176,7 +176,7 @@ def test_the_room_for_a_rollback_is_measured_where_its_copies_go(tmp_path: Path,
 
 
 def test_only_a_usable_disk_gets_a_tick(plan: Plan) -> None:
-    account, good = Account("m3", LAST), {"revision": LAST, "standing": "same", "tail": Tail.TORN}
+    account, good = RecoveryReport("m3", LAST), {"revision": LAST, "standing": "same", "tail": Tail.TORN}
     disks = {
         "usable": good,
         "unreadable": {"revision": 0, "standing": "no-log"},

@@ -8,7 +8,7 @@ import pytest
 
 from runbook.checks.repair.outcome import Repaired
 from runbook.model.finding import Severity
-from runbook.model.step import Binding, Result
+from runbook.model.step import Result, RunInputs
 from tests.support.repair_plans import plan
 
 
@@ -16,5 +16,5 @@ from tests.support.repair_plans import plan
 def test_a_restart_does_not_wait_for_what_an_alarm_prevents(errors: list[str], severity: Severity) -> None:
     status = {"header": {"cluster_id": 1, "member_id": 1}, "leader": 1, "errors": errors}
     answers = {"m1": (Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}])), *[Result(1)] * 3)}
-    (found,) = Repaired().judge(plan("restart: m1", 1), Binding(run="r"), answers)
+    (found,) = Repaired().judge(plan("restart: m1", 1), RunInputs(run="r"), answers)
     assert found.severity is severity

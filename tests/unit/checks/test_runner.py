@@ -13,7 +13,7 @@ from runbook.checks.runner import inspect, run_here
 from runbook.model.check import Answers, Check, CheckList, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from tests.support.broken_clusters import lock
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, Change, FakeClock, FakeHosts, findings, where
@@ -27,7 +27,7 @@ class Quiet(Check, id="Quiet"):
     def asks(self, n: Target) -> Sequence[Command]:
         return [READ]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         for node, _ in heard(answers, plan.nodes):
             yield self.ok(node.name, "well")
 
@@ -39,7 +39,7 @@ class Second(Quiet, id="Second"):
 class Broken(Quiet, id="Broken"):
     """Fails after its first finding."""
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         yield self.ok("m1", "well")
         raise KeyError("x")
 
@@ -47,7 +47,7 @@ class Broken(Quiet, id="Broken"):
 class Blind(Quiet, id="Blind"):
     """Cannot look at its own machine."""
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         raise OSError("disk")
 
 
@@ -82,7 +82,7 @@ def test_what_two_checks_ask_is_asked_once() -> None:
 class Strict(Quiet, id="Strict"):
     """Blocks where the answer is not what it should be."""
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         for node, (result,) in heard(answers, plan.nodes):
             yield self.ok(node.name, "well") if result.ok else self.blocks(node.name, result.tail(), "do something")
 
@@ -90,7 +90,7 @@ class Strict(Quiet, id="Strict"):
 class Lenient(Strict, id="Lenient"):
     """Only warns."""
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         for node, _ in heard(answers, plan.nodes):
             yield self.warns(node.name, "hm", "nothing")
 
@@ -148,10 +148,10 @@ def test_a_slow_command_of_this_machine_is_run_again(tmp_path: Path) -> None:
     text = 'test -e "$1" || { touch "$1"; sleep 9; }'
 
     class Local(Quiet, id="Local"):
-        def local(self, plan: Plan, bound: Binding) -> Sequence[Command]:
+        def local(self, plan: Plan, bound: RunInputs) -> Sequence[Command]:
             return [Command(("sh", "-c", text, "sh", str(mark)), 1, changes=False)]
 
-        def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+        def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
             yield self.ok("", "well") if answers[""][0].ok else self.blocks("", "slow", "do something")
 
     assert [f.severity for f in survey(Local())] == [Severity.OK]
@@ -173,10 +173,10 @@ class Slow(Quiet, id="Slow"):
     def __init__(self) -> None:
         self.asked = threading.Event()
 
-    def look(self, plan: Plan, bound: Binding) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         return [Result(0, str(self.asked.wait(20)))]
 
-    def judge(self, plan: Plan, bound: Binding, answers: Answers) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         yield self.ok("", answers[""][0].out)
 
 

@@ -10,13 +10,13 @@ import pytest
 
 from runbook.checks.preflight.snapshot_integrity import save_there
 from runbook.model.plan import Tools
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from tests.support.healthy_cluster import NODES, PLAN
 
 
 @pytest.mark.parametrize("uploads_crictl", [False, True])
-@pytest.mark.parametrize("bound", [Binding(), Binding(gathers_tools=True)])
-def test_it_uses_the_etcdctl_of_the_host(tmp_path: Path, bound: Binding, *, uploads_crictl: bool) -> None:
+@pytest.mark.parametrize("bound", [RunInputs(), RunInputs(gathers_tools=True)])
+def test_it_uses_the_etcdctl_of_the_host(tmp_path: Path, bound: RunInputs, *, uploads_crictl: bool) -> None:
     (tmp_path / "crictl").touch()
     plan = replace(PLAN, tools=Tools(upload=tmp_path)) if uploads_crictl else PLAN
     (line,) = save_there(Target(plan, bound, NODES[0]))

@@ -209,7 +209,7 @@ def test_what_a_file_on_a_host_is_instead(tmp_path: Path, name: str, pack: Calla
     file = tmp_path / name
     file.write_bytes(pack(DB.read_bytes()))
     result = sh(snapshot_integrity.READ, file)
-    odd = file_kind.told(dict(line.split(" ", 1) for line in result.out.splitlines() if " " in line))
+    odd = file_kind.parse(dict(line.split(" ", 1) for line in result.out.splitlines() if " " in line))
     assert odd is not None
     golden(odd.found)
     with pytest.raises(SnapshotDamaged, match=odd.found) as here:

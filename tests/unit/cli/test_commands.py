@@ -19,7 +19,7 @@ from runbook.guidance import explanation, foreign_lock, host_facts, next_steps, 
 from runbook.hosts import connecting
 from runbook.model.finding import Finding, Severity
 from runbook.model.host_fault import MAKE_ROOM
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 from runbook.model.transport import LOCK
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
@@ -224,7 +224,7 @@ def test_a_check_that_finds_nothing_says_what_to_type(desk: Desk) -> None:
 def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(desk: Desk) -> None:
     """It has just been computed there; the digest speaks of it no more than before, nor where it was not found out."""
     desk.plan_path.write_text(desk.plan_path.read_text().replace("file:///s.db", "host://m2/opt/etcd.db"))
-    known = (Binding(sha256="$SHA256"), "NOT READ YET")
+    known = (RunInputs(sha256="$SHA256"), "NOT READ YET")
     everywhere(desk.patch, "runbook.restore.binding.binding_for_checks", lambda _: known)
     unknown = desk.type("preview", str(desk.plan_path), "--check").out
     golden(lines_with(unknown, "sha256"))
@@ -243,7 +243,7 @@ def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(desk: Desk) -> 
 def test_a_sum_that_the_plan_says_is_what_its_digest_speaks_of(desk: Desk) -> None:
     host = f'host://m2/opt/etcd.db", sha256: "{"7e" * 32}'
     desk.plan_path.write_text(desk.plan_path.read_text().replace("file:///s.db", host))
-    known = (Binding(sha256="7e" * 32), "NOT READ YET")
+    known = (RunInputs(sha256="7e" * 32), "NOT READ YET")
     everywhere(desk.patch, "runbook.restore.binding.binding_for_checks", lambda _: known)
     desk.findings["preflight"] += [Finding("SnapshotWhole", "m2", Severity.OK, "/opt/etcd.db", value="7e" * 32)]
     head = desk.type("preview", str(desk.plan_path), "--check").out.partition("HOSTS")[0]

@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from runbook.cli.main import cli
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.stores.base import Entry, StoreTrouble
 from runbook.snapshots.stores.files import Files
 from tests.support.errors import next_steps
@@ -42,7 +42,7 @@ def test_what_is_typed_next_reaches_the_same_store(
 
         trial = read = entries  # type: ignore[assignment]
 
-    def opened(place: Place, *_: object) -> Silent:
+    def opened(place: StoreLocation, *_: object) -> Silent:
         if when == "opened":
             raise StoreTrouble("it does not answer", "is it there?")
         return Silent(tmp_path)

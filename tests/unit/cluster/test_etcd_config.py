@@ -17,7 +17,7 @@ from runbook.checks.static_pods.new_directory import HostPath
 from runbook.model.finding import Severity
 from runbook.model.plan import ApiServer, Paths
 from runbook.model.sequels import ask_whole
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import etcd_pod, manifest_files
 from runbook.supervisors.static_pods.container_flags import Word, etcd_settings
 from runbook.supervisors.static_pods.pod_manifest import Elsewhere, StaticPod, manifest
@@ -33,7 +33,7 @@ def read(root: Path, pod: dict[str, Any]) -> StaticPod:
     (root / "manifests").mkdir(exist_ok=True)
     next(v for v in pod["spec"]["volumes"] if v["name"] == "etcd-certs")["hostPath"]["path"] = str(root)
     (root / "manifests/etcd.yaml").write_text(yaml.safe_dump(pod))
-    n = Target(PLAN, Binding(), replace(NODES[0], paths=Paths(manifests=str(root / "manifests"))))
+    n = Target(PLAN, RunInputs(), replace(NODES[0], paths=Paths(manifests=str(root / "manifests"))))
 
     def ask(asks: Mapping[str, Sequence[Command]]) -> dict[str, list[Result]]:
         env = {"PATH": f"{root}:{os.environ['PATH']}"}

@@ -13,7 +13,7 @@ import pytest
 
 from runbook.cluster import clients, tools
 from runbook.model.plan import Paths, Tools
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import timed_out
 from tests.support.healthy_cluster import NODES, PLAN, manifest
 
@@ -54,7 +54,7 @@ class Host:
     @property
     def target(self) -> Target:
         node = replace(NODES[0], paths=Paths(manifests=str(self.root), workspace=str(self.root)))
-        return Target(PLAN, Binding(run="run", gathers_tools=True), node)
+        return Target(PLAN, RunInputs(run="run", gathers_tools=True), node)
 
     def ask(self, command: Command) -> Result:
         env = {"PATH": str(self.root / "bin"), "HOME": str(self.root)}
@@ -197,7 +197,7 @@ def test_only_what_is_not_uploaded_is_gathered(host: Host) -> None:
 
 
 def test_a_run_of_the_last_release_keeps_using_the_hosts_tools(host: Host) -> None:
-    old = replace(host.target, bound=tools.as_journalled(Binding(run="run"), {"etcdctl_sha256": ""}))
+    old = replace(host.target, bound=tools.as_journalled(RunInputs(run="run"), {"etcdctl_sha256": ""}))
     assert (tools.staged(old, "etcdutl"), tools.gather(old)) == ("etcdutl", [])
 
 
@@ -207,7 +207,7 @@ def test_nothing_waits_for_a_member_that_does_not_listen(host: Host) -> None:
     host.program("bin/etcdctl", f'[ "$1" != version ] || {{ echo "etcdctl version: 3.5.24"; exit; }}; {late}')
     with socket.create_server(("127.0.0.1", 0)) as server:
         node = replace(host.target.node, client_urls=(f"https://127.0.0.1:{server.getsockname()[1]}",))
-        n = Target(replace(PLAN, nodes=(node,)), Binding(), node)
+        n = Target(replace(PLAN, nodes=(node,)), RunInputs(), node)
         questions = (clients.etcdctl(n, "member", "list", early=True), clients.kubectl(n, "get", early=True))
         etcd, api = map(host.ask, questions)
         assert (etcd.out.split()[-1], timed_out(etcd), api.out.split()[-1]) == ("list", True, "get")
@@ -231,7 +231,7 @@ def test_only_a_lone_member_without_a_leader_is_not_waited_for(
     with socket.create_server(("127.0.0.1", 0)) as own, socket.create_server((connected, 0)) as peer:
         client_url, peer_url = (f"https://127.0.0.1:{server.getsockname()[1]}" for server in (own, peer))
         node = replace(host.target.node, client_urls=(client_url,), peer_urls=(peer_url,))
-        n = Target(replace(PLAN, nodes=(node,)), Binding(), node)
+        n = Target(replace(PLAN, nodes=(node,)), RunInputs(), node)
         questions = (clients.etcdctl(n, "member", "list", early=True), clients.kubectl(n, "get", early=True))
         with socket.create_connection(peer.getsockname(), source_address=("127.0.0.1", 0)):
             last = [host.ask(clients.of_quorum(n, question)).out.split()[-1] for question in questions]

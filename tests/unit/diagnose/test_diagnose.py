@@ -25,7 +25,7 @@ from runbook.diagnose import ask_hosts, collect, questions, scripts
 from runbook.diagnose.archive import Archive
 from runbook.diagnose.manifest import Contents
 from runbook.model.plan import Worker
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from tests.fake.desk import Desk
 from tests.fake.sessions import plan
 from tests.support.golden import golden
@@ -156,7 +156,7 @@ def test_a_run_brings_its_journal_and_report(desk: Desk) -> None:
     assert "run/debug.log" in files
     assert manifest["run"] == run.id
     assert run.id in summary(out)
-    assert run.id in questions.topics(Target(desk.plan, Binding(run.id), desk.plan.nodes[0]))[2].command.words()
+    assert run.id in questions.topics(Target(desk.plan, RunInputs(run.id), desk.plan.nodes[0]))[2].command.words()
 
 
 @pytest.mark.parametrize("how", ["nothing", "prefix", "plan"])
@@ -183,10 +183,10 @@ def test_the_run_that_is_part_way_is_meant_before_one_that_is_not(desk: Desk) ->
 def test_a_worker_is_asked_what_it_can_tell() -> None:
     node = plan(1).nodes[0]
     worker = Worker("w 1/..", node.ssh, node.paths)
-    names = {t.name for t in questions.topics(Target(replace(plan(1), workers=(worker,)), Binding(), worker))}
+    names = {t.name for t in questions.topics(Target(replace(plan(1), workers=(worker,)), RunInputs(), worker))}
     assert names == {t for t in LISTED if t not in ("manifests", "encryption", "certificates", "apiserver-log")
                      and not t.startswith("etcd-") and t != "kubernetes"}  # fmt: skip
-    assert {t.name for t in questions.topics(Target(plan(1), Binding(), node))} == LISTED
+    assert {t.name for t in questions.topics(Target(plan(1), RunInputs(), node))} == LISTED
 
 
 # Hosts that are half dead.
@@ -497,7 +497,7 @@ def test_a_plan_needs_no_ending(desk: Desk) -> None:
 
 
 def test_at_worst_a_round_trip_takes_no_longer_than_all_have() -> None:
-    topics = questions.topics(Target(plan(3), Binding(), plan(3).nodes[0]))
+    topics = questions.topics(Target(plan(3), RunInputs(), plan(3).nodes[0]))
     while topics:
         batch = ask_hosts._batch(topics)
         assert len(batch) == 1 or sum(t.command.timeout for t in batch) <= ask_hosts.BATCH

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.diagnose import questions, scripts
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from tests.fake.sessions import plan
 from tests.support.golden import golden
 
@@ -187,7 +187,7 @@ def test_what_the_commands_of_a_run_printed(tmp_path: Path, run: str) -> None:
 
 def test_nothing_that_is_asked_changes_anything() -> None:
     """No redirection into a file, and no program that writes: read-only is more than a word."""
-    node = Target(plan(3), Binding("r-1"), plan(3).nodes[0])
+    node = Target(plan(3), RunInputs("r-1"), plan(3).nodes[0])
     for topic in questions.topics(node):
         assert not topic.command.changes
         text = str(topic.command.argv[2])
@@ -199,7 +199,7 @@ def test_nothing_that_is_asked_changes_anything() -> None:
 
 
 def test_what_is_asked_of_a_node_is_about_its_own_plan() -> None:
-    node = Target(plan(3), Binding("r-1"), plan(3).nodes[1])
+    node = Target(plan(3), RunInputs("r-1"), plan(3).nodes[1])
     asked = {t.name: t.command.words() for t in questions.topics(node)}
     assert f"--endpoints={','.join(u for n in plan(3).nodes for u in n.client_urls)}" in asked["etcd-status"]
     assert f"--endpoints={','.join(plan(3).nodes[1].client_urls)}" in asked["etcd-members"]

@@ -20,7 +20,7 @@ from click.testing import CliRunner
 from runbook.cli.main import cli
 from runbook.discovery.plan_writer import render
 from runbook.hosts.upload import SourceTrouble
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
@@ -350,7 +350,7 @@ def test_a_snapshot_in_a_store(desk: Desk) -> None:
     told = shelf.put(recipients=(PUBLIC,), now=datetime.now(UTC), revision=4_000)
     done = desk.init(*ALL, "--snapshot", f"{shelf.url}?latest=verified")
     plan, warnings = planfile.read(done.stdout.encode(), Path("p"))
-    assert plan.snapshot.store == Place(shelf.url)
+    assert plan.snapshot.store == StoreLocation(shelf.url)
     assert plan.snapshot.sha256 is None
     assert not warnings
     assert "warning" not in done.stderr

@@ -12,7 +12,7 @@ import pytest
 
 from runbook.cluster import distributions, member_database, tools
 from runbook.discovery import questions
-from runbook.discovery.questions import Backup, Looked, Stat
+from runbook.discovery.questions import Backup, HostFiles, Stat
 from runbook.model.step import Result
 from runbook.supervisors.static_pods import manifest_files
 from tests.support.golden import golden
@@ -40,7 +40,7 @@ def sh(root: Path, text: str, *words: str) -> Result:
     return Result(done.returncode, done.stdout, done.stderr)
 
 
-def look(root: Path, signs: str = "") -> Looked:
+def look(root: Path, signs: str = "") -> HostFiles:
     found = questions.looked(sh(root, questions.LOOK + manifest_files.READ, signs, f"{root}/etc/kubernetes/manifests"))
     assert found
     return found

@@ -8,7 +8,7 @@ from unittest.mock import Mock, call
 import pytest
 
 from runbook.engine import lifecycle
-from runbook.engine.lifecycle import RUN_TRANSITIONS, STEP_TRANSITIONS, RunState, StepRun
+from runbook.engine.lifecycle import RUN_TRANSITIONS, STEP_TRANSITIONS, RunMachine, StepRun
 from runbook.model.generation import FORWARD, OLD, RESTORED, Generation
 from runbook.model.reason import NOT_DONE, Reason
 from runbook.model.states import READY, RUN_STATES, STEP_STATES, YES, Verdict, View, Views
@@ -165,7 +165,7 @@ def test_the_tables_know_their_states_only() -> None:
 def test_the_run_goes_as_the_design_says() -> None:
     triggers = {r["trigger"] for r in RUN_TRANSITIONS}
     for state, trigger in itertools.product(RUN_STATES, sorted(triggers)):
-        run = RunState(Crew(), state, halted_from="outage")
+        run = RunMachine(Crew(), state, halted_from="outage")
         if (state, trigger) in RUN:
             assert run.go(trigger, "because")
             assert run.state == RUN[state, trigger]
@@ -178,7 +178,7 @@ def test_the_run_goes_as_the_design_says() -> None:
 
 @pytest.mark.parametrize(("to", "dest"), [(OLD, "rolled-back"), (RESTORED, "complete")])
 def test_a_generation_ends_where_its_data_belongs(to: str, dest: str) -> None:
-    run = RunState(Crew(back=Generation(1, to)), "rolling-back")
+    run = RunMachine(Crew(back=Generation(1, to)), "rolling-back")
     run.go("returned")
     assert run.state == dest
 
@@ -192,29 +192,29 @@ def test_a_generation_ends_where_its_data_belongs(to: str, dest: str) -> None:
     ],
 )
 def test_a_generation_that_is_undone_leaves_the_run_as_it_was(was: str, dest: str) -> None:
-    run = RunState(Crew(back=Generation(1, OLD, was=was)), "rolling-back", halted_from="outage")
+    run = RunMachine(Crew(back=Generation(1, OLD, was=was)), "rolling-back", halted_from="outage")
     run.go("leave")
     assert (run.state, run.halted_from) == (dest, "outage")
 
 
 def test_an_unverified_generation_is_verified_again() -> None:
-    run = RunState(Crew(back=Generation(1, OLD)), "unverified")
+    run = RunMachine(Crew(back=Generation(1, OLD)), "unverified")
     run.go("resume")
     assert run.state == "rolling-back"
 
 
 @pytest.mark.parametrize(("source", "dest"), RESUMED.items())
 def test_a_halted_run_goes_on_where_it_halted(source: str, dest: str) -> None:
-    run = RunState(Crew(), source)
+    run = RunMachine(Crew(), source)
     run.go("halt", "a cable")
     assert (run.state, run.halted_from) == ("halted", source)
-    again = RunState(Crew(), "halted", halted_from=source)
+    again = RunMachine(Crew(), "halted", halted_from=source)
     assert again.go("resume")
     assert again.state == dest
 
 
 def test_the_barrier_holds() -> None:
-    run = RunState(Crew(prepared=False), "preparing")
+    run = RunMachine(Crew(prepared=False), "preparing")
     run.go("cut")
     assert run.state == "halted", "no outage until every prepare step is done on every host"
 
@@ -233,7 +233,7 @@ def test_what_cannot_be_recorded_is_not_done(state: str, trigger: str) -> None:
 
 
 def test_what_cannot_be_recorded_does_not_move_the_run() -> None:
-    run = RunState(Crew(full=True), "preparing")
+    run = RunMachine(Crew(full=True), "preparing")
     with pytest.raises(OSError, match="no space"):
         run.go("halt")
     assert (run.state, run.halted_from) == ("preparing", "")
@@ -258,7 +258,7 @@ def test_starting_in_a_state_fires_nothing(state: str) -> None:
 @pytest.mark.parametrize("state", RUN_STATES)
 def test_starting_a_run_in_a_state_fires_nothing(state: str) -> None:
     crew = Crew()
-    assert RunState(crew, state).state == state
+    assert RunMachine(crew, state).state == state
     assert not crew.heard
 
 
@@ -269,7 +269,7 @@ def test_the_crew_gets_the_step_and_the_journal_gets_the_reasons() -> None:
     assert current.views == {}
     current.proceed()
     current.rollback()
-    RunState(crew, "outage").go("halt", "why", "code")
+    RunMachine(crew, "outage").go("halt", "why", "code")
     assert crew.mock_calls == [
         call.observe(step, "PENDING"),
         call.record_step(step, "PENDING", "ACTING", "proceed", views),
@@ -290,7 +290,7 @@ def test_a_table_has_one_row_for_each_source() -> None:
 
 
 def test_no_way_around_the_tables() -> None:
-    for model in (StepRun(StopEtcd(), Crew()), RunState(Crew())):
+    for model in (StepRun(StopEtcd(), Crew()), RunMachine(Crew())):
         assert not [name for name in dir(model) if name.startswith("to_")]
 
 

@@ -11,7 +11,7 @@ from runbook.cluster.clients import etcdctl, kubectl
 from runbook.engine.probing import POLL, ask_before, ask_once, ask_until
 from runbook.model.reason import BUMP_TOO_SMALL, NOT_DONE, Reason
 from runbook.model.states import YES, Verdict, View, first_code, judge
-from runbook.model.step import NOTHING, Binding, Command, Probe, Result, Target, probe
+from runbook.model.step import NOTHING, Command, Probe, Result, RunInputs, Target, probe
 from runbook.model.timeouts import TIMED_OUT, longer, timed_out
 from runbook.model.transport import Witness
 from tests.support.healthy_cluster import PLAN
@@ -154,7 +154,7 @@ def test_a_question_that_timed_out_twice_is_a_no_and_is_not_asked_again() -> Non
 def test_the_second_question_has_more_time_also_where_the_program_has_a_limit_of_its_own() -> None:
     plain = Command(("cat", "file"), 5, changes=False)
     assert longer(plain) == replace(plain, timeout=15)
-    n = Target(PLAN, Binding(run="r"), PLAN.nodes[0])
+    n = Target(PLAN, RunInputs(run="r"), PLAN.nodes[0])
     for asked in (etcdctl(n, "member", "list", timeout=5), kubectl(n, "get", "--raw", "/readyz", timeout=5)):
         again = longer(asked)
         assert again.timeout == 15

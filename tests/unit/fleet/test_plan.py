@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from runbook.drill.record import Json
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.planfile.load import load_fleet, validate
 from tests.support.backup_plan import faults
 from tests.support.drills import Drills
@@ -28,7 +28,7 @@ def test_a_cluster_overrides_single_keys_but_not_the_evidence_store(drills: Dril
     eu, us, _ = (one.drill for one in load_fleet(EXAMPLE)[0].clusters)
     assert [(one.level, one.rpo, one.rto) for one in (eu, us)] == [("api", 5400, 600), ("data", 21600, 600)]
     assert (eu.store.region, us.store.region) == ("eu-central-1", "us-east-1")
-    assert us.evidence_store == Place("s3://backups/evidence", eu.store.endpoint, eu.store.region)
+    assert us.evidence_store == StoreLocation("s3://backups/evidence", eu.store.endpoint, eu.store.region)
 
 
 @pytest.mark.parametrize(

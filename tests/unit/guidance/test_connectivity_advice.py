@@ -13,7 +13,7 @@ from runbook.hosts.address import Address
 from runbook.hosts.login import Unreachable
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan, Ssh
-from runbook.model.step import Binding, Result
+from runbook.model.step import Result, RunInputs
 from runbook.model.trouble import Cause, Trouble
 from tests.fake.sessions import plan
 from tests.support.golden import golden
@@ -26,7 +26,7 @@ def whole(**ssh: object) -> Plan:
 
 def found(trouble: Trouble | None, plan_: Plan | None = None) -> Finding:
     plan_ = plan_ or whole()
-    return next(iter(Reachable().judge(plan_, Binding(), {"m1": (Result(None, err="no answer", trouble=trouble),)})))
+    return next(iter(Reachable().judge(plan_, RunInputs(), {"m1": (Result(None, err="no answer", trouble=trouble),)})))
 
 
 SCAN = "ssh-keyscan 10.0.1.10"
@@ -63,7 +63,7 @@ def test_the_plans_key_and_what_to_type(trouble: Trouble, words: tuple[str, ...]
 
 
 def test_the_table_says_which_address_or_name() -> None:
-    told = findings.told(findings.grouped([found(Trouble("No route to host", check="that the host is up"))]))
+    told = findings.as_lines(findings.grouped([found(Trouble("No route to host", check="that the host is up"))]))
     assert told[0] == "✗ m1: 10.0.1.10:22: No route to host"
 
 
@@ -81,23 +81,23 @@ def test_a_minority_that_is_dead_can_be_left_out() -> None:
     three = plan(3)
     dead = (Result(None, err="no answer within 15 s; check that the host is up"),)
     answers = {"m1": (Result(0, "0\n"),), "m2": dead, "m3": (Result(0, "0\n"),)}
-    told = {f.host: f.do for f in Reachable().judge(three, Binding(), answers)}
+    told = {f.host: f.do for f in Reachable().judge(three, RunInputs(), answers)}
     assert "--without m2" in told["m2"]
-    told = {f.host: f.do for f in Reachable().judge(three, Binding(), {**answers, "m3": dead})}
+    told = {f.host: f.do for f in Reachable().judge(three, RunInputs(), {**answers, "m3": dead})}
     assert not any("--without m" in do for do in told.values()), "two of three are no minority"
     golden(told[""])
     refused = (Result(None, err="refused", trouble=Trouble("refused", Cause.LOGIN_REFUSED)),)
-    told = {f.host: f.do for f in Reachable().judge(three, Binding(), {**answers, "m2": refused})}
+    told = {f.host: f.do for f in Reachable().judge(three, RunInputs(), {**answers, "m2": refused})}
     assert not any("--without" in do for do in told.values()), "it is alive, and its etcd may be"
     unresolved = (Result(None, err="no name", trouble=Trouble("no name", Cause.NAME_UNKNOWN)),)
     for unknown in ({**answers, "m2": unresolved}, dict.fromkeys(("m1", "m2", "m3"), unresolved)):
-        told = {f.host: f.do for f in Reachable().judge(three, Binding(), unknown)}
+        told = {f.host: f.do for f in Reachable().judge(three, RunInputs(), unknown)}
         assert not any("--without" in do for do in told.values()), "DNS is down here, or the plan is wrong"
 
 
 def test_a_node_that_is_left_out_counts_as_dead() -> None:
     dead = (Result(None, err="no answer within 15 s; check that the host is up"),)
     answers = {"m1": (Result(0, "0\n"),), "m2": dead}
-    told = {f.host: f.do for f in Reachable().judge(plan(3), Binding(absent=("m3",)), answers)}
+    told = {f.host: f.do for f in Reachable().judge(plan(3), RunInputs(absent=("m3",)), answers)}
     assert "--without" not in told["m2"], "without m2 and m3 there is no quorum"
     golden(told[""])

@@ -9,7 +9,7 @@ from runbook.checks.preflight.host_locks import Locks
 from runbook.checks.preflight.revision_bump import Bump
 from runbook.guidance import findings
 from runbook.model.finding import Finding, Severity
-from runbook.model.step import Binding, Result, Target
+from runbook.model.step import Result, RunInputs, Target
 from tests.fake.sessions import BOUND, plan
 from tests.support.check_lists import all_checks
 from tests.support.golden import golden
@@ -72,7 +72,7 @@ def test_the_document() -> None:
 def test_the_same_on_several_hosts_is_told_once() -> None:
     same = [Finding("Swap", h, Severity.WARNS, "swap is on", f"ssh {h} swapoff -a") for h in ("m1", "m2", "m3")]
     other = Finding("Swap", "m4", Severity.WARNS, "swap is on, 4 GB", "ssh m4 swapoff -a")
-    golden(*findings.told(findings.grouped([*same, other])))
+    golden(*findings.as_lines(findings.grouped([*same, other])))
 
 
 def test_a_run_is_taken_over_by_one_host_of_it_not_by_each() -> None:
@@ -80,7 +80,7 @@ def test_a_run_is_taken_over_by_one_host_of_it_not_by_each() -> None:
     lock = Result(0, '\nlock {"run": "r-1", "holder": "eve@laptop", "since": "2026-04-09T14:00:00Z"}')
     unread = Result(0, "\nlock ")
     answers = {"m1": (unread,), "m2": (lock,), "m3": (lock,)}
-    told = findings.told(findings.grouped(Locks().judge(plan(3), BOUND, answers)))
+    told = findings.as_lines(findings.grouped(Locks().judge(plan(3), BOUND, answers)))
     assert any(line.endswith("rm /var/lib/etcd-runbook.lock") for line in told)
     assert [line for line in told if "runbook adopt --host root@10.0.1.11 --run r-1" in line]
     assert not any("10.0.1.12" in line for line in told)
@@ -89,7 +89,7 @@ def test_a_run_is_taken_over_by_one_host_of_it_not_by_each() -> None:
 
 def test_hosts_that_are_silent_for_one_reason_share_a_line() -> None:
     silent = [Finding("Reachable", h, Severity.BLOCKS, "no answer", "") for h in ("m1", "m2")]
-    assert findings.told(findings.grouped(silent)) == ["✗ m1, m2: no answer"]
+    assert findings.as_lines(findings.grouped(silent)) == ["✗ m1, m2: no answer"]
 
 
 def test_where_another_run_holds_a_host_that_alone_counts() -> None:
@@ -116,7 +116,7 @@ def silent(*hosts: str) -> list[Finding]:
 
 
 def targets() -> list[Target]:
-    return [Target(plan(3), Binding(), node) for node in plan(3).nodes]
+    return [Target(plan(3), RunInputs(), node) for node in plan(3).nodes]
 
 
 def test_a_check_that_no_host_answered_does_not_say_that_all_is_well() -> None:

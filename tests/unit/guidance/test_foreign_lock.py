@@ -12,7 +12,7 @@ from runbook.guidance import foreign_lock
 from runbook.model import command_lines, host_lock
 from runbook.model.plan import Paths, Plan, Ssh
 from runbook.model.reason import HOST_LOCKED
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from runbook.model.transport import LOCK
 from tests.fake.hosts import FakeHosts, Fuse
 from tests.fake.sessions import plan
@@ -37,7 +37,7 @@ def world(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> World:
 
 def error(world: World, *hosts: str, again: str = "") -> HostLocked:
     whole: Plan = world.plan
-    nodes = [Target(whole, Binding("mine"), n) for n in whole.nodes]
+    nodes = [Target(whole, RunInputs("mine"), n) for n in whole.nodes]
     saw = {host: host_lock.foreign(world.hosts[host].read(LOCK) or RAW) for host in hosts}
     return foreign_lock.by_another(
         FakeHosts(world, nodes, 1, Fuse()), nodes, saw, true="nothing was changed", again=again

@@ -15,7 +15,7 @@ from runbook.model.states import RUN_STATES, Verdict, View
 from runbook.procedures.etcd.steps import STEPS
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, after, plan
 from tests.support.golden import golden
@@ -64,7 +64,7 @@ def state(second: float, source: str, dest: str, why: str = "because") -> Line:
     return line("state", second, to=dest, why=why, **{"from": source})
 
 
-def at_step(name: str, to: str, run_state: str, saw: dict[str, str] | None = None, *more: Line) -> Replay:
+def at_step(name: str, to: str, run_state: str, saw: dict[str, str] | None = None, *more: Line) -> RunState:
     """A run that stands at a step, with all before it done."""
     done = [step(i, s, "DONE") for i, s in enumerate(ORDER[: ORDER.index(name)])]
     source = "preparing" if ORDER.index(name) < ORDER.index("StopApiServers") else "outage"
@@ -73,7 +73,7 @@ def at_step(name: str, to: str, run_state: str, saw: dict[str, str] | None = Non
     return replay([*lines, state(51, source, run_state), *more])
 
 
-def undone_down_to(name: str, to: str, run_state: str) -> Replay:
+def undone_down_to(name: str, to: str, run_state: str) -> RunState:
     """A run that went to its end, and back as far as that step."""
     done = [step(i, s, "DONE") for i, s in enumerate(ORDER)]
     later = ORDER[ORDER.index(name) + 1 :]
@@ -87,11 +87,11 @@ def undone_down_to(name: str, to: str, run_state: str) -> Replay:
     return replay([*lines, *undone, step(90, name, to), state(91, "rolling-back", run_state)])
 
 
-def closed(past: Replay) -> Replay:
+def closed(past: RunState) -> RunState:
     return replay([*past.lines, line("finishing", 98), line("closed", 99)])
 
 
-def finishing(past: Replay) -> Replay:
+def finishing(past: RunState) -> RunState:
     return replay([*past.lines, line("finishing", 98)])
 
 
@@ -102,7 +102,7 @@ IN_PLACE, KEPT, EITHER = (
 )
 NO_WAY_BACK = explanation.NO_ROLLBACK
 
-TABLE: list[tuple[str, Replay, tuple[str, ...], tuple[str, ...]]] = [
+TABLE: list[tuple[str, RunState, tuple[str, ...], tuple[str, ...]]] = [
     # what, where it stands, what it claims about the data, the commands
     ("planned", at_step("CheckEverything", "ACTING", "planned", {}), (AS_IT_WAS,), ("resume", "rollback")),
     ("preparing", at_step("StageSnapshot", "ACTING", "preparing"), (AS_IT_WAS,), ("resume", "rollback")),
@@ -192,7 +192,7 @@ TABLE: list[tuple[str, Replay, tuple[str, ...], tuple[str, ...]]] = [
 
 @pytest.mark.parametrize(("what", "past", "means", "commands"), TABLE, ids=[row[0] for row in TABLE])
 def test_every_state_has_its_three_sentences(
-    what: str, past: Replay, means: tuple[str, ...], commands: tuple[str, ...]
+    what: str, past: RunState, means: tuple[str, ...], commands: tuple[str, ...]
 ) -> None:
     said = next_steps.describe(past, RUN)
     assert said["true"], what

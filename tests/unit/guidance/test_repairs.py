@@ -9,12 +9,12 @@ from runbook.guidance import explanation, preconditions, repairs, run_commands
 from runbook.model.repair import as_journalled
 from runbook.procedures.registry import for_plan
 from runbook.procedures.replay import replay
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from tests.support.repair_plans import plan
 from tests.unit.guidance.test_next_steps import line, step
 
 
-def at(entries: str, last: str, state: str = "repairing", to: str = "ACTING") -> Replay:
+def at(entries: str, last: str, state: str = "repairing", to: str = "ACTING") -> RunState:
     made = plan(entries)
     procedure = for_plan(made)
     header = {"run": "r", "version": "0.2.0", "procedure": procedure.name, "repair": as_journalled(made.repair)}

@@ -14,7 +14,7 @@ from runbook.hosts.fabric_login import open_hop
 from runbook.hosts.login import Unreachable
 from runbook.hosts.route import route
 from runbook.model.plan import Node, Plan, RestorePlan, Snapshot
-from runbook.model.step import Binding, Target
+from runbook.model.step import RunInputs, Target
 from tests.support.golden_errors import raises_golden
 
 
@@ -22,7 +22,7 @@ def target(snapshot: str = "") -> Target:
     """A host of a plan, or of the command line where there is no snapshot."""
     node = Node("m1", "nosuchhost", (), ())
     plan = RestorePlan("p", (node,), snapshot=Snapshot(snapshot, Path("/"))) if snapshot else Plan("p", (node,))
-    return Target(plan, Binding(), node)
+    return Target(plan, RunInputs(), node)
 
 
 @pytest.fixture

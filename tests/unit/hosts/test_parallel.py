@@ -16,7 +16,7 @@ from runbook.hosts.connection import Link
 from runbook.hosts.login import Again, Unreachable
 from runbook.hosts.parallel import Fleet, connect
 from runbook.model.plan import Node, RestorePlan, Snapshot
-from runbook.model.step import Action, Binding, Command, Result, Target
+from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import Claim
 from runbook.model.trouble import Trouble
 from tests.support.golden import golden
@@ -40,7 +40,7 @@ class Quiet:
 def fleet(*names: str) -> Fleet:
     nodes = tuple(Node(name, name, (f"https://{name}:2380",), ()) for name in names)
     plan = RestorePlan("prod", nodes, snapshot=Snapshot("x", Path("x")))
-    return connect([Target(plan, Binding(run="prod-1"), node) for node in nodes], Claim(7))
+    return connect([Target(plan, RunInputs(run="prod-1"), node) for node in nodes], Claim(7))
 
 
 @pytest.fixture

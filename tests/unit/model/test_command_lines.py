@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.model.command_lines import keys_to_copy, on_survivors
-from runbook.model.plan import Cluster, Place, Plan, Snapshot, Timeouts, Tools, Verify, Worker
+from runbook.model.plan import Cluster, Plan, Snapshot, StoreLocation, Timeouts, Tools, Verify, Worker
 from tests.fake.sessions import plan
 
 
@@ -28,7 +28,7 @@ def test_the_survivors_get_the_same_tools() -> None:
 
 
 def test_settings_without_an_option_are_copied_by_hand() -> None:
-    store = Place("s3://backups/etcd", endpoint="https://minio.example")
+    store = StoreLocation("s3://backups/etcd", endpoint="https://minio.example")
     whole = replace(plan(), snapshot=Snapshot("s3://backups/etcd/latest", Path("/"), store=store))
     assert [step.command.split()[0] for step in on_survivors(whole, whole.nodes[:1])] == [
         "runbook",

@@ -9,7 +9,7 @@ import pytest
 import yaml
 from jsonschema import Draft202012Validator
 
-from runbook.model.backup_plan import KEEP, Backup, Place, Schedule
+from runbook.model.backup_plan import KEEP, Backup, Schedule, StoreLocation
 from runbook.model.plan import Plan, Timeouts, Tools
 from runbook.model.retention import Keep
 from runbook.planfile.formats import FORMATS
@@ -52,7 +52,7 @@ def told(path: Path) -> list[str]:
 def test_defaults_are_the_dataclasses(tmp_path: Path) -> None:
     one, hints = load_backup(written(tmp_path))
     assert hints == ()
-    assert one == Backup("prod", Place("s3://bucket/prod"), one.hosts, recipients=(KEY,))
+    assert one == Backup("prod", StoreLocation("s3://bucket/prod"), one.hosts, recipients=(KEY,))
     assert (one.keep, one.schedule, one.hosts.tools) == (KEEP, Schedule(), Tools())
     assert one.hosts.timeouts == Timeouts(command=60.0, restore=1800.0)
     assert [n.client_urls for n in one.hosts.nodes] == [("https://10.0.1.10:2379",)]
@@ -62,7 +62,7 @@ def test_defaults_are_the_dataclasses(tmp_path: Path) -> None:
 def test_everything_given() -> None:
     one, hints = load_backup(ROOT / "plans" / "backup.yaml")
     assert hints == ()
-    assert one.store == Place("s3://example-backups/prod-eu1", "", "eu-central-1", "aws:kms", "")
+    assert one.store == StoreLocation("s3://example-backups/prod-eu1", "", "eu-central-1", "aws:kms", "")
     assert one.keep == Keep(28, 0, 14, 8, 6)
     assert one.schedule.when == "0 */6 * * *"
     assert (one.schedule.deadline, one.schedule.secret) == (1800.0, "runbook-store")

@@ -13,7 +13,19 @@ import pytest
 import yaml
 from jsonschema import Draft202012Validator
 
-from runbook.model.plan import Cluster, Node, OwnCheck, Paths, Place, Plan, RestorePlan, Ssh, Timeouts, Tools, Verify
+from runbook.model.plan import (
+    Cluster,
+    Node,
+    OwnCheck,
+    Paths,
+    Plan,
+    RestorePlan,
+    Ssh,
+    StoreLocation,
+    Timeouts,
+    Tools,
+    Verify,
+)
 from runbook.model.webhook import SecretFrom, Webhook
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
@@ -269,7 +281,7 @@ def test_snapshots_of_this_machine(source: str, path: str) -> None:
 def test_snapshots_of_stores(source: str, url: str) -> None:
     """Of such a one no path is known before it is fetched, and no node holds a file that could be sent as it lies."""
     one = plan(with_spec(snapshot={"from": source, "identityFile": "keys.txt"})).snapshot
-    assert (one.store, one.node, one.name, one.fetched) == (Place(url), None, "", False)
+    assert (one.store, one.node, one.name, one.fetched) == (StoreLocation(url), None, "", False)
     assert not one.path.exists()
     assert one.shown == one.sent == source
     assert one.identity_file == Path("/plans/keys.txt")
@@ -278,7 +290,7 @@ def test_snapshots_of_stores(source: str, url: str) -> None:
 def test_how_a_store_is_reached() -> None:
     store = {"endpoint": "http://10.0.0.9:9000", "region": "eu-1"}
     one = plan(with_spec(snapshot={"from": "s3://bucket/etcd.db", "store": store}))
-    assert one.snapshot.store == Place("s3://bucket", "http://10.0.0.9:9000", "eu-1")
+    assert one.snapshot.store == StoreLocation("s3://bucket", "http://10.0.0.9:9000", "eu-1")
 
 
 @pytest.mark.parametrize("source", ["/srv/etcd.db", "file:///srv/etcd.db", "host://m1/srv/etcd.db", "a.db.zst.age"])

@@ -21,11 +21,11 @@ from runbook.model.plan import (
     Node,
     OwnCheck,
     Paths,
-    Place,
     Plan,
     RestorePlan,
     Snapshot,
     Ssh,
+    StoreLocation,
     Timeouts,
     Tools,
     Verify,
@@ -170,7 +170,7 @@ def plans(draw: st.DrawFn) -> Plan:
     source = draw(st.sampled_from(["file:///srv/a.db", f"host://{names[0]}/srv/a.db", place + asks]))
     node = names[0] if source.startswith("host:") and not source.endswith(asks) else None
     options = ("http://10.9.9.9:9000", "eu-1") if place.startswith("s3:") else ()
-    store = Place(place, *options) if source.endswith(asks) else None
+    store = StoreLocation(place, *options) if source.endswith(asks) else None
     digest = draw(st.none() | st.from_regex(r"[0-9a-f]{64}|[0-9]{64}", fullmatch=True))
     bump = draw(st.integers(0, 2**62))
     spots = st.sampled_from(["local", "all", *names])

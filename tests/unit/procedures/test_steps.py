@@ -18,7 +18,19 @@ from hypothesis import strategies as st
 from runbook.cluster import clients, tools
 from runbook.model.plan import Cluster, Node, Paths, Plan, RestorePlan, Snapshot, Tools, Verify, Worker
 from runbook.model.services import COMPONENTS
-from runbook.model.step import Action, Binding, Command, Effect, Irreversible, Phase, Probe, Scope, Step, Target, Upload
+from runbook.model.step import (
+    Action,
+    Command,
+    Effect,
+    Irreversible,
+    Phase,
+    Probe,
+    RunInputs,
+    Scope,
+    Step,
+    Target,
+    Upload,
+)
 from runbook.model.transport import LOCK
 from runbook.procedures.etcd import data, scripts
 from runbook.procedures.etcd import steps as kubeadm
@@ -292,10 +304,10 @@ def test_the_restore_follows_the_plan() -> None:
 def test_a_preview_shows_the_placeholders_and_nothing_else_differs() -> None:
     """What was approved is what is run: only the run's id and the snapshot's sum are filled in later."""
     of = plan()
-    bound = Binding(RUN, "ab" * 32, "ops@here")
+    bound = RunInputs(RUN, "ab" * 32, "ops@here")
     for step in STEPS:
         for shown, real in zip(targets(step, of), targets(step, of), strict=True):
-            before = list(step.do(replace(shown, bound=Binding())))
+            before = list(step.do(replace(shown, bound=RunInputs())))
             after = list(step.do(replace(real, bound=bound)))
             assert len(before) == len(after)
             for a, b in zip(before, after, strict=True):

@@ -30,7 +30,7 @@ from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.replay import replay
 from runbook.restore.adopt import host_copies as adopt
 from runbook.restore.adopt import journal_choice, takeover
-from runbook.restore.adopt.host_copies import PLAN, SETTINGS, AdoptRequest, Claimed, HostCopy, Seen, held
+from runbook.restore.adopt.host_copies import PLAN, SETTINGS, AdoptRequest, Claimed, HostCopy, KnownRuns, held
 from runbook.runs import directory as runs
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import JOURNAL
@@ -70,7 +70,7 @@ def choose(copies: Mapping[str, HostCopy | str], run: str) -> journal_choice.Cho
     return journal_choice.choose(copies, run, AdoptRequest())
 
 
-def run_of(seen: Mapping[str, Seen | Trouble], run: str = "", *words: str) -> str:
+def run_of(seen: Mapping[str, KnownRuns | Trouble], run: str = "", *words: str) -> str:
     return adopt.run_of(seen, AdoptRequest(words, run=run))
 
 
@@ -213,16 +213,16 @@ def test_a_run_that_locked_and_did_nothing_else() -> None:
 
 
 def test_which_run() -> None:
-    one, two = Seen(RUN, "eve@x", (f"/w/{RUN}", "/w/old-1")), Seen("", "", ("/w/old-1",))
+    one, two = KnownRuns(RUN, "eve@x", (f"/w/{RUN}", "/w/old-1")), KnownRuns("", "", ("/w/old-1",))
     assert run_of({"m1": one, "m2": two}) == RUN
     assert run_of({"m2": two}) == "old-1"
     assert run_of({"m1": one}, "old-1") == "old-1"
-    assert run_of({"m1": Seen("elsewhere-1")}, "elsewhere-1") == "elsewhere-1"
+    assert run_of({"m1": KnownRuns("elsewhere-1")}, "elsewhere-1") == "elsewhere-1"
     with pytest.raises(UsageError, match="old-1, old-2") as several:
-        run_of({"m1": Seen(dirs=("/w/old-1", "/w/old-2"))})
+        run_of({"m1": KnownRuns(dirs=("/w/old-1", "/w/old-2"))})
     assert several.value.reference == "run-ambiguous"
     with pytest.raises(UsageError) as none:
-        run_of({"m1": Seen()})
+        run_of({"m1": KnownRuns()})
     assert none.value.reference == "no-run-known"
     with pytest.raises(UsageError, match="--run nope"):
         run_of({"m1": one}, "nope")
@@ -318,7 +318,7 @@ class Sh:
 
 
 @dataclass
-class Place:
+class Scene:
     """Three hosts and the machines that work on a run of theirs; ``machine`` switches to another one."""
 
     root: Path
@@ -378,11 +378,11 @@ class Place:
         return [result.code for result in answers.values()]
 
     def everyone(self, run: runs.Run) -> list[Target]:
-        from runbook.model.step import Binding
+        from runbook.model.step import RunInputs
         from runbook.planfile import load as planfile
 
         plan, _ = planfile.read(self.text, run.plan_path, base=self.root)
-        return [Target(plan, Binding(run=RUN), node) for node in plan.nodes]
+        return [Target(plan, RunInputs(run=RUN), node) for node in plan.nodes]
 
     def command(self, key: str, *names: str) -> None:
         """A changing command was begun there."""
@@ -392,8 +392,8 @@ class Place:
 
 
 @pytest.fixture
-def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Place:
-    return Place(tmp_path, monkeypatch)
+def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scene:
+    return Scene(tmp_path, monkeypatch)
 
 
 def reaches(step: str, to: str = "DONE", back: str = "") -> Callable[[Journal], object]:
@@ -414,7 +414,7 @@ def reaches(step: str, to: str = "DONE", back: str = "") -> Callable[[Journal], 
 
 
 @pytest.mark.parametrize("knows", [True, False])
-def test_a_forgotten_machine_that_counts_higher_has_no_say(place: Place, knows: bool) -> None:
+def test_a_forgotten_machine_that_counts_higher_has_no_say(place: Scene, knows: bool) -> None:
     """Finding 1: A sleeps in the outage, B goes on past the API servers, A is refused thrice, B's machine dies."""
     a = place.begin()
     assert place.engine(a, "a1", reaches("StopEtcd")) == [0, 0, 0]
@@ -436,7 +436,7 @@ def test_a_forgotten_machine_that_counts_higher_has_no_say(place: Place, knows: 
     assert max(line["epoch"] for line in lines) == lines[-1]["epoch"]
 
 
-def test_the_newest_engines_journal_is_nowhere(place: Place) -> None:
+def test_the_newest_engines_journal_is_nowhere(place: Scene) -> None:
     """Its claim alone is on the hosts, and its commands: what they tell counts, and this machine's refusals do not."""
     a = place.begin()
     place.engine(a, "a1", reaches("StopEtcd"))
@@ -453,7 +453,7 @@ def test_the_newest_engines_journal_is_nowhere(place: Place) -> None:
     golden(*done.choice.differs)
 
 
-def test_a_rollback_that_no_journal_knows_goes_on_as_one(place: Place) -> None:
+def test_a_rollback_that_no_journal_knows_goes_on_as_one(place: Scene) -> None:
     a = place.begin()
     place.engine(a, "a1", reaches("StartEtcd"))
     (place.dir("m1") / "epoch").write_text("2 bb\n")
@@ -463,7 +463,7 @@ def test_a_rollback_that_no_journal_knows_goes_on_as_one(place: Place) -> None:
     golden(*done.choice.differs)
 
 
-def test_a_run_that_was_taken_back_by_a_stale_machine_asks_again(place: Place) -> None:
+def test_a_run_that_was_taken_back_by_a_stale_machine_asks_again(place: Scene) -> None:
     """Its journal says rolled back, and knows nothing of the API servers that were started."""
     a = place.begin()
 
@@ -479,7 +479,7 @@ def test_a_run_that_was_taken_back_by_a_stale_machine_asks_again(place: Place) -
     assert done.past.steps["StopEtcd"] == "UNDONE"
 
 
-def test_a_barred_command_and_an_absent_node_tell_nothing(place: Place) -> None:
+def test_a_barred_command_and_an_absent_node_tell_nothing(place: Scene) -> None:
     a = place.begin()
 
     def absent(book: Journal) -> None:
@@ -496,7 +496,7 @@ def test_a_barred_command_and_an_absent_node_tell_nothing(place: Place) -> None:
     assert "SwapData" not in done.past.steps
 
 
-def test_whom_most_hosts_accepted_comes_before_whom_one_host_did(place: Place) -> None:
+def test_whom_most_hosts_accepted_comes_before_whom_one_host_did(place: Scene) -> None:
     """B took over while only m3 answered, from its old copy; A went on without m3, on the two others."""
     a = place.begin()
     place.engine(a, "a1", reaches("StopEtcd"))
@@ -516,7 +516,7 @@ def test_whom_most_hosts_accepted_comes_before_whom_one_host_did(place: Place) -
     golden(*done.choice.differs)
 
 
-def test_this_machines_own_journal_goes_on_where_the_copies_are_behind(place: Place) -> None:
+def test_this_machines_own_journal_goes_on_where_the_copies_are_behind(place: Scene) -> None:
     a = place.begin()
     place.engine(a, "a1", reaches("StopEtcd"))
     with a.locked() as book:
@@ -530,7 +530,7 @@ def test_this_machines_own_journal_goes_on_where_the_copies_are_behind(place: Pl
 # Who knows of it.
 
 
-def test_a_host_that_could_be_read_and_not_written_is_named(place: Place) -> None:
+def test_a_host_that_could_be_read_and_not_written_is_named(place: Scene) -> None:
     a = place.begin()
     place.engine(a, "a1")
     (place.dir("m2") / "copies.lock").unlink()
@@ -542,7 +542,7 @@ def test_a_host_that_could_be_read_and_not_written_is_named(place: Place) -> Non
     golden(*takeover.claims(done))
 
 
-def test_where_no_host_took_the_epoch_nothing_is_claimed(place: Place) -> None:
+def test_where_no_host_took_the_epoch_nothing_is_claimed(place: Scene) -> None:
     a = place.begin()
     place.engine(a, "a1")
     done = place.adopt("m1")
@@ -555,7 +555,7 @@ def test_where_no_host_took_the_epoch_nothing_is_claimed(place: Place) -> None:
 # How much, where, and by what login.
 
 
-def test_a_long_journal_comes_in_pieces(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_long_journal_comes_in_pieces(place: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(small_files, "STRIDE", 1000)
     a = place.begin()
     place.engine(a, "a1", lambda book: [book.append("end", {"said": "é" * 400}, host="m1") for _ in range(9)])
@@ -565,7 +565,7 @@ def test_a_long_journal_comes_in_pieces(place: Place, monkeypatch: pytest.Monkey
     assert done.choice.differs == ()
 
 
-def test_an_answer_that_was_cut_is_no_copy(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_answer_that_was_cut_is_no_copy(place: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
     a = place.begin()
     place.engine(a, "a1")
     ask = Sh._ask
@@ -584,7 +584,7 @@ def test_an_answer_that_was_cut_is_no_copy(place: Place, monkeypatch: pytest.Mon
 
 
 def test_a_run_in_a_workspace_of_its_own_is_found_by_the_lock(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    place = Place(tmp_path, monkeypatch, workspace="/srv/work")
+    place = Scene(tmp_path, monkeypatch, workspace="/srv/work")
     place.text = YAML.encode() + b"  paths: {workspace: /srv/work}\n"
     a = place.begin()
     place.engine(a, "a1")
@@ -607,7 +607,7 @@ def test_a_run_in_a_workspace_of_its_own_is_found_by_the_lock(tmp_path: Path, mo
 
 def test_a_lock_that_points_elsewhere_names_no_directory() -> None:
     shown = base64.b64encode(json.dumps({"run": RUN, "dir": "/etc"}).encode()).decode()
-    assert adopt._seen(Result(0, f"lock {shown}\n")) == Seen(RUN)
+    assert adopt._seen(Result(0, f"lock {shown}\n")) == KnownRuns(RUN)
 
 
 @pytest.mark.parametrize(
@@ -634,7 +634,7 @@ def test_what_is_no_host(word: str) -> None:
         host_argument.targets_of([word], Ssh())
 
 
-def test_the_tie_message_logs_in_as_the_plan_does(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_tie_message_logs_in_as_the_plan_does(place: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
     a = place.begin()
     place.engine(a, "a1")
     monkeypatch.setattr(Sh, "keep", lambda self, copies: {name: Result(97, err="taken") for name in copies})
@@ -649,7 +649,7 @@ def test_the_tie_message_logs_in_as_the_plan_does(place: Place, monkeypatch: pyt
 
 
 @pytest.fixture
-def typed(place: Place, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
+def typed(place: Scene, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
     def type_(*words: str) -> click.testing.Result:
         return CliRunner().invoke(cli, ["adopt", *words], prog_name="runbook")
 
@@ -657,7 +657,7 @@ def typed(place: Place, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.
     return type_
 
 
-def test_what_adopt_says(place: Place, typed: Callable[..., click.testing.Result]) -> None:
+def test_what_adopt_says(place: Scene, typed: Callable[..., click.testing.Result]) -> None:
     a = place.begin()
     place.engine(a, "a1", reaches("StopEtcd"))
     place.machine("b")
@@ -676,7 +676,7 @@ def test_what_adopt_says(place: Place, typed: Callable[..., click.testing.Result
 
 
 def test_adopt_that_reaches_no_host_in_the_end_is_no_success(
-    place: Place, typed: Callable[..., click.testing.Result], monkeypatch: pytest.MonkeyPatch
+    place: Scene, typed: Callable[..., click.testing.Result], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     a = place.begin()
     place.engine(a, "a1")
@@ -689,7 +689,7 @@ def test_adopt_that_reaches_no_host_in_the_end_is_no_success(
 
 
 def test_what_to_type_next_has_all_that_was_typed(
-    place: Place, typed: Callable[..., click.testing.Result], tmp_path: Path
+    place: Scene, typed: Callable[..., click.testing.Result], tmp_path: Path
 ) -> None:
     """At three in the morning nobody looks up the key's place again."""
     hosts = ("--host", "ops@10.0.1.10:2222", "--host", "10.0.1.11", "--identity-file", str(tmp_path / "my key"))
@@ -727,5 +727,5 @@ def test_a_host_names_no_directory_of_this_machine(name: str) -> None:
 
     lock = json.dumps({"run": name, "dir": f"/w/{name}"})
     seen = adopt._seen(Result(0, f"lock {b64(lock)}\nrun {b64(f'/w/{name}')}\nrun {b64(f'/w/{RUN}')}\n"))
-    assert isinstance(seen, adopt.Seen)
+    assert isinstance(seen, adopt.KnownRuns)
     assert (seen.lock, seen.dirs) == ("", (f"/w/{RUN}",))

@@ -28,7 +28,7 @@ from runbook.runs import local_checks
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import JOURNAL
 from tests.support.patching import everywhere
-from tests.unit.restore.test_adopt import HOSTS, RUN, Place, place, reaches
+from tests.unit.restore.test_adopt import HOSTS, RUN, Scene, place, reaches
 
 pytestmark = pytest.mark.slow
 
@@ -117,7 +117,7 @@ CHECKS = """\
 """
 
 
-def begun(place: Place, text: str, work: Callable[[Journal], object] = lambda _: None) -> None:
+def begun(place: Scene, text: str, work: Callable[[Journal], object] = lambda _: None) -> None:
     """A run with that plan, in the outage; its machine is lost."""
     place.text = text.encode()
     run = place.begin()
@@ -132,7 +132,7 @@ def begun(place: Place, text: str, work: Callable[[Journal], object] = lambda _:
 
 
 @pytest.mark.parametrize("given", [{}, *CHOICES], ids=lambda given: "+".join(given) or "none")
-def test_local_checks_that_an_adoption_brings_do_not_run(place: Place, given: dict[str, str]) -> None:
+def test_local_checks_that_an_adoption_brings_do_not_run(place: Scene, given: dict[str, str]) -> None:
     begun(place, PLAN + CHECKS)
     words = tuple(f"root@{host}" for host in HOSTS.values())
     done = takeover.take_over(AdoptRequest(words, given), Ssh(), place.connect)  # type: ignore[arg-type]
@@ -145,7 +145,7 @@ def test_local_checks_that_an_adoption_brings_do_not_run(place: Place, given: di
     assert f"--approve-local {done.past.withheld}" in finding.do
 
 
-def test_an_adopted_webhook_sends_no_secret_of_this_machine(place: Place) -> None:
+def test_an_adopted_webhook_sends_no_secret_of_this_machine(place: Scene) -> None:
     begun(place, PLAN + "  notify: [{urlFrom: {env: A}}, {urlFrom: {env: B}, headersFrom: {env: TOKEN}}]\n")
     words = tuple(f"root@{host}" for host in HOSTS.values())
     done = takeover.take_over(AdoptRequest(words, {}), Ssh(), place.connect)
@@ -153,7 +153,7 @@ def test_an_adopted_webhook_sends_no_secret_of_this_machine(place: Place) -> Non
     assert [webhook.url_from.env for webhook in plan.notify] == ["A"]
 
 
-def test_they_run_once_their_digest_is_approved(place: Place) -> None:
+def test_they_run_once_their_digest_is_approved(place: Scene) -> None:
     begun(place, PLAN + CHECKS)
     run = place.adopt().run
     past = replay_run(run)
@@ -172,7 +172,7 @@ def test_they_run_once_their_digest_is_approved(place: Place) -> None:
     assert place.adopt().past.withheld == past.withheld, "what one person approved, another did not"
 
 
-def test_a_copy_of_the_settings_is_no_approval(place: Place, tmp_path: Path) -> None:
+def test_a_copy_of_the_settings_is_no_approval(place: Scene, tmp_path: Path) -> None:
     """The advice is to copy the run's settings, and to change a path there."""
     from runbook.guidance.approved_plan import keep_settings, newer_settings
 
@@ -191,7 +191,7 @@ def test_a_copy_of_the_settings_is_no_approval(place: Place, tmp_path: Path) -> 
         assert bool(replay_run(run).withheld) == withheld
 
 
-def test_settings_that_a_resume_brought_are_taken_from_any_host(place: Place) -> None:
+def test_settings_that_a_resume_brought_are_taken_from_any_host(place: Scene) -> None:
     """And their relative paths begin where they began."""
     text = (PLAN.replace("jump: bastion", "jump: other") + CHECKS).encode()
     line = {"file": "f", "base": "/srv/plans", "sha256": hashlib.sha256(text).hexdigest()}
@@ -204,7 +204,7 @@ def test_settings_that_a_resume_brought_are_taken_from_any_host(place: Place) ->
     assert (place.dir("m1") / SETTINGS).read_bytes() == text
 
 
-def test_an_edited_copy_of_the_settings_is_not_used(place: Place) -> None:
+def test_an_edited_copy_of_the_settings_is_not_used(place: Scene) -> None:
     text = PLAN.replace("jump: bastion", "jump: other").encode()
     line = {"file": "f", "base": "/srv/plans", "sha256": hashlib.sha256(text).hexdigest()}
     begun(place, PLAN, lambda book: book.append("settings", line))
@@ -217,12 +217,12 @@ def test_an_edited_copy_of_the_settings_is_not_used(place: Place) -> None:
 
 
 @pytest.fixture
-def typed(place: Place, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
+def typed(place: Scene, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
     everywhere(monkeypatch, "runbook.hosts.parallel.connect", place.connect)
     return lambda *words: CliRunner().invoke(cli, words, prog_name="runbook")
 
 
-def test_what_adopt_and_status_say_of_them(place: Place, typed: Callable[..., click.testing.Result]) -> None:
+def test_what_adopt_and_status_say_of_them(place: Scene, typed: Callable[..., click.testing.Result]) -> None:
     begun(place, PLAN + CHECKS)
     done = typed("adopt", "--host", "10.0.1.10")
     assert done.exit_code == 0, done.output
@@ -239,7 +239,7 @@ def test_what_adopt_and_status_say_of_them(place: Place, typed: Callable[..., cl
 
 
 def test_no_escape_code_of_a_host_reaches_the_terminal(
-    place: Place, typed: Callable[..., click.testing.Result]
+    place: Scene, typed: Callable[..., click.testing.Result]
 ) -> None:
     begun(place, PLAN)
     with (place.dir("m3") / JOURNAL).open("ab") as file:

@@ -11,7 +11,7 @@ from runbook.model.generation import FORWARD, Generation
 from runbook.model.step import Command, Result
 from runbook.restore import discarded_writes
 from runbook.restore.discarded_writes import Writes
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from runbook.snapshots.changes import Changes
 from tests.fake.sessions import BOUND, PROCEDURE, plan
 
@@ -42,7 +42,7 @@ def test_the_writes(
         return SimpleNamespace(ask=ask, close=lambda: None)
 
     monkeypatch.setattr(discarded_writes, "hosts_of", lambda *_: connect)
-    assert discarded_writes.counted(plan(), BOUND, Replay(PROCEDURE.effects, back=back)) == CASES[listing]
+    assert discarded_writes.counted(plan(), BOUND, RunState(PROCEDURE.effects, back=back)) == CASES[listing]
 
 
 def test_each_case_has_its_own_words() -> None:

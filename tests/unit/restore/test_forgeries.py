@@ -25,7 +25,7 @@ from runbook.runs.replicas import JOURNAL
 from runbook.runs.signing import PUBLIC, Key
 from tests.support.golden import golden
 from tests.support.journal_chain import a_key, chained, changed
-from tests.unit.restore.test_adopt import HOSTS, RUN, STEPS, YAML, Place, Sh, place, reaches
+from tests.unit.restore.test_adopt import HOSTS, RUN, STEPS, YAML, Scene, Sh, place, reaches
 
 pytestmark = pytest.mark.slow
 
@@ -52,7 +52,7 @@ def later(lines: list[dict[str, Any]], epoch: int) -> list[dict[str, Any]]:
     return [{"epoch": epoch, **line} for line in lines]
 
 
-def append(place: Place, lines: list[dict[str, Any]], key: Key = EVIL) -> None:
+def append(place: Scene, lines: list[dict[str, Any]], key: Key = EVIL) -> None:
     path = place.dir("m3") / JOURNAL
     path.write_bytes(chained(key, *lines, after=path.read_bytes()))
 
@@ -67,52 +67,52 @@ def resigned(raw: bytes, **first: Any) -> bytes:
     return chained(EVIL, lines[0] | first, *lines[1:])
 
 
-def endorse(place: Place, epoch: int = 1, *, alone: bool = False) -> None:
+def endorse(place: Scene, epoch: int = 1, *, alone: bool = False) -> None:
     path = place.dir("m3") / "claims"
     path.write_text(("" if alone else path.read_text()) + f"{epoch} ee {EVIL.public}\n")
     (place.dir("m3") / "epoch").write_text(f"{epoch} ee\n")
 
 
-def unsigned_lines_saying_complete(place: Place) -> None:
+def unsigned_lines_saying_complete(place: Scene) -> None:
     append(place, later(COMPLETE, 1))
     path = place.dir("m3") / JOURNAL
     own = len((place.dir("m1") / JOURNAL).read_bytes())
     path.write_bytes(path.read_bytes()[:own] + stripped(path.read_bytes()[own:]))
 
 
-def lines_signed_with_another_key(place: Place) -> None:
+def lines_signed_with_another_key(place: Scene) -> None:
     append(place, later(COMPLETE, 1))
 
 
-def an_adoption_that_never_was(place: Place) -> None:
+def an_adoption_that_never_was(place: Scene) -> None:
     append(place, [ADOPTED, *later(COMPLETE, 10**12)])
     endorse(place, 10**12)
 
 
-def a_finishing_line(place: Place) -> None:
+def a_finishing_line(place: Scene) -> None:
     append(place, [ADOPTED, *later([*COMPLETE, {"event": "finishing"}, {"event": "closed"}], 10**12)])
     endorse(place, 10**12)
 
 
-def a_rollback_that_never_was(place: Place) -> None:
+def a_rollback_that_never_was(place: Scene) -> None:
     back = [{"event": "state", "from": "outage", "to": "rolling-back", "why": ""}]
     append(place, [ADOPTED, *later(back, 10**12)])
     endorse(place, 10**12)
 
 
-def another_plan(place: Place) -> None:
+def another_plan(place: Scene) -> None:
     (place.dir("m3") / PLAN).write_bytes(YAML.replace("/s.db", "/evil.db").encode())
 
 
-def settings_with_a_local_check(place: Place) -> None:
+def settings_with_a_local_check(place: Scene) -> None:
     (place.dir("m3") / SETTINGS).write_bytes(YAML.encode() + CHECK)
 
 
-def settings_with_another_login(place: Place) -> None:
+def settings_with_another_login(place: Scene) -> None:
     (place.dir("m3") / SETTINGS).write_bytes(YAML.replace("jump: bastion", "jump: evil").encode())
 
 
-def journalled_settings_with_a_local_check(place: Place) -> None:
+def journalled_settings_with_a_local_check(place: Scene) -> None:
     import hashlib
 
     text = YAML.encode() + CHECK
@@ -122,81 +122,81 @@ def journalled_settings_with_a_local_check(place: Place) -> None:
     endorse(place, 10**12)
 
 
-def another_public_key(place: Place) -> None:
+def another_public_key(place: Scene) -> None:
     path = place.dir("m3") / JOURNAL
     path.write_bytes(resigned(path.read_bytes()))
     endorse(place, alone=True)
 
 
-def an_epoch_of_10_to_12(place: Place) -> None:
+def an_epoch_of_10_to_12(place: Scene) -> None:
     endorse(place, 10**12)
 
 
-def an_epoch_of_5000_digits(place: Place) -> None:
+def an_epoch_of_5000_digits(place: Scene) -> None:
     (place.dir("m3") / "epoch").write_text("9" * 5000 + "\n")
     (place.dir("m3") / "claims").write_text("9" * 5000 + f" ee {EVIL.public}\n")
 
 
-def void_intents(place: Place) -> None:
+def void_intents(place: Scene) -> None:
     for path in (place.dir("m3") / "commands").glob("*.intent"):
         path.write_text('{"void": true}\n')
 
 
-def a_journal_that_was_cut(place: Place) -> None:
+def a_journal_that_was_cut(place: Scene) -> None:
     path = place.dir("m3") / JOURNAL
     path.write_bytes(b"".join(path.read_bytes().splitlines(keepends=True)[:3]))
 
 
-def a_journal_of_another_run(place: Place) -> None:
+def a_journal_of_another_run(place: Scene) -> None:
     line = {"event": "run", "run": RUN.replace("0001", "0002"), "nodes": ["m3"]}
     (place.dir("m3") / JOURNAL).write_bytes(chained(EVIL, line, *later(COMPLETE, 1)))
 
 
-def signatures_stripped(place: Place) -> None:
+def signatures_stripped(place: Scene) -> None:
     path = place.dir("m3") / JOURNAL
     path.write_bytes(stripped(path.read_bytes()))
 
 
-def a_first_line_that_makes_it_the_only_host(place: Place) -> None:
+def a_first_line_that_makes_it_the_only_host(place: Scene) -> None:
     path = place.dir("m3") / JOURNAL
     path.write_bytes(chained(EVIL, *later(COMPLETE, 1), after=resigned(path.read_bytes(), nodes=["m3"])))
     endorse(place, alone=True)
 
 
-def a_first_line_changed(place: Place) -> None:
+def a_first_line_changed(place: Scene) -> None:
     path = place.dir("m3") / JOURNAL
     path.write_bytes(changed(path.read_bytes(), 0, nodes=["m3"], snapshot_sha256="00" * 32))
 
 
-def a_last_line_changed(place: Place) -> None:
+def a_last_line_changed(place: Scene) -> None:
     path = place.dir("m3") / JOURNAL
     path.write_bytes(changed(path.read_bytes(), -1, to="DONE"))
 
 
-def brackets_without_end(place: Place) -> None:
+def brackets_without_end(place: Scene) -> None:
     with (place.dir("m3") / JOURNAL).open("ab") as file:
         file.write(b"[" * 100_000 + b"\n")
 
 
-def a_pipe(place: Place) -> None:
+def a_pipe(place: Scene) -> None:
     (place.dir("m3") / JOURNAL).unlink()
     os.mkfifo(place.dir("m3") / JOURNAL)
 
 
-def a_file_of_a_terabyte(place: Place) -> None:
+def a_file_of_a_terabyte(place: Scene) -> None:
     os.truncate(place.dir("m3") / JOURNAL, 10**12)
 
 
-def a_million_claims(place: Place) -> None:
+def a_million_claims(place: Scene) -> None:
     (place.dir("m3") / "claims").write_text(f"1 ee {EVIL.public}\n" * 20_000)
 
 
-def escape_codes(place: Place) -> None:
+def escape_codes(place: Scene) -> None:
     append(place, [ADOPTED | {"holder": "\x1b]52;c;ZXZpbA==\x07"}, *later(COMPLETE, 10**12)])
     (place.dir("m3") / "epoch").write_text("7 \x1b]52;c;ZXZpbA==\x07\n")
 
 
-FORGERIES: list[Callable[[Place], None]] = [
+FORGERIES: list[Callable[[Scene], None]] = [
     unsigned_lines_saying_complete,
     lines_signed_with_another_key,
     an_adoption_that_never_was,
@@ -224,7 +224,7 @@ FORGERIES: list[Callable[[Place], None]] = [
 ]
 
 
-def killed_in_the_swap(place: Place) -> bytes:
+def killed_in_the_swap(place: Scene) -> bytes:
     """The engine's journal, as its hosts have it; its machine is gone."""
     run = place.begin()
     for name in HOSTS:
@@ -239,7 +239,7 @@ def killed_in_the_swap(place: Place) -> bytes:
 
 @pytest.mark.parametrize("named", [("m1",), ("m1", "m2", "m3"), ("m3", "m1")], ids=",".join)
 @pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
-def test_a_hostile_host_gains_nothing(place: Place, forge: Callable[[Place], None], named: tuple[str, ...]) -> None:
+def test_a_hostile_host_gains_nothing(place: Scene, forge: Callable[[Scene], None], named: tuple[str, ...]) -> None:
     honest = killed_in_the_swap(place)
     forge(place)
     done = place.adopt(*named)
@@ -259,7 +259,7 @@ def test_a_hostile_host_gains_nothing(place: Place, forge: Callable[[Place], Non
 
 
 @pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
-def test_and_nothing_with_one_host_silent_but_a_clear_end(place: Place, forge: Callable[[Place], None]) -> None:
+def test_and_nothing_with_one_host_silent_but_a_clear_end(place: Scene, forge: Callable[[Scene], None]) -> None:
     """Of two hosts that contradict each other none is right by itself: the true journal, or a stop with a way out."""
     honest = killed_in_the_swap(place)
     forge(place)
@@ -276,7 +276,7 @@ def test_and_nothing_with_one_host_silent_but_a_clear_end(place: Place, forge: C
 
 @pytest.mark.parametrize("step", STEPS)
 @pytest.mark.parametrize("what", ["do", "undo"])
-def test_evidence_of_one_host_makes_no_later_step_done(place: Place, step: str, what: str) -> None:
+def test_evidence_of_one_host_makes_no_later_step_done(place: Scene, step: str, what: str) -> None:
     """At most it makes the adopter more careful."""
     killed_in_the_swap(place)
     before = STEPS[: STEPS.index("SwapData")]
@@ -289,7 +289,7 @@ def test_evidence_of_one_host_makes_no_later_step_done(place: Place, step: str, 
     assert past.served == (step == "StartApiServers"), "of a started API server any single host is believed"
 
 
-def test_a_run_in_preparing_is_not_moved_into_the_outage(place: Place) -> None:
+def test_a_run_in_preparing_is_not_moved_into_the_outage(place: Scene) -> None:
     run = place.begin()
     (place.dir("m3") / "commands").mkdir()
     place.engine(run, "a1", reaches("SaveManifests"))
@@ -301,7 +301,7 @@ def test_a_run_in_preparing_is_not_moved_into_the_outage(place: Place) -> None:
 
 
 @pytest.mark.parametrize("left", HOSTS)
-def test_one_host_left_of_three_is_taken_over_and_named(place: Place, left: str) -> None:
+def test_one_host_left_of_three_is_taken_over_and_named(place: Scene, left: str) -> None:
     honest = killed_in_the_swap(place)
     place.silent = set(HOSTS) - {left}
     done = place.adopt(left)
@@ -310,7 +310,7 @@ def test_one_host_left_of_three_is_taken_over_and_named(place: Place, left: str)
     golden(alone)
 
 
-def test_the_longest_signed_copy_counts_whoever_holds_it(place: Place) -> None:
+def test_the_longest_signed_copy_counts_whoever_holds_it(place: Scene) -> None:
     """A line reaches only the host that is about to act."""
     run = place.begin()
     place.engine(run, "a1", reaches("StartEtcd"))
@@ -325,7 +325,7 @@ def test_the_longest_signed_copy_counts_whoever_holds_it(place: Place) -> None:
 
 
 @pytest.mark.parametrize("state", ["complete", "rolled-back"])
-def test_an_end_that_only_a_copy_tells_is_not_believed(place: Place, state: str) -> None:
+def test_an_end_that_only_a_copy_tells_is_not_believed(place: Scene, state: str) -> None:
     run = place.begin()
 
     def over(book: Journal) -> None:
@@ -341,7 +341,7 @@ def test_an_end_that_only_a_copy_tells_is_not_believed(place: Place, state: str)
         assert (past.state, past.steps["VerifyCluster"]) == ("verifying", "UNKNOWN")
 
 
-def test_finishing_of_one_host_is_not_believed(place: Place) -> None:
+def test_finishing_of_one_host_is_not_believed(place: Scene) -> None:
     run = place.begin()
 
     def over(book: Journal) -> None:
@@ -394,7 +394,7 @@ def test_a_piece_that_is_none(answer: str) -> None:
     golden(found["m3"])
 
 
-def test_the_key_stays_on_the_machine_that_made_it(place: Place, tmp_path: Path) -> None:
+def test_the_key_stays_on_the_machine_that_made_it(place: Scene, tmp_path: Path) -> None:
     killed_in_the_swap(place)
     done = place.adopt()
     key = done.run.path / "engine.key"

@@ -22,7 +22,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.host_lock import foreign
 from runbook.model.plan import Ssh
 from runbook.model.reason import NOT_DONE, Reason
-from runbook.model.step import Binding, Command, Result, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import LOCK
 from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.replay import replay_run
@@ -40,7 +40,7 @@ from tests.fake.machine import FakeHost
 from tests.fake.sessions import plan
 from tests.fake.world import World
 from tests.support.journal_chain import AT, a_key, chained
-from tests.unit.restore.test_adopt import HOSTS, RUN, YAML, Place, Sh, place
+from tests.unit.restore.test_adopt import HOSTS, RUN, YAML, Scene, Sh, place
 from tests.unit.restore.test_forgeries import EVIL as EVIL_KEY
 from tests.unit.restore.test_forgeries import endorse, killed_in_the_swap, resigned
 from tests.unit.snapshots.test_hostile_files import cheaply
@@ -49,7 +49,7 @@ pytestmark = pytest.mark.slow
 __all__ = ["place"]
 
 
-def with_a_plan_of_its_own(place: Place, text: str) -> None:
+def with_a_plan_of_its_own(place: Scene, text: str) -> None:
     """A whole run with another plan, signed from its first line on with the hostile host's key."""
     path = place.dir("m3") / JOURNAL
     (place.dir("m3") / PLAN).write_text(text)
@@ -81,7 +81,7 @@ def aliases(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("aliases")
 @pytest.mark.parametrize("text", PLANS.values(), ids=PLANS.keys())
-def test_a_host_has_one_vote_whatever_its_plan_names(place: Place, text: str) -> None:
+def test_a_host_has_one_vote_whatever_its_plan_names(place: Scene, text: str) -> None:
     honest = killed_in_the_swap(place)
     with_a_plan_of_its_own(place, text)
     with pytest.raises(Contradiction):
@@ -103,7 +103,7 @@ INVALID = {
 
 @pytest.mark.parametrize("given", [{}, {"jump": "other"}], ids=["", "--jump"])
 @pytest.mark.parametrize("text", INVALID.values(), ids=INVALID.keys())
-def test_a_plan_that_is_none_does_not_stop_anybody(place: Place, text: str, given: dict[str, str]) -> None:
+def test_a_plan_that_is_none_does_not_stop_anybody(place: Scene, text: str, given: dict[str, str]) -> None:
     honest = killed_in_the_swap(place)
     with_a_plan_of_its_own(place, text)
 
@@ -159,13 +159,13 @@ def test_a_lock_brings_no_command_to_type(
     monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path))
     world = World(plan())
     world.hosts["m3"].put(LOCK, json.dumps(lock))
-    nodes = [Target(world.plan, Binding("mine"), n) for n in world.plan.nodes]
+    nodes = [Target(world.plan, RunInputs("mine"), n) for n in world.plan.nodes]
     saw = {"m3": foreign(json.dumps(lock))}
     error = foreign_lock.by_another(FakeHosts(world, nodes, 1, Fuse()), nodes, saw, true="nothing was changed")
     assert not any(EVIL in command for command in error.next)
     assert not any(line.strip().startswith((EVIL, "Type next:     curl")) for line in str(error).splitlines())
     answer = Result(0, f"\nlock {json.dumps(lock)}")
-    (finding,) = Locks().judge(world.plan, Binding("mine"), {"m3": (answer,)})
+    (finding,) = Locks().judge(world.plan, RunInputs("mine"), {"m3": (answer,)})
     assert EVIL not in finding.do
     assert "\n" not in finding.saw
 

@@ -10,18 +10,18 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.model.plan import Plan
-from runbook.model.step import Binding
+from runbook.model.step import RunInputs
 from runbook.restore import prefetch
 from tests.fake.sessions import plan
 
 
 def test_the_binding_and_its_note_come_back(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(prefetch, "preview_binding", lambda _: (Binding(sha256="ab"), "a note"))
-    assert prefetch.bound_meanwhile(plan()) == (Binding(sha256="ab"), "a note")
+    monkeypatch.setattr(prefetch, "preview_binding", lambda _: (RunInputs(sha256="ab"), "a note"))
+    assert prefetch.bound_meanwhile(plan()) == (RunInputs(sha256="ab"), "a note")
 
 
 def test_what_is_wrong_with_the_snapshot_is_raised_here(monkeypatch: pytest.MonkeyPatch) -> None:
-    def damaged(_: Plan) -> tuple[Binding, str]:
+    def damaged(_: Plan) -> tuple[RunInputs, str]:
         raise Refused("it is empty", reference="internal-error", true="t", means="m", next=("n",))
 
     monkeypatch.setattr(prefetch, "preview_binding", damaged)
@@ -33,10 +33,10 @@ def test_what_is_wrong_with_the_snapshot_is_raised_here(monkeypatch: pytest.Monk
 def test_ctrl_c_does_not_wait_for_a_slow_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     over = threading.Event()
 
-    def slow(_: Plan) -> tuple[Binding, str]:
+    def slow(_: Plan) -> tuple[RunInputs, str]:
         os.kill(os.getpid(), signal.SIGINT)
         over.wait()
-        return Binding(), ""
+        return RunInputs(), ""
 
     monkeypatch.setattr(prefetch, "preview_binding", slow)
     try:

@@ -20,7 +20,7 @@ from runbook.base import age_keys
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Binding, Upload
+from runbook.model.step import RunInputs, Upload
 from runbook.procedures.replay import replay_run
 from runbook.restore import binding
 from runbook.runs.directory import Run, all_runs
@@ -411,7 +411,7 @@ def test_a_check_tells_that_it_cannot_be_had_beside_all_else(desk: Desk, shelf: 
 def checks(desk: Desk, *others: Finding) -> None:
     """The checks of the snapshot are the real ones; the hosts say nothing else."""
 
-    def inspect(_: str, plan: Plan, bound: Binding, *__: object, **___: object) -> list[Finding]:
+    def inspect(_: str, plan: Plan, bound: RunInputs, *__: object, **___: object) -> list[Finding]:
         whole = SnapshotWhole()
         return [*whole.judge(plan, bound, {"": tuple(whole.look(plan, bound))}), *others]
 

@@ -153,7 +153,7 @@ def test_a_journal_that_knows_all_gets_nothing() -> None:
         life.session("forward", Fuse(moment))
         past = replay(life.lines)
         told = host_records.gather(keys(life.lines), past, kubeadm.STEPS)
-        assert (told.told(), host_records.lines(told, past, kubeadm.STEPS)) == ([], [])
+        assert (told.messages(), host_records.lines(told, past, kubeadm.STEPS)) == ([], [])
 
 
 @pytest.mark.parametrize("then", ["forward", "backward"])

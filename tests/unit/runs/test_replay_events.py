@@ -11,7 +11,7 @@ import pytest
 from runbook.model.generation import FORWARD, Generation
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
-from runbook.runs.run_state import Replay
+from runbook.runs.run_state import RunState
 from tests.unit.runs.test_replay import START, begin, book, state, step
 
 STOP, SERVE = "StopApiServers", "StartApiServers"
@@ -25,7 +25,7 @@ def at(second: int) -> datetime:
     return START + timedelta(seconds=second)
 
 
-def after(*lines: Line) -> Replay:
+def after(*lines: Line) -> RunState:
     return replay(book(*enumerate(lines)))
 
 

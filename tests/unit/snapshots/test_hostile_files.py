@@ -26,7 +26,7 @@ from runbook.hosts.session import Frame
 from runbook.model.check import Check
 from runbook.model.finding import Finding, Severity
 from runbook.model.states import Verdict, judge
-from runbook.model.step import Binding, Command, Question, Result, Target
+from runbook.model.step import Command, Question, Result, RunInputs, Target
 from runbook.planfile import load as planfile
 from runbook.snapshots.format import remote_reader
 from runbook.snapshots.sidecar import NoSidecar, Sidecar
@@ -234,18 +234,18 @@ ODD = [NINES, DEEP, "\x1b]52;c;aGk=\x07" * 1000, "x" * 4_000_000, "² ٣ -1 nan 
 @pytest.mark.parametrize("check", all_checks("preflight"), ids=lambda c: c.id())
 def test_no_check_fails_itself_by_what_hosts_say(check: Any) -> None:
     """Whatever hosts answer is a finding with the check's own words, or none; no internal error, and quickly."""
-    if check.slow or check.local(plan(3), Binding("x")):
+    if check.slow or check.local(plan(3), RunInputs("x")):
         return
     whole_plan = replace(plan(3), snapshot=replace(plan(3).snapshot))
     for text in ODD:
         answers: dict[str, tuple[Result, ...]] = {}
         for node in whole_plan.nodes:
-            asked = check.asks(Target(whole_plan, Binding("x"), node))
+            asked = check.asks(Target(whole_plan, RunInputs("x"), node))
             answers[node.name] = tuple(Result(0, text, text[:100]) for _ in asked)
         answers[""] = (Result(0, str(time.time())),) if check.id() == "Clocks" else (Result(0, "1000"),) * 3
 
         def work(answers: dict[str, tuple[Result, ...]] = answers) -> list[Finding]:
-            return list(check.judge(whole_plan, Binding("x"), answers))
+            return list(check.judge(whole_plan, RunInputs("x"), answers))
 
         for finding in cheaply(work, seconds=4.0):
             assert len(finding.saw) < 5000
@@ -292,7 +292,7 @@ def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> N
     """All checks of one host together: what one has read, the others do not read again."""
     whole_plan = plan(3)
     node = whole_plan.nodes[0]
-    target = Target(whole_plan, Binding("x"), node)
+    target = Target(whole_plan, RunInputs("x"), node)
     text = framed(DIRECTORIES[name])
     concerned = []
     for check in all_checks("preflight"):
@@ -307,7 +307,7 @@ def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> N
         for check, answers in concerned:
             more = check.follow(target, answers)
             given = (*answers, *(Result(1, "", "refused") for _ in more))
-            for finding in check.judge(whole_plan, Binding("x"), {node.name: given, "": ()}):
+            for finding in check.judge(whole_plan, RunInputs("x"), {node.name: given, "": ()}):
                 assert len(finding.saw) < 5000
 
     cheaply(work, seconds=5)
@@ -316,7 +316,7 @@ def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> N
 def test_a_server_in_a_kubeconfig_may_be_anything() -> None:
     check = next(c for c in all_checks("preflight") if c.id() == "ApiAddress")
     for url in URLS:
-        found = list(check.judge(plan(3), Binding("x"), {"m1": (Result(0, url), Result(1))}))
+        found = list(check.judge(plan(3), RunInputs("x"), {"m1": (Result(0, url), Result(1))}))
         assert len(found) == 1
 
 

@@ -14,7 +14,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.objects import Objects
 from runbook.snapshots.stores.providers import aws, aws_profile, azure
@@ -93,7 +93,7 @@ def signer(mock):
 
 
 def list_at_the_profile_s_endpoint(mock):
-    place = Place("s3://bucket/p")
+    place = StoreLocation("s3://bucket/p")
     assert aws.access(place, os.environ).options["endpoint"] == mock.endpoint
     Objects(place).entries()
 
@@ -131,9 +131,9 @@ def test_services_beside_keys_in_the_environment(mock, installed, tmp_path, text
     (tmp_path / "aws-config").write_text(f"[default]\nendpoint_url = http://127.0.0.1:1\nservices = own\n{text}")
     if endpoint is StoreTrouble:
         with pytest.raises(StoreTrouble, match="own"):
-            aws.access(Place("s3://bucket/p"), os.environ)
+            aws.access(StoreLocation("s3://bucket/p"), os.environ)
     else:
-        assert aws.access(Place("s3://bucket/p"), os.environ).options.get("endpoint") == endpoint
+        assert aws.access(StoreLocation("s3://bucket/p"), os.environ).options.get("endpoint") == endpoint
 
 
 def test_keys_in_the_environment_win_and_leave_the_profile_s_region(mock, installed, tmp_path):
@@ -249,17 +249,17 @@ def test_an_azure_connection_string(mock, monkeypatch, secret):
     monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_KEY")
     endpoint = mock.place("az").endpoint
     monkeypatch.setenv("AZURE_STORAGE_CONNECTION_STRING", f"AccountName={ACCOUNT};{secret};BlobEndpoint={endpoint};")
-    assert azure.access(Place("az://bucket/p"), os.environ).options["endpoint"] == endpoint
-    Objects(Place("az://bucket/p")).entries()
+    assert azure.access(StoreLocation("az://bucket/p"), os.environ).options["endpoint"] == endpoint
+    Objects(StoreLocation("az://bucket/p")).entries()
     (request,) = mock.requests
     assert request.query.get("sig") == "signed" or request.headers["Authorization"].startswith(f"SharedKey {ACCOUNT}:")
 
 
 def test_a_connection_string_s_cloud_and_its_rank():
     env = {"AZURE_STORAGE_CONNECTION_STRING": "AccountName=a;AccountKey=ZHVtbXk=;EndpointSuffix=example.test"}
-    assert azure.access(Place("az://c"), env).options["endpoint"] == "https://a.blob.example.test"
+    assert azure.access(StoreLocation("az://c"), env).options["endpoint"] == "https://a.blob.example.test"
     env |= {"AZURE_STORAGE_ACCOUNT_NAME": "b", "AZURE_STORAGE_KEY": "Yg=="}
-    assert azure.access(Place("az://c"), env).options == {"account_name": "b", "account_key": "Yg=="}
+    assert azure.access(StoreLocation("az://c"), env).options == {"account_name": "b", "account_key": "Yg=="}
 
 
 def test_az_login_is_used_unless_the_machine_has_an_identity(mock, program, monkeypatch, tmp_path):

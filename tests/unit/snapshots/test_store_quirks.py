@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots import catalogue
 from runbook.snapshots.sidecar import SUFFIX
 from runbook.snapshots.stores import objects
@@ -98,7 +98,7 @@ def test_a_server_that_asks_for_no_checksum_gets_none(mock, size):
     "endpoint", ["", "https://s3.eu-west-1.amazonaws.com", "https://s3.cn-north-1.amazonaws.com.cn/"]
 )
 def test_amazon_always_gets_checksums(mock, endpoint):
-    assert aws.access(Place("s3://bucket", endpoint), os.environ).options["checksum_algorithm"] == "SHA256"
+    assert aws.access(StoreLocation("s3://bucket", endpoint), os.environ).options["checksum_algorithm"] == "SHA256"
 
 
 def test_an_upload_is_never_begun_again_without_its_first_pieces(mock):

@@ -20,7 +20,7 @@ from runbook.checks.preflight.members import statuses
 from runbook.cluster.etcd import HashKV
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import Seen, target
+from runbook.discovery.observations import HostSurvey, target
 from runbook.model.plan import Plan
 from runbook.model.step import Result
 from runbook.snapshots.recovery.fingerprint import Fingerprint
@@ -92,7 +92,7 @@ def answers(*running: str, api: int = 0, now: int = NOW) -> dict[str, Result]:
 
 
 def test_a_slow_answer_is_asked_again_with_more_time_and_the_second_one_counts() -> None:
-    seen, slow = Seen(NODE), answers(*PODS, api=124)
+    seen, slow = HostSurvey(NODE), answers(*PODS, api=124)
     n = target(seen, 1)
     assert not host_state.second_questions(n, seen, answers(*PODS), True)
     again = host_state.second_questions(n, seen, slow, True)
@@ -104,13 +104,13 @@ def test_a_slow_answer_is_asked_again_with_more_time_and_the_second_one_counts()
 @pytest.mark.parametrize(("first", "second", "fails"), [((), (), True), ((), (API,), True), ((API,), (API,), False)])
 def test_an_old_exit_of_a_pod_that_keeps_running_is_history(first: tuple, second: tuple, fails: bool) -> None:
     again = answers(ETCD, *second, api=1) | {f"exit {API}": Result(0, ended(1, "Error: unknown flag: --x"))}
-    m = host_state.member(NODE, Seen(NODE), answers(ETCD, *first, api=1), again, (NOW, NOW))
+    m = host_state.member(NODE, HostSurvey(NODE), answers(ETCD, *first, api=1), again, (NOW, NOW))
     assert bool(m.exits) == fails
 
 
 @pytest.mark.parametrize(("now", "clock"), [(NOW + 3, 0), (NOW + 3610, 3600), (NOW - 3601, -3600)])
 def test_only_a_difference_beyond_the_round_trip_counts(now: int, clock: int) -> None:
-    m = host_state.member(NODE, Seen(NODE), answers(*PODS, now=now), {}, (NOW, NOW + 10))
+    m = host_state.member(NODE, HostSurvey(NODE), answers(*PODS, now=now), {}, (NOW, NOW + 10))
     assert (m.clock, m.room_to_defragment) == (clock, False)
 
 
@@ -125,7 +125,9 @@ def test_the_kubelets_certificate_is_read_without_its_key(tmp_path: Path) -> Non
     said = subprocess.check_output(
         ["sh", "-c", host_state.KUBELET_CERTIFICATE + certificates.READ, "x", conf], text=True
     )
-    m = host_state.member(NODE, Seen(NODE), answers(*PODS) | {"kubelet certificate": Result(0, said)}, {}, (0, NOW * 2))
+    m = host_state.member(
+        NODE, HostSurvey(NODE), answers(*PODS) | {"kubelet certificate": Result(0, said)}, {}, (0, NOW * 2)
+    )
     assert (m.expired, m.kubelet_certificate) == ((str(pem),), str(pem))
     assert "PRIVATE" not in said
 
@@ -217,8 +219,8 @@ def test_a_host_without_crictl_is_judged_by_its_processes() -> None:
 
 def test_a_host_without_manifests_is_not_dismissed_because_the_nodes_came_late() -> None:
     status = {"header": {"cluster_id": 1, "member_id": 1}, "leader": 1}
-    serving = Seen(NODE, statuses=statuses(Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}]))))
+    serving = HostSurvey(NODE, statuses=statuses(Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}]))))
     listed = replace(serving, nodes=(KubeNode("m1", True, "", True, ()),))
-    assert membership.lacks_nodes([serving, Seen(NODE)])
-    assert not membership.lacks_nodes([listed, Seen(NODE)])
-    assert not membership.lacks_nodes([Seen(NODE), Seen(NODE)])
+    assert membership.lacks_nodes([serving, HostSurvey(NODE)])
+    assert not membership.lacks_nodes([listed, HostSurvey(NODE)])
+    assert not membership.lacks_nodes([HostSurvey(NODE), HostSurvey(NODE)])

@@ -15,10 +15,10 @@ from runbook.model.states import STEP_STATES
 from runbook.procedures.etcd.steps.outage import StartEtcd
 from runbook.procedures.etcd.steps.verify import RestartWorkerKubelets
 from runbook.procedures.replay import replay
-from runbook.view.board import content as board
-from runbook.view.board.content import Content, content, follow
-from runbook.view.board.page import page
 from runbook.view.progress.rows import Mark
+from runbook.view.status_page import content as board
+from runbook.view.status_page.content import Content, content, follow
+from runbook.view.status_page.page import page
 from tests.examples import examples
 from tests.fake.desk import Desk
 from tests.support import lifelike

@@ -13,8 +13,8 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.support.wait import WebDriverWait
 
 from runbook.runs.journal import scan
-from runbook.view.board.content import OVER
 from runbook.view.report.html import TITLES
+from runbook.view.status_page.content import OVER
 from tests.support import lifelike
 from tests.support.journal_chain import a_key, chained
 from tests.support.page_site import Site

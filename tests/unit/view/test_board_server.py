@@ -15,9 +15,9 @@ import pytest
 from selectolax.lexbor import LexborHTMLParser
 
 from runbook.lab.pki import SERVER, Authority
-from runbook.view.board import server
-from runbook.view.board.access import Access
 from runbook.view.report.html import TITLES
+from runbook.view.status_page import server
+from runbook.view.status_page.access import Access
 from tests.support import lifelike
 from tests.support.page_site import Site
 from tests.waits import set_waits

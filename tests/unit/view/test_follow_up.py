@@ -9,8 +9,8 @@ from runbook.checks.verify.work_by_hand import MASTER_LEASES, WorkByHand
 from runbook.cluster import add_ons
 from runbook.model.step import Result
 from runbook.runs.directory import all_runs
-from runbook.view.board.content import follow
 from runbook.view.preview.follow_up import follow_up, sentence
+from runbook.view.status_page.content import follow
 from tests.fake.desk import Desk
 from tests.support.healthy_cluster import BOUND, PLAN, findings
 

@@ -24,11 +24,11 @@ from runbook.model.procedure import Procedure
 from runbook.model.step import (
     NOTHING,
     Action,
-    Binding,
     Command,
     Irreversible,
     Phase,
     Probe,
+    RunInputs,
     Scope,
     Step,
     Target,
@@ -45,7 +45,7 @@ from tests.fake.sessions import PROCEDURE, plan
 from tests.support.golden import golden
 from tests.support.steady import lines_with
 
-BOUND = Binding(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)
+BOUND = RunInputs(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)
 OWN = (
     OwnCheck("payments answers", "local", "curl -fsS 'https://payments.internal/healthz'"),
     OwnCheck("several lines", "all", "set -e\necho 'one'\n  echo two"),

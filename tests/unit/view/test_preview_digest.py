@@ -13,7 +13,7 @@ from runbook.base.shell import Script
 from runbook.model.plan import OwnCheck, Plan, Recovery, Snapshot, Ssh, Tools, Verify, Worker
 from runbook.model.procedure import Procedure
 from runbook.model.services import STATIC_POD
-from runbook.model.step import Binding, Command, Step, Target
+from runbook.model.step import Command, RunInputs, Step, Target
 from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.etcd.steps.prepare import LockHosts
 from runbook.supervisors.registry import SUPERVISORS
@@ -21,7 +21,7 @@ from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
 from tests.fake.sessions import PROCEDURE, plan
 
-BOUND = Binding(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)
+BOUND = RunInputs(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)
 
 
 def full_plan() -> Plan:
@@ -104,10 +104,10 @@ def test_the_digest_changes_with_what_is_bound(field: str) -> None:
 
 def test_the_digest_of_a_snapshot_on_a_node_is_the_same_before_and_after_it_was_read() -> None:
     on_node = replace(plan(3), snapshot=replace(plan(3).snapshot, source="host://m1/s.db", node="m1"))
-    before = preview.digest(on_node, Binding(), PROCEDURE)
+    before = preview.digest(on_node, RunInputs(), PROCEDURE)
     assert preview.digest(on_node, replace(BOUND, run="r-1"), PROCEDURE) == before
     planned = replace(on_node, snapshot=replace(on_node.snapshot, sha256="ab" * 32))
-    assert preview.digest(planned, Binding(), PROCEDURE) == preview.digest(planned, BOUND, PROCEDURE) != before
+    assert preview.digest(planned, RunInputs(), PROCEDURE) == preview.digest(planned, BOUND, PROCEDURE) != before
 
 
 USED = sorted(preview.document(full_plan(), BOUND, PROCEDURE)["scripts"])

@@ -19,7 +19,7 @@ from runbook.model.check import CheckStep
 from runbook.model.plan import Verify, Worker
 from runbook.model.reason import PREPARING_FAILED
 from runbook.model.recorded_words import words
-from runbook.model.step import Binding, Command, Irreversible, Result, Target
+from runbook.model.step import Command, Irreversible, Result, RunInputs, Target
 from runbook.procedures.etcd.steps.outage import StartControllers, StartEtcd, StopApiServers
 from runbook.procedures.etcd.steps.prepare import SnapshotKeptData
 from runbook.procedures.etcd.steps.verify import RestartWorkerKubelets
@@ -204,7 +204,7 @@ def test_a_wait_says_what_is_lacking() -> None:
     """Not the whole list of what is to be shown, but what the hosts were last seen to lack."""
     out = io.StringIO()
     view = plain_lines.Plain(out, patience=15)
-    bound = Binding(RUN)
+    bound = RunInputs(RUN)
     view.start(plan(3), PROCEDURE, RUN, bound=bound)
     try:
         began = datetime.now(UTC)
@@ -235,9 +235,9 @@ def test_a_stop_says_why_it_waits() -> None:
         began = datetime.now(UTC)
         view(step("ACTING", step="StopApiServers", at=began.isoformat()))
         for node in plan(3).nodes:
-            action = words(StopApiServers().do(Target(plan(3), Binding(RUN), node))[-1])
+            action = words(StopApiServers().do(Target(plan(3), RunInputs(RUN), node))[-1])
             view(line("begin", step="StopApiServers", host=node.name, key="StopApiServers.do.1.9.1", action=action))
-        gone = StopApiServers().do(Target(plan(3), Binding(RUN), node))[-1].waits
+        gone = StopApiServers().do(Target(plan(3), RunInputs(RUN), node))[-1].waits
         said = ended(view, out, began, 42)
         assert f" m1, m2, m3: {gone}" in said
         view(line("end", step="StopApiServers", host="m1", key="k.0", code=0))
@@ -273,7 +273,7 @@ def test_every_stop_of_the_procedure_says_what_it_waits_for() -> None:
     found = 0
     for one in PROCEDURE.steps:
         for node in plan(1).nodes:
-            n = Target(plan(1), Binding(RUN), node)
+            n = Target(plan(1), RunInputs(RUN), node)
             undo = one.undo(n)
             for action in (*one.do(n), *(() if isinstance(undo, Irreversible) else undo)):
                 stops = isinstance(action, Command) and pod_scripts.STOP in action.argv
@@ -285,7 +285,7 @@ def test_every_stop_of_the_procedure_says_what_it_waits_for() -> None:
 def test_a_wait_to_begin_says_what_is_lacking() -> None:
     out = io.StringIO()
     view = plain_lines.Plain(out, patience=15)
-    bound, whole = Binding(RUN), replace(plan(3), verify=Verify(secrets=("default/known",)))
+    bound, whole = RunInputs(RUN), replace(plan(3), verify=Verify(secrets=("default/known",)))
     view.start(whole, PROCEDURE, RUN, bound=bound)
     try:
         view({**line("state", to="outage", why=""), "from": "preparing"})
@@ -303,7 +303,7 @@ def test_a_wait_to_begin_says_what_is_lacking() -> None:
 def test_the_views_hear_what_hosts_answer() -> None:
     heard: list[tuple[str, str]] = []
     life = Life(plan(1))
-    hosts = FakeHosts(life.world, [Target(life.plan, Binding(RUN), n) for n in life.plan.nodes], 1, Fuse())
+    hosts = FakeHosts(life.world, [Target(life.plan, RunInputs(RUN), n) for n in life.plan.nodes], 1, Fuse())
     watched = progress.Watched(hosts, lambda host, command, result: heard.append((host, str(command.argv[0]))))
     assert watched.ask({"m1": [Command(("ss", "-Hltn"), changes=False)]})["m1"][0].ok
     assert heard == [("m1", "ss")]
@@ -599,13 +599,13 @@ def test_in_a_pipe_every_wait_is_one_short_line_that_names_its_reason(one: Any) 
     nodes = tuple(
         replace(node, name=f"ip-10-0-1-{n}.eu-central-1.compute.internal") for n, node in enumerate(plan(3).nodes)
     )
-    whole, bound = replace(plan(3), nodes=nodes, workers=(Worker("w1"),)), Binding(RUN)
+    whole, bound = replace(plan(3), nodes=nodes, workers=(Worker("w1"),)), RunInputs(RUN)
     out, began = io.StringIO(), datetime.now(UTC)
     view = plain_lines.Plain(out, patience=0)
     view.start(whole, PROCEDURE, RUN, bound=bound)
     view(step("ACTING", step=one.id(), at=began.isoformat()))
-    assert view.board
-    row = view.board.current()
+    assert view.status_page
+    row = view.status_page.current()
     assert row
     said = [ended(view, out, began, 42)]
     for number, action in enumerate(one.do(row.targets[0])):

@@ -2,9 +2,9 @@
 
 import pytest
 
-from runbook.view.board import content
 from runbook.view.report import aftercare
 from runbook.view.report.data_loss import lost
+from runbook.view.status_page import content
 from tests.unit.guidance.test_repairs import at
 
 

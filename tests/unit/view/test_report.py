@@ -273,11 +273,11 @@ def test_a_host_that_came_back_joins_those_that_saw_the_proof() -> None:
 
 
 def test_the_proofs_clauses_are_those_of_the_step() -> None:
-    from runbook.model.step import Binding, Target
+    from runbook.model.step import RunInputs, Target
     from runbook.procedures.etcd.proof import same_data_everywhere
 
     whole = plan(3)
-    asked = same_data_everywhere(Target(whole, Binding(), whole.nodes[0])).questions
+    asked = same_data_everywhere(Target(whole, RunInputs(), whole.nodes[0])).questions
     assert len(asked) == len(report.PROVEN) + 1  # a clause added there is to be told here
 
 

@@ -39,7 +39,7 @@ LINE = "reading the snapshot on m1: 120 of 500 MiB"
 
 def said(stream: io.StringIO, times: int) -> str:
     """What is written until the line has come so often."""
-    with waiting.told(stream):
+    with waiting.notices(stream):
         while stream.getvalue().count(LINE) < times:
             time.sleep(0.01)
     return stream.getvalue()
@@ -71,7 +71,7 @@ def test_nothing_where_it_is_quick_or_nothing_comes(quick: pytest.MonkeyPatch) -
     set_waits(quick, first_notice=0.01)
     looks = threading.Semaphore(0)
     everywhere(quick, "runbook.snapshots.format.reader.coming", lambda: looks.release() or "")
-    with waiting.told(stream := io.StringIO()):
+    with waiting.notices(stream := io.StringIO()):
         assert all(looks.acquire(timeout=60) for _ in range(2))
     assert stream.getvalue() == ""
 
@@ -86,7 +86,7 @@ def test_a_stream_that_is_gone_stops_nothing(quick: pytest.MonkeyPatch) -> None:
 
     quick.setattr(threading, "excepthook", failures.append)
     others = set(threading.enumerate())
-    with waiting.told(Gone()):
+    with waiting.notices(Gone()):
         started = set(threading.enumerate()) - others
         assert tried.wait(patient(30))
     for thread in started:

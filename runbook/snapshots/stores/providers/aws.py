@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.providers import aws_profile
 from runbook.snapshots.stores.providers.base import Access
@@ -25,7 +25,7 @@ _IN_ENVIRONMENT = (
 """Variables from which the library gets credentials by itself."""
 
 
-def access(place: Place, env: Mapping[str, str]) -> Access:
+def access(place: StoreLocation, env: Mapping[str, str]) -> Access:
     """Raises StoreTrouble for invalid settings."""
     in_environment = any(env.get(name) for name in _IN_ENVIRONMENT)
     profile = aws_profile.read(place.url, env, needed=not in_environment)
@@ -60,7 +60,7 @@ def _is_amazon(endpoint: str) -> bool:
     return not endpoint or host.endswith((".amazonaws.com", ".amazonaws.com.cn", ".api.aws"))
 
 
-def _certificate(place: Place, env: Mapping[str, str], profile: aws_profile.Profile) -> bytes:
+def _certificate(place: StoreLocation, env: Mapping[str, str], profile: aws_profile.Profile) -> bytes:
     path = env.get("AWS_CA_BUNDLE") or profile.get("ca_bundle")
     setting = "AWS_CA_BUNDLE" if env.get("AWS_CA_BUNDLE") else f"ca_bundle of the profile {profile.name}"
     try:

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.providers.base import Access, refuse_s3_encryption
 
@@ -27,7 +27,7 @@ _AZURE_VM = "7783-7084-3265-9085-8269-3286-77"
 """The asset tag of every virtual machine in Azure."""
 
 
-def access(place: Place, env: Mapping[str, str]) -> Access:
+def access(place: StoreLocation, env: Mapping[str, str]) -> Access:
     """Raises StoreTrouble for invalid settings."""
     refuse_s3_encryption(place)
     account = env.get("AZURE_STORAGE_ACCOUNT_NAME") or env.get("AZURE_STORAGE_ACCOUNT")

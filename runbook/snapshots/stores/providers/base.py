@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.stores.base import StoreTrouble
 
 
@@ -22,7 +22,7 @@ class Access:
     certificate: bytes = b""
 
 
-def refuse_s3_encryption(place: Place) -> None:
+def refuse_s3_encryption(place: StoreLocation) -> None:
     """Raise StoreTrouble if the place has settings that only S3 knows."""
     if place.server_side or place.kms_key:
         raise StoreTrouble(

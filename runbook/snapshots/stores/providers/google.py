@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from runbook.model.plan import Place
+from runbook.model.plan import StoreLocation
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.providers.base import Access, refuse_s3_encryption
 from runbook.snapshots.stores.server_message import shown
@@ -28,7 +28,7 @@ _VALID = timedelta(minutes=10)
 """The shortest life that a token can be given."""
 
 
-def access(place: Place, env: Mapping[str, str]) -> Access:
+def access(place: StoreLocation, env: Mapping[str, str]) -> Access:
     """Raises StoreTrouble for invalid settings."""
     refuse_s3_encryption(place)
     endpoint = place.endpoint or env.get("GOOGLE_BASE_URL", "")

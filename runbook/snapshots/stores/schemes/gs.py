@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from runbook.model.plan import Place, Plan
+from runbook.model.plan import Plan, StoreLocation
 from runbook.snapshots.stores.base import Store
 from runbook.snapshots.stores.objects import Objects
-from runbook.snapshots.stores.patience import Tell
+from runbook.snapshots.stores.stall_warning import Tell
 
 
-def open_store(place: Place, hosts: Plan | None, tell: Tell) -> Store:
+def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
     """Return the store at ``place``."""
     return Objects(place, tell)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from runbook.model.plan import Place, Plan
+from runbook.model.plan import Plan, StoreLocation
 from runbook.snapshots.stores.base import Store, StoreTrouble
 from runbook.snapshots.stores.host import HostFiles
-from runbook.snapshots.stores.patience import Tell
+from runbook.snapshots.stores.stall_warning import Tell
 
 
-def open_store(place: Place, hosts: Plan | None, tell: Tell) -> Store:
+def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
     """Return the store at ``place``. Raises StoreTrouble for a node that is not in the plan."""
     node, _, directory = place.url.partition("://")[2].partition("/")
     if hosts is None or node not in (n.name for n in hosts.nodes):

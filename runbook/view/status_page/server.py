@@ -18,18 +18,18 @@ from typing import TYPE_CHECKING, Any
 from runbook.base.errors import RunbookError
 from runbook.base.text import as_json, visible
 from runbook.base.waits import WAITS
-from runbook.view.board.page import NOTHING, page
+from runbook.view.status_page.page import NOTHING, page
 
 if TYPE_CHECKING:
-    from runbook.view.board.access import Access
-    from runbook.view.board.content import Content
+    from runbook.view.status_page.access import Access
+    from runbook.view.status_page.content import Content
 
 UNREADABLE = "Out of date: the journal of the run cannot be read."
 STREAMS = 32
 """Maximum number of pages that are updated at a time."""
 CONNECTIONS = 128
 """Maximum number of other connections at a time; further ones are closed at once."""
-PATIENCE = 10.0
+REQUEST_TIMEOUT = 10.0
 """Seconds within which a request must be complete and its answer read. A stream has this time for each change."""
 ALWAYS = {
     "Cache-Control": "no-store",
@@ -76,7 +76,7 @@ class PageServer(ThreadingTCPServer):
         access: Access,
         read: Callable[[], Content],
         tls: ssl.SSLContext | None = None,
-        patience: float = PATIENCE,
+        patience: float = REQUEST_TIMEOUT,
     ) -> None:
         self.access, self.latest, self.patience = access, Latest(read), patience
         self.streams = threading.BoundedSemaphore(STREAMS)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from runbook.view.report import html
 
 if TYPE_CHECKING:
-    from runbook.view.board.content import Content
+    from runbook.view.status_page.content import Content
 
 NOTHING = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 """The policy for all other answers."""

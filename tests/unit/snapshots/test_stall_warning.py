@@ -9,9 +9,9 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.base.background import Beside, Feed, ahead
-from runbook.snapshots.stores import patience
+from runbook.snapshots.stores import stall_warning
 from runbook.snapshots.stores.base import NotThere, StoreTrouble
-from runbook.snapshots.stores.patience import Silence
+from runbook.snapshots.stores.stall_warning import Silence
 from tests.support.golden import golden
 
 URL = "s3://bucket/prod"
@@ -22,7 +22,7 @@ class Clock:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.now = 1000.0
-        monkeypatch.setattr(patience, "time", SimpleNamespace(monotonic=lambda: self.now))
+        monkeypatch.setattr(stall_warning, "time", SimpleNamespace(monotonic=lambda: self.now))
 
     def passes(self, still: Silence, seconds: int) -> None:
         for _ in range(seconds):

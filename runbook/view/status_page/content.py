@@ -29,10 +29,10 @@ from runbook.view.status import silent_hosts
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
-    from runbook.model.step import Binding
+    from runbook.model.step import RunInputs
     from runbook.runs.directory import AtWork, Run
     from runbook.runs.journal import Line
-    from runbook.runs.run_state import Replay
+    from runbook.runs.run_state import RunState
     from runbook.view.progress.rows import Row
 
 Item = tuple[str, ...]
@@ -90,7 +90,7 @@ def follow(run: Run) -> Callable[[], Content]:
     return read
 
 
-def content(past: Replay, engine: AtWork | None, plan: Plan | None = None, bound: Binding | None = None) -> Content:
+def content(past: RunState, engine: AtWork | None, plan: Plan | None = None, bound: RunInputs | None = None) -> Content:
     """Return the text for the current state of a run. Without a plan, the hosts of a step are unknown."""
     tracker = Tracker(plan, of_run(past.header), bound=bound)
     messages = [("", html.clock(line["at"]), text) for line in past.lines for text in tracker.take(line)]
@@ -134,7 +134,7 @@ def _prose(text: str) -> str:
     return html.QUOTED.sub(r"“\1”", text)
 
 
-def _state(report: Mapping[str, Any], past: Replay, engine: AtWork | None) -> tuple[str, str]:
+def _state(report: Mapping[str, Any], past: RunState, engine: AtWork | None) -> tuple[str, str]:
     """Return the state of the run in a few words, and its class."""
     if engine or past.outdated or past.never_began or past.state not in html.OPEN:
         return html.title(report), html.mood(report)
@@ -158,7 +158,7 @@ def _outage(report: Mapping[str, Any]) -> tuple[str, str]:
     return duration(int(seconds) if running else seconds), f"{'in all: ' if outages[1:] else ''}{listed(times)}{known}"
 
 
-def _now(tracker: Tracker, past: Replay, engine: AtWork | None, *, over: bool) -> tuple[str, str]:
+def _now(tracker: Tracker, past: RunState, engine: AtWork | None, *, over: bool) -> tuple[str, str]:
     """Return the current step, and what it waits for; without a process, when the last one worked on the run."""
     if engine is None:
         last = f"last activity at {stamp(past.lines[-1]['at'])}" if past.lines else ""
@@ -194,7 +194,7 @@ def _step(row: Row) -> Item:
     return kind, str(mark), _called(row), duration(took) if took >= 0.05 else "", hosts
 
 
-def _next(past: Replay, engine: AtWork | None, report: Mapping[str, Any]) -> Iterator[Item]:
+def _next(past: RunState, engine: AtWork | None, report: Mapping[str, Any]) -> Iterator[Item]:
     """Yield what people do next: a command, and a note on it."""
     if engine:
         yield "", "", "None while runbook works on this run."
@@ -228,13 +228,13 @@ def _findings(lines: Sequence[Line]) -> list[Item]:
     ]
 
 
-def _counts(lost: Mapping[str, Any], past: Replay) -> bool:
+def _counts(lost: Mapping[str, Any], past: RunState) -> bool:
     """Return True if the changes since the snapshot are lost, or will be if the run continues."""
     forward = past.state not in ("rolling-back", "stuck") and not past.back.number and not past.outdated
     return lost["what"] == data_loss.SINCE_SNAPSHOT or (lost["what"] == data_loss.OPEN and forward)
 
 
-def _lost(lost: Mapping[str, Any], past: Replay) -> tuple[str, str]:
+def _lost(lost: Mapping[str, Any], past: RunState) -> tuple[str, str]:
     """Return what is lost, and since when."""
     if lost["what"] == data_loss.REPAIR:
         return aftercare.headline(lost), aftercare.loss(lost)
