@@ -66,7 +66,7 @@ class Row(Desk):
 
     def restoring(self, host: str) -> bool:
         """Whether that etcdutl is restoring there now."""
-        return bool(self.sh(host, "pgrep -f 'sh /root/etcdut[l] snapshot restore'", check=False))
+        return bool(self.sh(host, "pgrep -f '^/bin/sh /[^ ]*/etcdutl snapshot restore'", check=False))
 
     def boot(self, *hosts: str) -> None:
         """Give hosts power again, and wait until one can log in."""

@@ -56,14 +56,24 @@ def run_as_written(lab: Lab, node: Host) -> None:
     wanted = {static_uid(node.name, path, text) for path, text in manifests.items() if text}
     state = Path(f"/proc/{lab.host_pid(node.name)}/root{wire.STATE}/all.json")
 
+    pods = {f"{Path(path).stem}-{node.name}" for path, text in manifests.items() if text}
+
+    def listed(kind: str) -> list[Any]:
+        return json.loads(state.read_text())[kind] if state.exists() else []
+
     def containers() -> list[tuple[str, bool]]:
-        found = json.loads(state.read_text())["containers"] if state.exists() else []
-        return [(uid_of(one), one["state"] == wire.RUNNING) for one in found]
+        return [(uid_of(one), one["state"] == wire.RUNNING) for one in listed("containers")]
+
+    def earlier_pods() -> set[str]:
+        ready = (one for one in listed("sandboxes") if one["state"] == wire.READY)
+        return {uid_of(one) for one in ready if one["labels"]["io.kubernetes.pod.name"] in pods} - wanted
 
     def missing() -> set[str]:
         return wanted - {uid for uid, runs in containers() if runs}
 
     if missing() & {uid for uid, _ in containers()}:
+        # A new kubelet removes no pod until its API server answers, and that may need the pod that waits for this one.
+        eventually(f"the earlier pods of {node.name} have stopped", lambda: not earlier_pods(), within=120)
         kubelet(lab, node, "restart")  # it forgets its back-offs, which double with each test's crashes
     eventually(f"the control plane of {node.name} runs", lambda: not missing(), within=120)
 

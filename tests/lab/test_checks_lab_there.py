@@ -19,6 +19,7 @@ from tests.lab import test_checks_lab as kit
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
 from tests.support.check_lists import all_checks
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.lab
 plan = kit.plan
@@ -95,8 +96,9 @@ def reader_of(parent: int) -> int:
 
 @pytest.mark.parametrize("output", ["text", "json"])
 def test_who_waits_for_it_is_told_how_far_it_is(
-    lab: Lab, tmp_path: Path, there: Plan, snapshot: Path, output: str
+    lab: Lab, tmp_path: Path, there: Plan, snapshot: Path, output: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    set_waits(monkeypatch, first_notice=0.1, next_notice=0.1, redrawn_notice=0.1)
     desk = Desk(lab, tmp_path)
     desk.write_plan(snapshot={"from": there.snapshot.source})
     bring(lab, snapshot)
