@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import shlex
 from collections.abc import Callable
 from pathlib import Path
@@ -47,8 +46,7 @@ def test_the_survivor_has_the_newest_data(fresh_lab: Callable[..., Lab], tmp_pat
     (saves,) = [words for words in typed if words[0] == "ssh"]
     assert desk.lab.popen_operator(saves).wait(60) == 0
     (init,) = [words for words in typed if words[:2] == ["runbook", "init"]]
-    (saved,) = re.findall(r"--snapshot (host://\S+)", "\n".join(refused["next"]))
-    init[init.index("--snapshot") + 1] = saved
+    init[init.index("--snapshot") + 1] = f"host://m1{shlex.split(saves[-1])[-1]}"
     desk.runbook(*init[1:], cwd=tmp_path)
     desk.runbook("run", "survivors.yaml", "--yes", cwd=tmp_path)
     assert desk.get("m1", "era") == "lost", "what the old snapshot does not have"
