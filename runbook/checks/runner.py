@@ -62,15 +62,16 @@ def inspect(
 ) -> list[Finding]:
     """Return all findings of the checks for these hosts, in table order, including ok.
 
-    A blocking check is repeated until it passes or its time is over.
+    A blocking check is repeated until it passes or its time is over. If it has any time, it is repeated at least once:
+    the first pass also waits for all other checks, and for the snapshot to be read.
     ``tell`` is called with a progress message before each round.
     """
     asked = [c for c in checks if c.applies(plan)]
     start = clock.monotonic()
     try:
         found = _Pass(hosts, plan, bound, targets, tell=tell).run(asked)
+        elapsed = 0.0
         while True:
-            elapsed = clock.monotonic() - start
             again = [c for c in asked if _blocked(found[c.id()]) and elapsed < c.within(plan)]
             if not again:
                 return [f for c in asked for f in found[c.id()]]
@@ -79,6 +80,7 @@ def inspect(
             _awaited[0] = f"the check {again[0].reference()}{more}: {first.host}{': ' * bool(first.host)}{first.saw}"
             clock.sleep(POLL)
             found |= _Pass(hosts, plan, bound, targets, repeats=True).run(again)
+            elapsed = clock.monotonic() - start
     finally:
         _awaited[0] = ""
 

@@ -129,6 +129,21 @@ def test_a_late_answer_that_blocks_nothing_holds_nobody_up(check: Check) -> None
     assert all(command == READ for asks in hosts.asked for commands in asks.values() for command in commands)
 
 
+@pytest.mark.parametrize(("failures", "severity"), [(1, Severity.OK), (9, Severity.BLOCKS)])
+def test_a_check_that_may_still_pass_is_repeated_even_after_a_slow_first_pass(failures, severity) -> None:
+    """Slow hosts, or reading a large snapshot, can take all of its time. Then a restarting etcd would block a run."""
+    clock, left = FakeClock(), [Result(1, err="not yet")] * failures
+
+    def slowly(_n: Target, result: Result) -> Result:
+        clock.sleep(60)
+        return left.pop() if left else result
+
+    hosts, targets = FakeHosts(PLAN, [where("id", slowly)]), [Target(PLAN, BOUND, p) for p in PLAN.nodes]
+    found = inspect(CheckList("toys", (Waiting(),)), PLAN, BOUND, hosts, targets, clock)
+    assert [f.severity for f in found if f.host == "m2"] == [severity]
+    assert len(hosts.asked) == 2
+
+
 @pytest.mark.parametrize("said", [Result(124), Result(1, err="Error: context deadline exceeded")])
 def test_whether_etcd_lives_is_asked_again(said: Result) -> None:
     """On a busy machine a living cluster would be taken for a dead one."""
