@@ -604,8 +604,8 @@ def test_in_a_pipe_every_wait_is_one_short_line_that_names_its_reason(one: Any) 
     view = plain_lines.Plain(out, patience=0)
     view.start(whole, PROCEDURE, RUN, bound=bound)
     view(step("ACTING", step=one.id(), at=began.isoformat()))
-    assert view.status_page
-    row = view.status_page.current()
+    assert view.board
+    row = view.board.current()
     assert row
     said = [ended(view, out, began, 42)]
     for number, action in enumerate(one.do(row.targets[0])):
