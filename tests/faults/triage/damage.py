@@ -171,7 +171,9 @@ def _other(desk: Desk, host: str) -> str:
 
 def remove_member(desk: Desk, host: str) -> None:
     (line,) = (line for line in desk.etcdctl(host, "member", "list").splitlines() if f" {host}," in line)
-    _change_members(desk, _other(desk, host), "remove", line.partition(",")[0])
+    _change_members(desk, other := _other(desk, host), "remove", line.partition(",")[0])
+    # A member's log shows that an entry is committed only with the next entry. `alarm list` is one, under any alarm.
+    eventually(f"{other} goes on without {host}", lambda: desk.etcdctl(other, "alarm", "list") is not None, every=1)
 
 
 def add_again(desk: Desk, host: str, *options: str) -> None:
