@@ -40,4 +40,11 @@ def _plain(text):
 @functools.cache
 def _source():
     nodes = (node for tree in modules().values() for node in ast.walk(tree))
-    return " ".join(_plain(n.value) for n in nodes if isinstance(n, ast.Constant) and isinstance(n.value, str))
+    return " ".join(_plain(_words(n)) for n in nodes if isinstance(n, ast.Constant | ast.JoinedStr))
+
+
+def _words(node):
+    """The text of a string. In an f-string, a noun that ``plural`` counts belongs to the words around it."""
+    if isinstance(node, ast.Constant):
+        return node.value if isinstance(node.value, str) else ""
+    return " ".join(map(_words, ast.iter_child_nodes(node)))
