@@ -163,12 +163,18 @@ def to_read(c: Cluster) -> list[Member]:
     return [] if c.viable or c.complete else [m for m in c.members if m.silent and not (m.broken or m.serves)]
 
 
+def _awaited(c: Cluster) -> str:
+    left = names([m for m in c.voting if not m.broken])
+    return f"{left} stopped before the removal of a member was on record, so a quorum still needs {c.majority} votes"
+
+
 def _restart(c: Cluster) -> Way:
     if unread := to_read(c):
         why = f"a restore is needed, but {names(unread)} could not be read, and may have the newest data"
         return Way(Kind.RESTART, True, why, "the recommended way comes first", "nothing", "until the restore")
     if not c.viable:
-        return Way(Kind.RESTART, False, f"without the data of {names(c.broken)}, no quorum can form")
+        why = _awaited(c) if c.awaits_removed else f"without the data of {names(c.broken)}, no quorum can form"
+        return Way(Kind.RESTART, False, why)
     if not c.down and not any(m.forces_new_cluster for m in c.members):
         return Way(Kind.RESTART, False, "nothing is stopped on a host with usable data")
     if not (helped := to_restart(c)):
@@ -289,7 +295,8 @@ def _survivor(c: Cluster) -> Way:
         return Way(Kind.SURVIVOR, False, "the members have different data, and no majority shows which is right")
     if lost := [found for found in _unfit(c) if found.member.lost_addresses]:
         return Way(Kind.SURVIVOR, False, f"a restored member would fail too: {_said(lost)}")
-    state = "the cluster has no quorum" if c.viable else "; ".join(map(_unusable, c.broken))
+    faults = [*map(_unusable, c.broken), *([_awaited(c)] if c.awaits_removed else [])]
+    state = "the cluster has no quorum" if c.viable else "; ".join(faults)
     later = "it is needed only if no majority can come back" if c.viable else "the recommended way comes first"
     source, what = c.survivor, "the freshest disk that is left"
     loses = "no acknowledged write: a majority of the logs is intact"

@@ -209,11 +209,18 @@ class Cluster:
     """Data that was set aside, or a database without a log, if that is better than the survivor."""
     replay: Salvage | None = None
     """The snapshot with a member's log applied to it, if no database is left."""
+    voters_at_start: int = 0
+    """The fewest voters that a member with usable data counts after a start; 0 if that is unknown for one of them."""
+
+    @property
+    def awaits_removed(self) -> bool:
+        """Whether a quorum needs more votes than ``voters`` implies, because no member that is left knows a removal."""
+        return self.voters_at_start // 2 > self.voters // 2 and not (self.quorum or any(m.silent for m in self.voting))
 
     @property
     def majority(self) -> int:
         """The number of members that make a quorum."""
-        return self.voters // 2 + 1
+        return (self.voters_at_start if self.awaits_removed else self.voters) // 2 + 1
 
     @property
     def voting(self) -> list[Member]:

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from runbook.base.errors import Refused
 from runbook.model.recovery_url import FRESHEST
-from runbook.snapshots.recovery.candidate import Candidate, Relation, relation
+from runbook.snapshots.recovery.candidate import Candidate, Relation, relation, voters_at_start
 from runbook.snapshots.recovery.disks import Disk, State, Verdict, in_parallel
 from runbook.snapshots.recovery.election import Election, Standing, elect, figures, is_wiped, started_empty
 from runbook.snapshots.recovery.history import events
@@ -48,10 +48,12 @@ def judge(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool
         return cluster
     winner = next(disk for disk in disks if disk.name == chosen.winner)
     logged, deleted = deletions(events(winner), since)
+    keeping = {m.name for m in members if not (m.broken or m.learner)}
     answered = [configured[m.name] for m in members if m.serves and m.name in configured]
     cluster = replace(
         cluster,
         voters=len(chosen.voters),
+        voters_at_start=min((len(voters_at_start(one)) for one in everyone if one.name in keeping), default=0),
         roster=_roster(winner, disks, chosen),
         unconfigured=bool(answered) and not any(answered) and not any(deletion.key for deletion in deleted),
         complete=chosen.complete,

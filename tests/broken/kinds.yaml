@@ -17,6 +17,7 @@ wrong-value: {stage: live, do: [diverge], nodes: 3, touches: [data], ruins: data
 namespace-deleted: {stage: live, do: [delete_namespace], touches: [objects], source: "https://github.com/argoproj/argo-cd/issues/17440"}
 config-maps-deleted: {stage: live, do: [delete_config_maps], touches: [objects], weight: 0.5, source: "https://etcd.io/docs/v3.5/op-guide/recovery/"}
 member-removed: {stage: live, do: [remove_member], nodes: 2, touches: [members, data], ruins: database, source: "https://github.com/etcd-io/etcd/issues/1488"}
+leader-removed-and-a-member-killed: {stage: live, do: [remove_leader_and_die], nodes: 2, touches: [members, data], ruins: database, weight: 0.5, source: "https://etcd.io/docs/v3.5/op-guide/runtime-configuration/#remove-a-member"}
 member-added-again-over-old-data: {stage: live, do: [add_again], nodes: 3, touches: [members, data], ruins: database, source: "https://github.com/openshift/machine-config-operator/issues/1512"}
 voter-never-started: {stage: live, do: [add_voter], touches: [members], source: "https://github.com/kubernetes/kubeadm/issues/2275"}
 learner-never-started: {stage: live, do: [add_learner], touches: [members], source: "https://github.com/kubernetes/kubeadm/issues/3269"}

@@ -123,6 +123,18 @@ def memberships(candidate: Candidate) -> list[records.Members]:
     return found
 
 
+def voters_at_start(candidate: Candidate) -> frozenset[int]:
+    """Return the voters that this member counts in its first election after a start; none if that is unknown.
+
+    Etcd replays its log only up to the commit on record, and writes a commit only with the next entry. So a member that
+    was killed just after a removal counts the removed one again. From 3.7 on, it also reads the database's members.
+    """
+    members, database = candidate.log and candidate.log.committed_members, candidate.database
+    if not members:
+        return frozenset()
+    return members.voters if database.series in ("", "3.4", "3.5", "3.6") else members.voters - database.removed
+
+
 class Relation(StrEnum):
     """Whether two logs are of one history. Equal IDs prove nothing: a wiped or restored member keeps its IDs."""
 

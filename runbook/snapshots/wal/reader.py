@@ -225,7 +225,8 @@ class _Raft:
             commit=self._state[2],
             snapshot_index=self._snapshot[0],
             snapshot_term=self._snapshot[1],
-            members=self._members(),
+            members=self._members(self.last_index),
+            committed_members=self._members(self._state[2]),
             end=end,
             cut=cut,
             tail=tail,
@@ -236,12 +237,12 @@ class _Raft:
             uncertain=self.writes.uncertain(self.last_index) if self.writes else Uncertain(),
         )
 
-    def _members(self) -> records.Members | None:
+    def _members(self, upto: int) -> records.Members | None:
         index, _, members = self._snapshot
         if members is None or self._first > index + 1:
             return None
         for at, changed in self._changes:
-            if at > index:
+            if index < at <= upto:
                 if len(changed) != 1:
                     return None  # joint consensus, which etcd does not use
                 members = members.changed(changed[0].kind, changed[0].node)

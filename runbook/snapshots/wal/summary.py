@@ -51,7 +51,7 @@ class Log:
     position after the last valid record, ``cut`` the one after the requested entry (``upto``), or else the same.
     ``why`` is the problem at the end, for a message. ``files`` are the names of all existing files. ``changes`` are
     the proposed changes of the members; ``members`` counts rejected ones too. ``restored``: the log begins with the
-    restore of a snapshot.
+    restore of a snapshot. ``committed_members`` are the members after ``known_commit``.
     """
 
     cluster_id: int
@@ -73,6 +73,7 @@ class Log:
     uncertain: Uncertain
     changes: tuple[records.MemberChange, ...] = ()
     restored: bool = False
+    committed_members: records.Members | None = None
 
     @property
     def known_commit(self) -> int:

@@ -143,6 +143,10 @@ def diverge(desk: Desk, host: str) -> None:
     do(desk, f"wrong-value {host}")
     desk.put("probe", "x")  # until the next write, etcd answers from a copy of its buffer
     assert desk.get(host, "balance") == "EVILVALUE"
+    _lead(desk, host)
+
+
+def _lead(desk: Desk, host: str) -> None:
     member = json.loads(desk.etcdctl(host, "endpoint", "status", "-w", "json"))[0]["Status"]["header"]["member_id"]
     for node in desk.lab.nodes:
         with contextlib.suppress(LabError):  # only the leader obeys
@@ -171,9 +175,16 @@ def _other(desk: Desk, host: str) -> str:
 
 def remove_member(desk: Desk, host: str) -> None:
     (line,) = (line for line in desk.etcdctl(host, "member", "list").splitlines() if f" {host}," in line)
-    _change_members(desk, other := _other(desk, host), "remove", line.partition(",")[0])
-    # A member's log shows that an entry is committed only with the next entry. `alarm list` is one, under any alarm.
-    eventually(f"{other} goes on without {host}", lambda: desk.etcdctl(other, "alarm", "list") is not None, every=1)
+    _change_members(desk, _other(desk, host), "remove", line.partition(",")[0])
+
+
+def remove_leader_and_die(desk: Desk, host: str) -> None:
+    """Another member is killed in the election, and so usually before the next entry, which would record the commit."""
+    other = _other(desk, host)
+    _lead(desk, host)
+    do(desk, f"stop-kubelet {other}")
+    remove_member(desk, host)
+    do(desk, f"stop {other}")
 
 
 def add_again(desk: Desk, host: str, *options: str) -> None:
@@ -204,7 +215,7 @@ def set_back(desk: Desk, host: str) -> None:
     do(desk, f"stop {host}", f"copy-back {host}", f"start {host}")
 
 
-_OF_MEMBERS = (remove_member, add_again, stay_learner, set_back)
+_OF_MEMBERS = (remove_member, remove_leader_and_die, add_again, stay_learner, set_back)
 _PLAIN = (kill_leader, start_empty, exceed_quota, delete_namespace, delete_two_namespaces, delete_config_maps)
 ACTIONS: dict[str, Callable[[Desk, str], object]] = {
     **{f.__name__: f for f in (*_PLAIN, settle, snapshot_often, lose_database_writes, diverge, refused)},

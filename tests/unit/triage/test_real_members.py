@@ -9,11 +9,13 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.snapshots.wal import records
 from runbook.triage.decision import Kind, decide, to_replace
 from runbook.triage.exits import Cause, failure
 from runbook.triage.facts import EMPTIED, ETCD, Cluster, Data
 from runbook.triage.member_data import judge
 from runbook.triage.report import Report
+from tests.lab.conftest import eventually
 from tests.support import members as real
 from tests.support.series import EVERY
 from tests.unit.triage.test_decision import cluster
@@ -124,3 +126,37 @@ def test_a_member_whose_data_was_emptied_is_empty_and_not_damaged(series: str) -
         assert (text.splitlines()[3].split()[-2], f"{Data.DAMAGED} " in text) == ("empty", False)
         (wiped.data / "member/snap/db").write_bytes(b"x" * 20_000)
         assert judged(members, "up up killed").members[2].data is Data.DAMAGED
+
+
+@pytest.mark.parametrize("series", EVERY)
+@pytest.mark.parametrize("recorded", [False, True])
+def test_a_restart_helps_the_last_member_only_if_its_log_has_the_commit_of_the_removal(series, recorded) -> None:
+    with real.cluster(2, series) as members:
+        removed, left = members
+        left.put(CONFIG)
+        number = removed.call("maintenance/status")["header"]["member_id"]
+        # Etcd refuses a change until its members have been connected for five seconds.
+        eventually("the removal", lambda: "header" in left.call("cluster/member/remove", ID=number), every=0.5)
+        left.kill()
+        removed.kill()
+        with real.disks_of([left]) as (disk,):
+            disk.read_log()
+            log, known = disk.log, disk.position.removed
+        # Whether the commit reached the disk before the kill is a race, so the test decides it.
+        state = records.hard_state(log.term, log.vote, log.changes[-1].index - (not recorded))
+        with (left.data / "member/wal" / log.end.file).open("r+b") as file:
+            file.seek(log.end.offset)
+            file.write(records.encoded(records.STATE, state, log.end.crc)[0])
+
+        first = decide(judged(members, "killed killed"))[0]
+
+        left.box.log(left.name).write_text("")
+        left.start(members)
+        if recorded or (series == "3.7" and int(number) in known):
+            left.wait()
+            assert first.id is Kind.RESTART
+        else:
+            asked = f"request to {int(number):x}"
+            eventually("it asks the removed member for its vote", lambda: asked in left.box.log(left.name).read_text())
+            assert first.id is Kind.SURVIVOR
+            assert "m2 stopped before the removal of a member was on record" in first.why
