@@ -140,7 +140,7 @@ def test_quorum_that_returns_halts_the_restore(desk: Desk) -> None:
     assert (desk.status()["step"], desk.status()["outage_seconds"]) == ("StopApiServers", 0)
     desk.runbook("rollback")
     assert desk.get("m1", "era") == "newer"
-    desk.runbook("finish", "--yes")
+    assert desk.status()["closed"]  # nothing was stopped, so nothing is kept for `finish`
 
 
 @pytest.mark.sweep
