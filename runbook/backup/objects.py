@@ -76,7 +76,7 @@ def _copy_cluster(plan: Plan, out: IO[bytes], tell: Tell) -> str:
     """Copy the database of the member that is furthest ahead, and return its name for messages."""
     enter_lab(plan)
     failures = []
-    with host_disks([Target(plan, RunInputs(), node) for node in plan.nodes]) as disks:
+    with host_disks([Target(plan, RunInputs(), node) for node in plan.members]) as disks:
         for disk in sorted(disks, key=lambda disk: (-disk.revision, -disk.applied)):
             try:
                 if disk.silent:

@@ -6,6 +6,7 @@ import shlex
 
 from runbook.hosts.known_hosts import known_hosts_option
 from runbook.model.plan import Node, Ssh, Worker
+from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Command, Target
 
 ASK = 20.0
@@ -25,6 +26,16 @@ def ask(*argv: str, timeout: float = ASK) -> Command:
 def is_node(n: Target) -> bool:
     """Return True for a control-plane host, False for a worker."""
     return isinstance(n.place, Node)
+
+
+def is_member(n: Target) -> bool:
+    """Return True for a host with etcd."""
+    return n.runs(ETCD)
+
+
+def is_api_host(n: Target) -> bool:
+    """Return True for a host with an API server."""
+    return n.runs(API_SERVER)
 
 
 def ssh_command(place: Node | Worker, *words: str) -> str:

@@ -84,7 +84,7 @@ def _print(plan: Plan, wanted: view.Selection, output: str) -> None:
     with contextlib.ExitStack() as held:
         try:
             disk = newest_log(
-                held.enter_context(host_disks([Target(plan, RunInputs(), node) for node in plan.nodes], WINDOW))
+                held.enter_context(host_disks([Target(plan, RunInputs(), node) for node in plan.members], WINDOW))
             )
         except OSError as error:
             raise Refused(f"cannot copy the log: {error}", reference="member-data-unreadable") from error

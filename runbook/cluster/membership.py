@@ -15,7 +15,7 @@ HASHING = 120.0
 
 def peer_urls(plan: Plan, target: str) -> tuple[str, ...]:
     """Return the peer URLs of the node with this name; nothing for a member outside the plan."""
-    return next((node.peer_urls for node in plan.nodes if node.name == target), ())
+    return next((node.peer_urls for node in plan.members if node.name == target), ())
 
 
 def matching(members: Sequence[etcd.Member], plan: Plan, target: str) -> list[etcd.Member]:

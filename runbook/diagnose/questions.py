@@ -131,7 +131,7 @@ def _runtime() -> Sequence[Topic]:
 
 
 def _cluster(n: Target) -> Sequence[Topic]:
-    own, all_ = n.node.client_urls, [url for node in n.plan.nodes for url in node.client_urls]
+    own, all_ = n.node.client_urls, [url for node in n.plan.members for url in node.client_urls]
     who = "members of the etcd cluster, according to this host's etcd"
     return (
         _log(n, "etcd-log", "etcd"),

@@ -96,7 +96,7 @@ class CatchUp:
         """If the plan takes the snapshot from a node, take it from any node that has it: the first may be gone."""
         live, from_ = self.live, plan.snapshot.node
         staged = next(s.step for s in self.steps if Effect.STAGES_SNAPSHOT in s.step.effects)
-        for n in sorted(live.executor.nodes, key=lambda n: n.name != from_) if from_ else ():
+        for n in sorted(live.executor.members, key=lambda n: n.name != from_) if from_ else ():
             if ask_once(live.hosts, {n.name: staged.done(n)})[n.name].verdict is Verdict.YES:
                 return replace(plan, snapshot=replace(plan.snapshot, node=n.name, path=live.back.snapshot(n.run_dir)))
         return plan
@@ -104,7 +104,7 @@ class CatchUp:
     def _has_company(self) -> None:
         """Raises Halted if a later run has replaced the others' data: this node could then join no cluster."""
         live = self.live
-        others = [n for n in live.executor.nodes if n.name != self.name]
+        others = [n for n in live.executor.members if n.name != self.name]
         views = ask_once(live.hosts, {n.name: live.procedure.data_is_from_this_run(n) for n in others})
         verdicts = {view.verdict for view in views.values()}
         if Verdict.NO in verdicts and Verdict.YES not in verdicts:

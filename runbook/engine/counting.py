@@ -32,7 +32,7 @@ class Counting:
             return
         past = live.past
         if not past.loss or past.loss.get("failed"):
-            nodes = [Target(live.plan, live.bound, node) for node in live.plan.nodes]
+            nodes = [Target(live.plan, live.bound, node) for node in live.plan.members]
             self._result = beside(partial(live.context.count, nodes, past))
 
     def end(self) -> None:

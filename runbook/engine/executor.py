@@ -18,6 +18,7 @@ from runbook.engine.probing import ask_before, ask_once, ask_until
 from runbook.guidance import explanation, run_commands
 from runbook.guidance.findings import decisive, telling
 from runbook.guidance.host_facts import together
+from runbook.model.absent import may_be_absent
 from runbook.model.check import CheckList, CheckStep
 from runbook.model.command_lines import adoption
 from runbook.model.events import Event
@@ -25,6 +26,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.reason import CHECK, IRREVERSIBLE, Reason
 from runbook.model.recorded_words import words
+from runbook.model.services import ETCD
 from runbook.model.states import READY, StepState, Verdict, View, Views, cause, failure, output
 from runbook.model.step import Action, Command, Irreversible, Phase, Probe, Result, RunInputs, Step, Target
 from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED
@@ -57,7 +59,7 @@ class Executor:
         self.recent_answers = RecentAnswers(self.clock)
         self.known_not_done = KnownNotDone(self.clock)
         self._cleared = ""
-        """The step before which the members' logs have just been read."""
+        """The step to which nothing has just objected."""
 
     def bind(self, bound: RunInputs) -> None:
         """Use this binding for all further steps."""
@@ -68,6 +70,11 @@ class Executor:
         else:
             self.nodes = tuple(n for n in everyone if n.name not in bound.absent)
         self.workers = () if bound.joining else tuple(Target(self.plan, bound, worker) for worker in self.plan.workers)
+
+    @property
+    def members(self) -> tuple[Target, ...]:
+        """Those of ``nodes`` that have an etcd member."""
+        return tuple(n for n in self.nodes if n.node.is_member)
 
     def targets(self, step: Step) -> tuple[Target, ...]:
         """The hosts on which a step acts."""
@@ -107,15 +114,28 @@ class Executor:
         may |= ask_until(self.hosts, {h: ready[h] for h in open_ if h not in may}, self.clock)
         views |= {h: READY if view.verdict is Verdict.YES else view for h, view in may.items()}
         if all(view.verdict in (Verdict.YES, Verdict.READY) for view in views.values()):
-            objections = self._newer_writes(step, [n for n in targets if views[n.name] is READY])
+            objections = self._objections(step, [n for n in targets if views[n.name] is READY])
             self._cleared = "" if objections else step.id()
             views |= objections
         return views
 
-    def _newer_writes(self, step: Step, nodes: Sequence[Target]) -> dict[str, View]:
-        if not newer_writes.promises_all_writes(self.plan):
+    def _objections(self, step: Step, acting: Sequence[Target]) -> dict[str, View]:
+        """Return the views of those acting hosts that must wait, because of another node or of newer writes."""
+        if not acting:
             return {}
-        return newer_writes.objections(self.hosts, step, nodes, self.context.past)
+        own = {n.name for n in self.targets(step)}
+        others = [n for n in self.nodes if n.name not in own]
+        probes = {n.name: probe for n in others if (probe := step.elsewhere(n)).questions}
+        views = ask_until(self.hosts, probes, self.clock) if probes else {}
+        views = {host: view for host, view in views.items() if view.verdict is not Verdict.YES}
+        if not views and newer_writes.promises_all_writes(self.plan):
+            members = [n for n in (*acting, *others) if n.runs(ETCD)]
+            views = newer_writes.objections(self.hosts, step, members, self.context.past)
+        if not (apart := {host: view for host, view in views.items() if host not in own}):
+            return views
+        verdict = Verdict.NO if any(view.verdict is Verdict.NO for view in apart.values()) else Verdict.UNKNOWN
+        reasons = tuple(replace(r, text=f"on {host}, {r.text}") for host, view in apart.items() for r in view.reasons)
+        return {n.name: views.get(n.name, View(verdict, reasons)) for n in acting}
 
     def _with_trouble(self, host: str, view: View, clue: tuple[Reason, ...] = ()) -> View:
         """If the host is not done, add the clue and the error of its failed command to its view."""
@@ -181,7 +201,7 @@ class Executor:
         open_ = {h: todo[h] for h in settled if h in known or asked[h].verdict is Verdict.NO}
         cleared, self._cleared = self._cleared == step.id(), ""
         # An earlier engine has begun the step. Somebody may have started the old cluster since.
-        if not cleared and (objections := self._newer_writes(step, [targets[name] for name in open_])):
+        if not cleared and (objections := self._objections(step, [targets[name] for name in open_])):
             self.trouble |= objections
             return
         self._in_turns(step, open_, "do", {name: step.turn(targets[name]) for name in open_})
@@ -265,7 +285,7 @@ class Executor:
         steps.
         """
         past = self.context.past
-        found = host_records.gather(commands, past, self.steps, len(self.nodes))
+        found = host_records.gather(commands, past, self.steps, self.nodes)
         unknown = host_records.lines(found, past, self.steps)
         for line in unknown:
             self.journal.append(line.event, line.fields, step=line.step)
@@ -296,7 +316,7 @@ class Executor:
 
     def _without(self, refusing: Sequence[str]) -> list[str]:
         """Return the command without these hosts, if they are a minority and so may be wrong or compromised."""
-        if 2 * len({*refusing, *self.bound.absent}) >= len(self.plan.nodes):
+        if not may_be_absent(self.plan, {*refusing, *self.bound.absent}):
             return []
         names = " ".join(f"--without {name}" for name in refusing)
         why = f"only if no other host reports this, and you do not trust {', '.join(refusing)}"

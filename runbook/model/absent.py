@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.text import plural
 from runbook.model.command_lines import on_survivors
 from runbook.model.plan import Node, Plan
+
+
+def may_be_absent(plan: Plan, names: Collection[str]) -> bool:
+    """Return True if a restore can do without these nodes: they are members, and the others have a quorum.
+
+    An API server on a host of its own uses the other members too, so a restore must be able to stop it.
+    """
+    members = {node.name for node in plan.members}
+    return members >= set(names) and 2 * len(names) < len(members)
 
 
 def most_absent(
@@ -17,7 +26,7 @@ def most_absent(
 
     ``way_out`` returns the commands for the nodes that are left.
     """
-    known = [n.name for n in plan.nodes]
+    known = [n.name for n in plan.members]
     unknown = [name for name in names if name not in known]
     if unknown:
         raise UsageError(
@@ -30,7 +39,7 @@ def most_absent(
     absent = list(dict.fromkeys(names))
     most = len(known) - 1 if plan.repair else (len(known) - 1) // 2  # a repair forms no new cluster
     if len(absent) > most:
-        rest = [node for node in plan.nodes if node.name not in absent]
+        rest = [node for node in plan.members if node.name not in absent]
         raise UsageError(
             f"--without {', '.join(absent)}: at most {most} of {plural(len(known), 'node')} may be left out, "
             f"not {len(absent)}",

@@ -108,6 +108,16 @@ class Node:
     services: tuple[str, ...] = COMPONENTS
     """What runs on the host. With kubeadm's stacked etcd, that is everything."""
 
+    @property
+    def is_member(self) -> bool:
+        """Whether etcd runs on the host."""
+        return ETCD in self.services
+
+    @property
+    def is_api_host(self) -> bool:
+        """Whether an API server and its controllers run on the host."""
+        return API_SERVER in self.services
+
 
 @dataclass(frozen=True)
 class Worker:
@@ -299,12 +309,12 @@ class Plan:
     @property
     def members(self) -> tuple[Node, ...]:
         """The hosts with an etcd member. The quorum is counted over them."""
-        return tuple(node for node in self.nodes if ETCD in node.services)
+        return tuple(node for node in self.nodes if node.is_member)
 
     @property
     def api_hosts(self) -> tuple[Node, ...]:
         """The hosts with an API server and its controllers."""
-        return tuple(node for node in self.nodes if API_SERVER in node.services)
+        return tuple(node for node in self.nodes if node.is_api_host)
 
     @property
     def restore(self) -> RestorePlan:

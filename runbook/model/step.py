@@ -421,6 +421,10 @@ class Step(ABC):
         """Return the precondition: may the step start on this host?"""
         return NOTHING
 
+    def elsewhere(self, n: Target) -> Probe:
+        """Return the precondition on a node where the step does not act. It is asked before every attempt."""
+        return NOTHING
+
     def turn(self, n: Target) -> Probe:
         """Return the probe to wait for, within its time limit, before the next host acts. NOTHING: all act at once.
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from runbook.base.errors import RunbookError
-from runbook.checks.commands import is_node
+from runbook.checks.commands import is_member
 from runbook.checks.preflight.data_loss import WhatIsLost, living, written
 from runbook.hosts.connecting import hosts_of, targets
 from runbook.model.transport import Claim
@@ -45,7 +45,7 @@ class Writes:
 
 def counted(plan: Plan, bound: RunInputs, past: RunState) -> Writes:
     """Return what clients wrote to the current data. Reads only. No answer is no reason to refuse the question."""
-    there = [n for n in targets(plan, bound) if n.name not in past.absent and is_node(n)]
+    there = [n for n in targets(plan, bound) if n.name not in past.absent and is_member(n)]
     waiting.say(sys.stderr, "counting the writes that would be discarded")
     with (
         suppress(RunbookError),

@@ -28,7 +28,7 @@ LIST = "lost.txt"
 
 
 def final_count(directory: Path, nodes: Sequence[Target], past: RunState) -> dict[str, Any]:
-    """Return the fields of the journal's line ``loss``. ``nodes`` are all of the plan; ``directory`` is the run's."""
+    """Return the fields of the journal's line ``loss``. ``nodes`` are all members; ``directory`` is the run's."""
     try:
         with contextlib.ExitStack() as held:
             disks = [held.enter_context(contextlib.closing(_set_aside(n))) for n in nodes]

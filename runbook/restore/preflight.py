@@ -149,7 +149,7 @@ def checked(plan: Plan, bound: RunInputs, *, measure: bool = False) -> Verdict:
             found = inspect(for_plan(plan).first_checks, plan, bound, hosts, there, RealClock(), tell=say)
             rate = None
             if measure and isinstance(hosts, Fleet) and not finding_text.in_the_way(found):
-                rate = hosts.rate([n.name for n in plan.nodes if n.name not in bound.absent])
+                rate = hosts.rate([n.name for n in plan.members if n.name not in bound.absent])
         missed = finding_text.not_asked(plan, there, found)
         found = finding_text.honest(finding_text.decisive(found), there, missed)
         return Verdict(plan, bound, found, missed, _error(plan, bound, hosts, there, found), rate=rate)
@@ -181,10 +181,10 @@ def _refused(plan: Plan, bound: RunInputs, found: Sequence[Finding]) -> Refused:
 def way_out(plan: Plan, bound: RunInputs, found: Sequence[Finding]) -> Sequence[NextStep]:
     """Return the commands that restore without the silent nodes: on the others, or on the survivors alone."""
     silent = [n.name for n in plan.nodes if any(f.host == n.name and f.code in SILENT for f in found)]
-    left = [n for n in plan.nodes if n.name not in {*silent, *bound.absent}]
+    left = [n for n in plan.members if n.name not in {*silent, *bound.absent}]
     if not isinstance(plan, RestorePlan) or not silent or not left:
         return ()
-    if 2 * len(left) <= len(plan.nodes):
+    if 2 * len(left) <= len(plan.members):
         return save_and_restore(plan, left)
     words = typed(plan, replace(bound, absent=(*bound.absent, *silent)))
     those = listed(silent)

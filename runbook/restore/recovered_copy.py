@@ -51,7 +51,7 @@ def built(
 def _require_node(source: Snapshot, plan: Plan) -> None:
     member = source.recovery.member if source.recovery else ""
     named = source.base.node if source.base else "" if member == FRESHEST else member
-    names = [node.name for node in plan.nodes]
+    names = [node.name for node in plan.members]
     if named and names and named not in names:
         said = f"{source.source}: the plan has no node {named}; its nodes are {', '.join(names)}"
         raise UsageError(said, reference="recovery-url-invalid")

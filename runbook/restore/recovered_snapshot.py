@@ -39,7 +39,7 @@ def built(
         with contextlib.closing(CopiedDisk(Path(how.directory))) as disk:
             disk.read_position()
             account = sources.from_members([disk], how, out)
-    elif not plan.nodes:
+    elif not plan.members:
         raise Refused(
             f"{plan.snapshot.source} needs the members' logs, but no plan names their hosts", reference="hosts-unknown"
         )
@@ -47,7 +47,7 @@ def built(
         if base and not base.node:
             beside(lambda: inspect_source(base))
         enter_lab(plan)
-        nodes = [Target(plan, RunInputs(), node) for node in plan.nodes]
+        nodes = [Target(plan, RunInputs(), node) for node in plan.members]
         with host_disks(nodes, member_dir=how.member_dir) as disks:
             account = _on_snapshot(base, disks, how, out) if base else sources.from_members(disks, how, out)
     told = json.dumps({**asdict(account), "base": base.name if base else ""})
@@ -79,7 +79,7 @@ def from_a_host(plan: RestorePlan, bound: RunInputs, held: contextlib.ExitStack)
 
     def fetch() -> bool:
         enter_lab(plan)
-        for n in (Target(plan, bound, node) for node in plan.nodes):
+        for n in (Target(plan, bound, node) for node in plan.members):
             with contextlib.suppress(SourceTrouble, SnapshotDamaged), contextlib.closing(HostDisk(n)) as disk:
                 disk.download(str(bound.back.snapshot(n.run_dir)), out)
                 inspect_open(path, out.fileno(), allow_missing_trailer=False, sha256=bound.sha256)

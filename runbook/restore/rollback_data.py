@@ -52,7 +52,7 @@ class RollbackData(Generations):
         """Choose the host with the best copy of the set-aside data, and the end of its log; journal both."""
         live = self.live
         try:
-            with rollback_source.read(live.hosts, live.executor.nodes) as kept:
+            with rollback_source.read(live.hosts, live.executor.members) as kept:
                 kept.only_of(self._cluster_id())
                 source = self._elected(kept)
         except OSError as error:
@@ -63,7 +63,7 @@ class RollbackData(Generations):
         if not chosen.complete:
             known = min(log.last_index, max(disk.applied, chosen.committed))
             log = self._decided(disk.name, log, known, chosen)
-        gently = bool(kept_data.living(live.hosts, live.executor.nodes, live.procedure.etcd_status))
+        gently = bool(kept_data.living(live.hosts, live.executor.members, live.procedure.etcd_status))
         line = {"source": disk.name, "cut": kept_data.cut_of(log, disk.position, gently=gently)}
         live.journal.append(
             Event.SOURCE, line | {"passed_over": kept.passed_over(source), "unverified": source.unverified}
@@ -128,7 +128,7 @@ class RollbackData(Generations):
         Entries that only the other hosts had are lost, so the responder must decide in any case.
         """
         live = self.live
-        n = next(n for n in live.executor.nodes if n.name == winner)
+        n = next(n for n in live.executor.members if n.name == winner)
         keep = live.options.keep_uncertain
         first, last = known + 1, log.last_index
         if keep is None:
@@ -177,7 +177,7 @@ class RollbackData(Generations):
     def _figures(self) -> None:
         """Journal the snapshot's SHA-256, revision, and the bump that lifts it above all revisions seen by clients."""
         live = self.live
-        n = next(n for n in live.executor.nodes if n.name == live.back.source)
+        n = next(n for n in live.executor.members if n.name == live.back.source)
         answer = live.hosts.ask({n.name: [live.procedure.snapshot_stats(n)]})[n.name][0]
         if answer.unknown:
             self._stuck({n.name: answer.tail()}, f"the snapshot of the {live.back.incoming} data could not be read")
@@ -200,7 +200,7 @@ class RollbackData(Generations):
         """The revision of the data in place when this run put it there; 0 if no host knows."""
         live = self.live
         before, bump = live.past.before.back, live.approved.restore.cluster.bump_revision
-        return kept_data.restored_revision(live.hosts, live.executor.nodes, before, bump)
+        return kept_data.restored_revision(live.hosts, live.executor.members, before, bump)
 
     def _not_older(self, revision: int, begun: int) -> None:
         """Raises Refused if the old data is older than the snapshot that was restored.
@@ -227,8 +227,8 @@ class RollbackData(Generations):
         in place, and each entry raises the revision by at most one.
         """
         live = self.live
-        shown = kept_data.living(live.hosts, live.executor.nodes, live.procedure.etcd_status)
-        silent = [n for n in live.executor.nodes if n.name not in shown]
+        shown = kept_data.living(live.hosts, live.executor.members, live.procedure.etcd_status)
+        silent = [n for n in live.executor.members if n.name not in shown]
         logs = read_logs(live.hosts, {n.name: kept_data.place_in_use(n) for n in silent if begun})
         bounds = {name: wal.highest_revision(log, begun) for name, log in logs.items() if isinstance(log, wal.Log)}
         shown |= {name: bound for name, bound in bounds.items() if bound is not None and bound <= HIGHEST}
@@ -237,7 +237,7 @@ class RollbackData(Generations):
         if not live.options.above and len(shown) < everyone - everyone // 2:
             if unheard := {name: said for name, said in logs.items() if isinstance(said, Silent)}:
                 self._stuck(unheard, "the current revision of the cluster could not be read")
-            unknown = [n.name for n in live.executor.nodes if n.name not in shown]
+            unknown = [n.name for n in live.executor.members if n.name not in shown]
             back = self._repeated()
             self.refused(
                 "the current revision is unknown",
@@ -253,5 +253,5 @@ class RollbackData(Generations):
 
 
 def _first(live: LiveRun) -> Target:
-    """Any host, as a target of the original restore."""
-    return Target(live.approved, live.first, live.approved.nodes[0])
+    """Any member, as a target of the original restore."""
+    return Target(live.approved, live.first, live.approved.members[0])

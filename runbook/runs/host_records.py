@@ -3,7 +3,7 @@
 Each changing command leaves its key on its host, and the key names its step. If the journal lacked a started step, a
 rollback would not undo the step or ask for consent. So the step is added to the journal before the run continues.
 
-Keys are not signed, and a host may have forged one. A step therefore counts as started if more than half of the hosts
+Keys are not signed, and a host may have forged one. A step therefore counts as started if more than half of its hosts
 have a key of that step or of a later one. For the first step that the journal has not reached, one host is enough: a
 killed engine may have started it only there. All other keys only add caution: if any host reports a started API server,
 a rollback asks for consent.
@@ -17,7 +17,7 @@ from dataclasses import dataclass
 
 from runbook.model.events import Event
 from runbook.model.states import FINISHED, StepState
-from runbook.model.step import Effect, Phase, Step
+from runbook.model.step import Effect, Phase, Step, Target
 from runbook.runs.run_state import ADOPTED, RunState
 
 KEY = re.compile(r"([A-Za-z]+(?:-[0-9]{1,3})?)(?:@([0-9]{1,6}))?\.(do|undo)\.[0-9]{1,19}\.[0-9]{1,9}\.[0-9]{1,9}")
@@ -66,20 +66,20 @@ class Evidence:
 
 
 def gather(
-    commands: Mapping[str, Sequence[str]], past: RunState, steps: Sequence[Step], hosts: int | None = None
+    commands: Mapping[str, Sequence[str]], past: RunState, steps: Sequence[Step], nodes: Sequence[Target] = ()
 ) -> Evidence:
     """Compare the commands started on each host with the journal. Absent nodes are recorded separately.
 
-    ``hosts``: a majority of this number of hosts must agree; by default, of the hosts in ``commands``.
+    ``nodes`` are those that take part. Without them, every host in ``commands`` counts for every step.
     """
     order = [step.id() for step in steps]
     known = {(step, what) for step in order for what in ("do", "undo")}
     keys = {name: known & _keys(begun, past) for name, begun in commands.items() if name not in past.absent}
-    most = (len(keys) if hosts is None else hosts) // 2 + 1
     begun: dict[str, list[str]] = {}
     taken_back: dict[str, list[str]] = {}
     doubtful: dict[str, list[str]] = {}
     for at, step in enumerate(order):
+        most = (_counted(steps[at], nodes) or len(keys)) // 2 + 1
         does = [name for name, there in keys.items() if {(step, "do"), (step, "undo")} & there]
         undoes = [name for name, there in keys.items() if (step, "undo") in there]
         later = [name for name, there in keys.items() if any(key[0] in order[at:] for key in there)]
@@ -90,6 +90,11 @@ def gather(
             there = taken_back if agreed else doubtful
             there[step] = list(dict.fromkeys([*there.get(step, ()), *undoes]))
     return Evidence(begun, taken_back, doubtful)
+
+
+def _counted(step: Step, nodes: Sequence[Target]) -> int:
+    """Return of how many hosts a majority must agree: only those with the step's service have its keys."""
+    return sum(not step.service or n.runs(step.service) for n in nodes)
 
 
 def _keys(begun: Sequence[str], past: RunState) -> set[tuple[str, str]]:

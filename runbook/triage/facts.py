@@ -9,11 +9,12 @@ from urllib.parse import quote
 from runbook.base.text import listed
 from runbook.cluster.certificates import BACKDATED
 from runbook.discovery.draft import Source
+from runbook.model import services
 from runbook.model.plan import Node
 from runbook.triage.exits import Exit
 
-KUBELET, RUNTIME, ETCD, API = "kubelet", "container runtime", "etcd", "kube-apiserver"
-PODS = (ETCD, API, "kube-controller-manager", "kube-scheduler")
+KUBELET, RUNTIME, ETCD, API = "kubelet", "container runtime", services.ETCD, services.API_SERVER
+PODS = services.COMPONENTS
 
 
 EMPTIED = "emptied"

@@ -45,7 +45,7 @@ class FakeHost(Files):
 
     def __init__(self, world: World, node: Node) -> None:
         paths = node.paths
-        super().__init__(place for place in (paths.data_dir, paths.wal_dir) if place)
+        super().__init__(place for place in (paths.data_dir, paths.wal_dir) if place and node.is_member)
         self.world, self.node, self.name = world, node, node.name
         self.boots = 0
         self.containers: set[str] = set()
@@ -63,19 +63,24 @@ class FakeHost(Files):
         }
         self.hidden = paths.data_dir
         self.make_dirs("/var/lib")
-        for name in STATIC_PODS:
+        self.static_pods = tuple(f"{name}.yaml" for name in node.services)
+        for name in self.static_pods:
             self.put(f"{paths.manifests}/{name}", MANIFEST.format(name=name))
+        if node.is_member:
+            self._first_data()
+        self.settled()
+        self.reconcile()
+
+    def _first_data(self) -> None:
         for place in self.mounts:
             self.make_dirs(place)
         self.make_dirs(f"{self.member}/snap", OWNER)
         self.make_dirs(self.wal(), OWNER)
-        self.put(f"{self.member}/snap/db", f"old {node.name}", OWNER)
+        self.put(f"{self.member}/snap/db", f"old {self.name}", OWNER)
         for number in (0, 1):
-            self.put(f"{self.wal()}/{number}.wal", f"old {node.name}", OWNER)
+            self.put(f"{self.wal()}/{number}.wal", f"old {self.name}", OWNER)
         for path in (self.member, self.wal()):
             self.own(path, OWNER)
-        self.settled()
-        self.reconcile()
 
     @property
     def member(self) -> str:
@@ -357,7 +362,7 @@ class FakeHost(Files):
             err.append(f"stat: cannot statx '{args[0]}': No such file or directory\n")
             return 1
         meta = {b"consistent_index": self.world.applied.to_bytes(8, "big")}
-        puts = range(len(self.world.plan.nodes) + 1, self.world.applied + 1)
+        puts = range(len(self.world.plan.members) + 1, self.world.applied + 1)
         history = [(revision, b"/k/%d" % index, b"v") for revision, index in enumerate(puts, 2)]
         if self.name in self.world.damaged:
             del history[5]
@@ -484,6 +489,7 @@ class FakeHost(Files):
 
     def _run_kubectl(self, argv: list[str], out: list[str], err: list[str]) -> Step:
         yield from ()
+        assert self.node.is_api_host, f"kubectl on {self.name}, which has no API server"
         if "kube-apiserver" in self.containers and self.world.answers(self):
             out.append("ok\n")
             return 0
@@ -520,6 +526,7 @@ class FakeHost(Files):
     def _run_etcdctl(self, argv: list[str], out: list[str], err: list[str]) -> Step:
         yield from ()
         words = " ".join(argv)
+        assert self.node.is_member, f"etcdctl on {self.name}, which has no member"
         if not self.world.answers(self):
             err.append("Error: context deadline exceeded\n")
             return 1

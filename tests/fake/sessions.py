@@ -16,7 +16,7 @@ from runbook.engine.engine import Engine
 from runbook.guidance import host_facts
 from runbook.model.generation import FORWARD, OLD, RESTORED
 from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
-from runbook.model.services import COMPONENTS
+from runbook.model.services import CLIENTS, ETCD
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import LOCK
 from runbook.procedures.etcd.procedure import PROCEDURE
@@ -25,7 +25,6 @@ from runbook.restore.rollback_data import RollbackData
 from runbook.runs.journal import ZEROS, Journal, Line, now
 from tests.fake.hosts import EngineKilled, FakeHosts, Fuse
 from tests.fake.leftovers import created, leftovers
-from tests.fake.machine import STATIC_PODS
 from tests.fake.moving_host import MovingHost
 from tests.fake.world import OWNER, FakeHost, World
 
@@ -42,13 +41,19 @@ def after(step: str) -> str:
     return "; ".join(part for part in said if part)
 
 
-def plan(nodes: int = 3, *, wal: bool = False, moves: str = "") -> Plan:
-    """A plan for the fake's hosts. ``moves``: the data directory, for ``strategy: new-directory``."""
+def plan(nodes: int = 3, *, wal: bool = False, moves: str = "", apis: int = 0) -> Plan:
+    """A plan for the fake's hosts. ``moves``: the data directory, for ``strategy: new-directory``.
+
+    With ``apis``, the API servers have so many hosts of their own.
+    """
     paths = Paths(data_dir=moves or Paths.data_dir, wal_dir="/var/lib/etcd-wal" if wal else "")
     members = []
     for index in range(nodes):
         urls = (f"https://10.0.1.{10 + index}:2380",)
         members.append(Node(f"m{index + 1}", f"10.0.1.{10 + index}", urls, default_client_urls(urls), paths=paths))
+    if apis:
+        members = [replace(member, services=(ETCD,)) for member in members]
+        members += [Node(f"a{n + 1}", f"10.0.1.{30 + n}", (), (), paths=paths, services=CLIENTS) for n in range(apis)]
     return RestorePlan(
         "fake",
         tuple(members),
@@ -236,22 +241,23 @@ class Life:
             host.stop_unwanted()
             host.reconcile()
             want = f"restored {self.wanted}" if self.wanted else f"old {host.name}"
-            if host.lineage() != want:
+            member = host.node.is_member
+            if member and host.lineage() != want:
                 found.append(f"{host.name} holds {host.lineage()}, not {want}")
-            if self.world.origin(host.lineage()) != ("the plan's snapshot" if restored else "old"):
+            if member and self.world.origin(host.lineage()) != ("the plan's snapshot" if restored else "old"):
                 found.append(f"{host.name} holds {self.world.origin(host.lineage())}; restored: {restored}")
-            wanted = set(COMPONENTS)
+            wanted = set(host.node.services)
             if host.pods != wanted or host.containers != {c for c in wanted if not self.world.crashes(host, c)}:
                 found.append(f"{host.name} runs {host.containers}, and wants {host.pods}")
             if host.exists(LOCK) or (tidy and host.exists(f"{LOCK}.{RUN}")):
                 found.append(f"{host.name} is still locked")
             manifests = {p.rpartition("/")[2] for p in host.children(host.node.paths.manifests)}
-            if manifests != set(STATIC_PODS):
+            if manifests != set(host.static_pods):
                 found.append(f"{host.name}: in the kubelet's directory are {sorted(manifests)}")
             found += host.misplaced(restored=restored) if isinstance(host, MovingHost) else []
             if tidy:
                 found += [f"{host.name}: left {path}" for path in self._left(host)]
-            if self.wanted:
+            if self.wanted and member:
                 aside = host.glob(f"{host.hidden}/.{RUN}*.old")
                 kept = [host.read(f"{path}/member/snap/db") for path in aside]
                 found += [] if f"old {host.name}" in kept else [f"{host.name}: kept is {kept}, not the old data"]

@@ -58,6 +58,8 @@ class Case:
     what: str = "forward"
     moves: str = ""
     """The data directory, for ``strategy: new-directory``."""
+    apis: int = 0
+    """Hosts that have only an API server; the nodes then have only etcd."""
 
     @property
     def forgetful(self) -> bool:
@@ -65,13 +67,13 @@ class Case:
         return not {self.kind, self.second_kind}.isdisjoint({"blackout", "brownout"})
 
     @property
-    def prefix(self) -> tuple[int, bool, int, bool, str, str]:
+    def prefix(self) -> tuple[object, ...]:
         """What the case has in common with others until its accident."""
-        return self.nodes, self.wal, self.pace, self.broken, self.what, self.moves
+        return self.nodes, self.wal, self.pace, self.broken, self.what, self.moves, self.apis
 
     def life(self) -> Life:
         """A new life for it, up to the session that has the accident."""
-        life = Life(plan(self.nodes, wal=self.wal, moves=self.moves), broken=self.broken)
+        life = Life(plan(self.nodes, wal=self.wal, moves=self.moves, apis=self.apis), broken=self.broken)
         for session in {"forward": (), "backward": ("forward",), "restored": ("forward", "backward")}[self.what]:
             ended = life.session(session)
             if ended not in ("complete", "rolled-back"):
@@ -100,7 +102,7 @@ def judge(life: Life, case: Case, ended: str) -> list[str]:
         return _meddled(life, case)
     if case.kind == "laptop" and not life.adopt():
         # nothing but locks: the journal goes to the hosts before anything else is done there
-        held = [host.lineage() for name, host in life.world.hosts.items() if host.lineage() != f"old {name}"]
+        held = [host.lineage() for host in life.world.members if host.lineage() != f"old {host.name}"]
         return [*life.world.violations, *(f"no journal, and {lineage}" for lineage in held)]
     if case.what != "forward":
         return _returning(life, case)
@@ -211,6 +213,16 @@ def returns(
             yield Case(at, kind, then, wal, nodes, what=what)
 
 
+def every(like: Case) -> Iterator[Case]:
+    """Every accident at every moment of this case's session, and each way on."""
+    no_checks()
+    life = like.life()
+    assert life.session(like.what) in ("complete", "rolled-back")
+    assert not life.faults(restored=like.what != "backward")
+    for at, kind, then in itertools.product(range(life.moments), KINDS, WAYS if like.what == "forward" else BACK_WAYS):
+        yield replace(like, at=at, kind=kind, then=then)
+
+
 def doubles(count: int, seed: int, *, paces: int = 4) -> Iterator[Case]:
     """Two accidents of any kind: the second strikes while the engine resumes, or rolls back."""
     chance = random.Random(seed)  # noqa: S311 - which cases are tried, nothing secret
@@ -292,7 +304,7 @@ def _work(ranges: Sequence[Sequence[Case]], pipe: int) -> None:
 
 def _ranges(cases: Iterable[Case], parts: int) -> list[list[Case]]:
     """The cases of one prefix in their order, cut into about so many parts."""
-    groups: dict[tuple[int, bool, int, bool, str, str], list[Case]] = defaultdict(list)
+    groups: dict[tuple[object, ...], list[Case]] = defaultdict(list)
     for case in cases:
         groups[case.prefix].append(case)
     found = []

@@ -8,14 +8,12 @@ from typing import Any
 
 from runbook.cluster import etcd
 from runbook.model.plan import Node, Plan
-from tests.fake.machine import ENTRIES, MANIFEST, OWNER, SNAPSHOT_REVISION, STATIC_PODS, FakeHost
+from tests.fake.machine import ENTRIES, MANIFEST, OWNER, SNAPSHOT_REVISION, FakeHost
 from tests.fake.moving_host import MovingHost
 
 __all__ = ["MANIFEST", "OWNER", "FakeHost", "World"]
 
 Answer = Callable[[FakeHost, list[str]], str]
-
-MANIFESTS = {MANIFEST.format(name=name) for name in STATIC_PODS}
 
 
 WRITTEN = 7
@@ -72,7 +70,18 @@ class World:
             "alarm list": lambda host, argv: json.dumps({"header": self._header(host, host.name)}),
         }
         for node in plan.nodes:
-            self.hosts[node.name] = (MovingHost if plan.moves else FakeHost)(self, node)
+            self.hosts[node.name] = (MovingHost if plan.moves and node.is_member else FakeHost)(self, node)
+
+    @property
+    def members(self) -> list[FakeHost]:
+        return [host for host in self.hosts.values() if host.node.is_member]
+
+    def _member_of(self, host: FakeHost) -> FakeHost:
+        """The member that a host's API server uses: its own, or else one that runs."""
+        if host.node.is_member:
+            return host
+        running = (member for member in self.members if "etcd" in member.containers and member.name not in self.absent)
+        return next(running, self.members[0])
 
     def sha(self, text: str) -> str:
         """A stand-in for the SHA-256 of a text."""
@@ -96,7 +105,8 @@ class World:
 
     def crashes(self, host: FakeHost, container: str) -> bool:
         """It is in a crash loop: none of its containers runs, and the next may at any moment."""
-        return host.name in self.broken and container in ("etcd", "kube-apiserver") and host.lineage().startswith("old")
+        broken = host.name in self.broken and container in ("etcd", "kube-apiserver")
+        return broken and self._member_of(host).lineage().startswith("old")
 
     def fall_apart(self) -> None:
         """The cluster dies, on all hosts."""
@@ -110,27 +120,30 @@ class World:
         kind = lineage.split()[0]
         if kind not in ("old", "restored"):
             self.violation(f"{host.name}: etcd started on {lineage}")
-        if kind == "restored" and lineage not in host.ran and "kube-apiserver" in host.pods:
-            self.violation(f"{host.name}: etcd started on restored data under the API server of {host.name}")
+        apart = [h for h in self.hosts.values() if not (h.node.is_member or host.name in self.absent)]
+        for client in (host, *apart):
+            if kind == "restored" and lineage not in host.ran and "kube-apiserver" in client.pods:
+                self.violation(f"{host.name}: etcd started on restored data under the API server of {client.name}")
         host.ran.add(lineage)
-        for other in self.hosts.values():
+        for other in self.members:
             if other.node.name not in self.absent and not _alike(other.lineage(), lineage):
                 self.violation(f"{host.name} starts {lineage}, in place on {other.name} is {other.lineage()}")
 
     def answers(self, host: FakeHost) -> bool:
         """Its etcd runs, and a majority with it."""
+        host = self._member_of(host)
         if "etcd" not in host.containers:
             return False
         mine = host.lineage()
-        peers = [h for h in self.hosts.values() if "etcd" in h.containers and _alike(h.lineage(), mine)]
-        return len(peers) > len(self.hosts) // 2
+        peers = [h for h in self.members if "etcd" in h.containers and _alike(h.lineage(), mine)]
+        return len(peers) > len(self.members) // 2
 
     def _ids(self, host: FakeHost) -> tuple[int, dict[str, int]]:
         return self.ids(host.lineage())
 
     def ids(self, lineage: str) -> tuple[int, dict[str, int]]:
         """The cluster's id and the members', by what data says of itself."""
-        members = {n.name: n.peer_urls for n in self.plan.nodes}
+        members = {n.name: n.peer_urls for n in self.plan.members}
         token = lineage.split()[1] if lineage.startswith("restored") else "the old token"
         ids = etcd.member_ids(members, token)
         return etcd.cluster_id(ids.values()), ids
@@ -154,9 +167,9 @@ class World:
 
     def _show(self, host: FakeHost) -> None:
         """What clients see of an API server that serves: never a revision below what they have seen."""
-        if not {"etcd", "kube-apiserver"} <= host.containers or not self.answers(host):
+        if "kube-apiserver" not in host.containers or not self.answers(host):
             return
-        revision = self.revision(host.lineage())
+        revision = self.revision(self._member_of(host).lineage())
         if revision < self.shown:
             self.violation(f"{host.name} serves revision {revision} to clients that have seen {self.shown}")
         self.shown = max(self.shown, revision)
@@ -164,7 +177,7 @@ class World:
     def _serving(self, host: FakeHost, argv: list[str]) -> Iterator[Node]:
         """The asked members that run: all with ``--cluster``, else those of the endpoints."""
         asked = next((word.partition("=")[2].split(",") for word in argv if word.startswith("--endpoints=")), [])
-        for node in self.plan.nodes:
+        for node in self.plan.members:
             if ("--cluster" in argv or set(asked) & set(node.client_urls)) and "etcd" in self.hosts[
                 node.name
             ].containers:
@@ -174,7 +187,7 @@ class World:
         _, ids = self._ids(host)
         members = [
             {"ID": ids[n.name], "name": n.name, "peerURLs": list(n.peer_urls), "clientURLs": list(n.client_urls)}
-            for n in self.plan.nodes
+            for n in self.plan.members
         ]
         return json.dumps({"header": self._header(host, host.name), "members": members})
 
@@ -222,13 +235,14 @@ class World:
         before = len(self.violations)
         contents = [(p, n.content) for p, n in host.nodes.items() if n.content is not None]
         kept = [p for p, content in contents if content == f"old {host.name}"]
-        if len(kept) != 3 or sum(p.endswith("/db") for p in kept) != 1:
+        if host.node.is_member and (len(kept) != 3 or sum(p.endswith("/db") for p in kept) != 1):
             self.violation(f"{host.name}: the old data is {kept}")
         for lineage in host.ran:
             if not any(content == lineage and p.endswith("/db") for p, content in contents):
                 self.violation(f"{host.name}: gone is {lineage}, on which etcd ran")
         whole = {host.bare(content) for p, content in contents if p.endswith(".yaml")}
-        wanted = MANIFESTS | {text for (name, _), text in self.edited.items() if name == host.name}
+        wanted = {MANIFEST.format(name=name) for name in host.static_pods}
+        wanted |= {text for (name, _), text in self.edited.items() if name == host.name}
         if not whole >= wanted:
             self.violation(f"{host.name}: gone is {wanted - whole}")
         if len(self.violations) == before:

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base import untrusted
-from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.commands import is_api_host, is_member, script, ssh_command
 from runbook.checks.host_configs import member_configs
 from runbook.checks.preflight.certificates import OnFiles, all_seen, covers
 from runbook.checks.preflight.members import members_listing, nodes_listing, own_status, statuses
@@ -114,7 +114,7 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The certificate files and manifests, the member's status, and TLS handshakes, which show why etcd refuses."""
-        if not is_node(n):
+        if not is_member(n):
             return ()
         return [*super().asks(n), own_status(n), handshakes(n, pairs(n.node.paths))]
 
@@ -122,7 +122,7 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
         """The response of a running etcd decides. If none answers, the content of the certificate decides."""
         read = {node.name: seen for node, seen in all_seen(plan, answers)}
         configs = member_configs(plan, answers, 1)
-        for node, (_, _, own, tls) in heard(answers, plan.nodes):
+        for node, (_, _, own, tls) in heard(answers, plan.members):
             path, tried = node.paths.etcd_cert, verdicts(tls)
             reason = ""
             try:
@@ -161,16 +161,19 @@ class StepCommands(Check, id="StepCommands"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The exact commands of the steps; other checks share most of them."""
-        if not is_node(n):
-            return ()
-        return [own_status(n), members_listing(n), nodes_listing(n), handshakes(n, pairs(n.node.paths))]
+        of_etcd = [own_status(n), members_listing(n), handshakes(n, pairs(n.node.paths))] if is_member(n) else []
+        return [*of_etcd, *([nodes_listing(n)] if is_api_host(n) else [])]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Errors of an unreachable server are ignored. Errors that do not depend on a server block."""
-        for node, (own, members, listing, tls) in heard(answers, plan.nodes):
-            lives = any(t.verdict == "accepted" for t in verdicts(tls))
-            bad = [f"`etcdctl {words}`: {why}" for words, why in _etcdctl(own, members, lives=lives)]
-            bad += [f"`kubectl get nodes`: {why}" for why in _kubectl(listing)]
+        for node, results in heard(answers, plan.nodes):
+            bad = []
+            if node.is_member:
+                own, members, tls = results[:3]
+                lives = any(t.verdict == "accepted" for t in verdicts(tls))
+                bad += [f"`etcdctl {words}`: {why}" for words, why in _etcdctl(own, members, lives=lives)]
+            if node.is_api_host:
+                bad += [f"`kubectl get nodes`: {why}" for why in _kubectl(results[-1])]
             if bad:
                 saw = f"a command that runbook needs fails on this host: {'; '.join(bad)}"
                 yield self.blocks(node.name, saw, "fix the error on the host, then check again")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.commands import is_node
+from runbook.checks.commands import is_member
 from runbook.checks.host_configs import member_configs, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.cluster import etcd
@@ -29,12 +29,12 @@ class Token(Check, id="Token"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The manifests, and the ID of the running cluster, which depends on its token."""
-        return [read_config(n), own_status(n)] if is_node(n) else ()
+        return [read_config(n), own_status(n)] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """etcd.yaml has the token of the cluster's first start. The cluster ID also reveals the token of a restore."""
         configs = member_configs(plan, answers)
-        for node, (_, status) in heard(answers, plan.nodes):
+        for node, (_, status) in heard(answers, plan.members):
             token = Target(plan, bound, node).token
             id_ = etcd.cluster_id(etcd.member_ids({n.name: n.peer_urls for n in plan.members}, token).values())
             do = "remove spec.cluster.token from the plan; each run then gets its own token"

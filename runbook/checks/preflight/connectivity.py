@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 
 from runbook.base.text import listed, plural
 from runbook.base.untrusted import brief, shown
-from runbook.checks.commands import ask, is_node, script, ssh_command
+from runbook.checks.commands import ask, is_member, script, ssh_command
 from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import Finding, Severity
@@ -56,7 +56,7 @@ WORKER = "; or remove the worker from spec.workers: the restore works without it
 
 def _silent(plan: Plan, answers: Answers) -> list[str]:
     """Return the nodes that may be dead."""
-    first = {n.name: result for n in plan.nodes for result in answers.get(n.name, ())[:1]}
+    first = {n.name: result for n in plan.members for result in answers.get(n.name, ())[:1]}
     return [name for name, r in first.items() if r.unknown and (not r.trouble or r.trouble.cause in SILENT)]
 
 
@@ -64,9 +64,9 @@ def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequen
     """Return the finding about a silent majority, with both ways out. ``absent``: nodes that the run leaves out."""
     missing = [*silent, *absent]
     how = "do not answer, or are left out" if absent else "do not answer"
-    saw = f"{listed(missing)} {how}: {len(missing)} of {plural(len(plan.nodes), 'node')}. The others have no quorum"
+    saw = f"{listed(missing)} {how}: {len(missing)} of {plural(len(plan.members), 'node')}. The others have no quorum"
     do = f"boot at least {len(missing) - most} of them, then type the same command again"
-    left = [node for node in plan.nodes if node.name not in missing]
+    left = [node for node in plan.members if node.name not in missing]
     if left:
         names = listed(node.name for node in left)
         do += f"; if they are gone for good, restore {names} alone, with the last commands of `runbook preview --check`"
@@ -74,7 +74,7 @@ def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequen
 
 
 def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] = ()) -> Iterator[Finding]:
-    silent, most = _silent(plan, answers), (len(plan.nodes) - 1) // 2
+    silent, most = _silent(plan, answers), (len(plan.members) - 1) // 2
     if not isinstance(check, Reachable) or plan.repair:
         silent = []
     without: dict[str, str] = {}
@@ -192,11 +192,11 @@ class PeerNames(Check, id="PeerNames"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The names that the host cannot resolve."""
-        return [script(RESOLVE, *_names(n.plan))] if is_node(n) else ()
+        return [script(RESOLVE, *_names(n.plan))] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that cannot resolve its peers would wait indefinitely."""
-        for node, (result,) in heard(answers, plan.nodes):
+        for node, (result,) in heard(answers, plan.members):
             if not result.ok:
                 saw = f"the host cannot look up names: {result.tail()}"
                 yield self.blocks(node.name, saw, "check the DNS configuration on the host")
@@ -209,7 +209,7 @@ class PeerNames(Check, id="PeerNames"):
 
 
 def _names(plan: Plan) -> list[str]:
-    hosts = dict.fromkeys(urlsplit(url).hostname or "" for n in plan.nodes for url in n.peer_urls)
+    hosts = dict.fromkeys(urlsplit(url).hostname or "" for n in plan.members for url in n.peer_urls)
     return [h for h in hosts if not _is_address(h)]
 
 

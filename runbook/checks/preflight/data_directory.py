@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.text import listed
-from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.commands import is_member, script, ssh_command
 from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
@@ -48,11 +48,11 @@ class DataDirectory(Check, id="DataDirectory"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Data and WAL directory: type, mount points, hidden files."""
-        return [script(LOOK, n.node.paths.data_dir, n.node.paths.wal_dir)] if is_node(n) else ()
+        return [script(LOOK, n.node.paths.data_dir, n.node.paths.wal_dir)] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The directory itself may be a mount point, because only its children are renamed."""
-        for node, (result,) in heard(answers, plan.nodes):
+        for node, (result,) in heard(answers, plan.members):
             seen = _directories(result.out)
             if not result.ok or len(seen) != (2 if node.paths.wal_dir else 1):
                 saw = f"cannot examine {node.paths.data_dir}: {result.tail()}"

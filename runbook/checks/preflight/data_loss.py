@@ -14,7 +14,7 @@ from typing import Any
 
 from runbook.base.text import duration, plural
 from runbook.base.untrusted import whole
-from runbook.checks.commands import is_node, script
+from runbook.checks.commands import is_member, script
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.cluster import clients, key_listing
 from runbook.model.check import Answers, heard
@@ -119,12 +119,12 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """All keys with their revisions, from the first host with a running etcd. This needs no quorum."""
-        if not is_node(n):
+        if not is_member(n):
             return ()
-        earlier = n.plan.nodes[: n.plan.nodes.index(n.node)]
+        earlier = n.plan.members[: n.plan.members.index(n.node)]
         before = " ".join(",".join(node.client_urls) for node in earlier)
         words = ("".join(n.node.client_urls[:1]), before, str(SECONDS), "0", "", *clients.etcdctl_words(n, 6))
-        listing = script(key_listing.LIST, *words, timeout=SECONDS + 6 * len(n.plan.nodes) + 10)
+        listing = script(key_listing.LIST, *words, timeout=SECONDS + 6 * len(n.plan.members) + 10)
         return [replace(listing, large=True, parallel=True)]
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
@@ -133,7 +133,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         The first finding has the figures: ``taken``, the counts if there are any, and ``why`` they are missing or may
         be too low. A finding that names objects has ``about``, a key of :data:`NAMED`.
         """
-        seen = [(node, living(results[0])) for node, results in heard(answers, plan.nodes)]
+        seen = [(node, living(results[0])) for node, results in heard(answers, plan.members)]
         lists = sorted(((n, one) for n, one in seen if one), key=lambda pair: not pair[1].revision)
         serving = lists[0] if lists and lists[0][1].revision else None
         if plan.restore.snapshot.account:

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from runbook.base.text import listed, plural, size
-from runbook.checks.commands import ask, script, ssh_command
+from runbook.checks.commands import ask, is_member, script, ssh_command
 from runbook.checks.scripts import shell
 from runbook.model import data_places
 from runbook.model.check import Answers, Check, heard
@@ -49,7 +49,7 @@ class DiskSpace(Check, id="DiskSpace"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The file systems, and the size of a snapshot on this host."""
-        if not isinstance(n.place, Node):
+        if not is_member(n):
             return ()
         source = n.plan.restore.snapshot
         there = [ask("stat", "-L", "-c", "%s", "--", str(source.path))] if source.node == n.name else []
@@ -73,7 +73,7 @@ class DiskSpace(Check, id="DiskSpace"):
         octets = snapshot_size(plan, answers)
         if octets is None:
             return  # reported by the snapshot's own check
-        for node, (room, *more) in heard(answers, plan.nodes):
+        for node, (room, *more) in heard(answers, plan.members):
             lines = [line.split() for line in room.out.splitlines()]
             kept = more[-1].out.strip() if node.name == _discards(plan, bound) else ""
             staged = bound.back.number and plan.restore.snapshot.node == node.name  # a rollback has created it there
@@ -123,7 +123,7 @@ def _needs(n: Target, octets: int) -> list[tuple[str, int]]:
 
 def _discards(plan: Plan, bound: RunInputs) -> str:
     """Return the host on which a rollback keeps a snapshot of the discarded data; "" for the plan's own restore."""
-    first = next(node.name for node in plan.nodes if node.name not in bound.absent)
+    first = next(node.name for node in plan.members if node.name not in bound.absent)
     return first if bound.back.number else ""
 
 

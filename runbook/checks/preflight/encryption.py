@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.text import listed, plural
-from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.commands import is_api_host, script, ssh_command
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
@@ -91,7 +91,7 @@ class Encryption(OfContent, id="Encryption"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The manifests, which name the configuration."""
-        return [read_config(n)] if is_node(n) else ()
+        return [read_config(n)] if is_api_host(n) else ()
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Read the names in the configuration that the API server's manifest refers to."""
@@ -104,11 +104,11 @@ class Encryption(OfContent, id="Encryption"):
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """Return the same command for a file that only the manifest names."""
-        return [script(NAMES, "$CONFIG", "$MOUNT", "$PATH")] if is_node(n) else ()
+        return [script(NAMES, "$CONFIG", "$MOUNT", "$PATH")] if is_api_host(n) else ()
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Judge each host separately: if one of three lacks a key, every third request fails."""
-        for node, (read, *more) in heard(answers, plan.nodes):
+        for node, (read, *more) in heard(answers, plan.api_hosts):
             api, names = config_of(plan, node, read).api, more[0] if more else Result(0)
             if api is None:
                 continue  # reported by the checks of the manifests

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import size
-from runbook.checks.commands import is_node, ssh_command
+from runbook.checks.commands import is_member, ssh_command
 from runbook.checks.host_configs import member_configs, read_config
 from runbook.checks.preflight.disk_space import DiskSpace, snapshot_size
 from runbook.model.check import Answers, heard
@@ -32,7 +32,7 @@ class Quota(DiskSpace, id="Quota"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The manifests, and the size of the snapshot."""
-        return [read_config(n), *super().asks(n)[1:]] if is_node(n) else ()
+        return [read_config(n), *super().asks(n)[1:]] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Check this early: etcd raises its alarm only at the first write, when a rollback already loses data."""
@@ -40,7 +40,7 @@ class Quota(DiskSpace, id="Quota"):
         if octets is None:
             return  # reported by the snapshot's own check
         configs = member_configs(plan, answers)
-        for node, _ in heard(answers, [n for n in plan.nodes if n.name in configs]):
+        for node, _ in heard(answers, [n for n in plan.members if n.name in configs]):
             member = configs[node.name]
             edit = ssh_command(node, "vi", member.origin)
             setting = member.settings.get("quota-backend-bytes")

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from runbook.base import untrusted
 from runbook.base.text import listed, printable
-from runbook.checks.commands import ask, is_node, script, ssh_command
+from runbook.checks.commands import ask, is_api_host, is_member, is_node, script, ssh_command
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import own_status
 from runbook.checks.scripts import shell
@@ -53,7 +53,8 @@ def inventory(n: Target) -> list[Command]:
     """Return the questions for all programs that a restore needs on a host; see :func:`lacks`."""
     if not is_node(n):
         return [script(MISSING, *COMMON), script(OPTIONS, "worker")]
-    return [script(MISSING, *COMMON, *NODES), script(OPTIONS, "node"), tools.where(n)]
+    programs = [name for name in NODES if name != "kubectl" or is_api_host(n)]
+    return [script(MISSING, *COMMON, *programs), script(OPTIONS, "node"), *([tools.where(n)] if is_member(n) else [])]
 
 
 @dataclass(frozen=True)
@@ -105,13 +106,13 @@ class Tools(Check, id="Tools"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Missing tools and missing options; for the download command, the machine and etcd's version."""
-        return [*inventory(n), *((ask("uname", "-m"), read_config(n), own_status(n)) if is_node(n) else ())]
+        return [*inventory(n), *((ask("uname", "-m"), read_config(n), own_status(n)) if is_member(n) else ())]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Missing tools block, unless they are uploaded or etcd's image has them."""
         for place, results in heard(answers, places(plan)):
             asked, version, machine = results[:3], None, ""
-            if isinstance(place, Node):
+            if isinstance(place, Node) and place.is_member:
                 member = config_of(plan, place, results[4]).member
                 version, machine = _member_version(results[5]) or _image_version(member), results[3].out.strip()
             if failed := next((r for r in asked if not r.ok), None):
@@ -141,7 +142,7 @@ class EtcdTools(Check, id="EtcdTools"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Where the tools are, and their help texts. Etcdctl is called with all flags that the steps use."""
-        own = tools.of_hosts(n.plan, n.bound) if is_node(n) else ()
+        own = tools.of_hosts(n.plan, n.bound) if is_member(n) else ()
         asked = [
             clients.etcdctl(n, *words, early=True) if name == "etcdctl" else ask(*tools.early(n, name), *words)
             for name, *words in OPTION_QUESTIONS
@@ -181,7 +182,7 @@ class EtcdTools(Check, id="EtcdTools"):
             elif asked:
                 yield self._one(plan, "", uploads, asked)
         questions = [name for name, *_ in OPTION_QUESTIONS if name in own]
-        for node, (where, *results) in heard(answers, plan.nodes):
+        for node, (where, *results) in heard(answers, plan.members):
             # The check of all tools reports a missing one. In place of an unopened image, another tool has answered.
             usable = [name for name, it in tools.found(where).items() if name in own and it.origin != "unopened"]
             if usable:
@@ -220,7 +221,7 @@ class EtcdVersion(Check, id="EtcdVersion"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The versions of the manifest's image, the member and the tools."""
-        if not is_node(n):
+        if not is_member(n):
             return ()
         return [read_config(n), own_status(n), tools.where(n)]
 
@@ -234,7 +235,7 @@ class EtcdVersion(Check, id="EtcdVersion"):
         brought = [_tool_version(r.out) for r in answers[""]]
         reported: dict[str, Version] = {}
         guessed: dict[str, Version] = {}
-        for node, (text, status, where) in heard(answers, plan.nodes):
+        for node, (text, status, where) in heard(answers, plan.members):
             asked = _member_version(status)
             server = asked or _image_version(config_of(plan, node, text).member)
             own = (it.version for name, it in tools.found(where).items() if name in tools.of_hosts(plan, bound))

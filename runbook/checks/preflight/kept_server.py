@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.commands import is_node
+from runbook.checks.commands import is_member
 from runbook.cluster.kept_server import ask_server, kept_version
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
@@ -25,11 +25,11 @@ class KeptServer(Check, id="KeptServer"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The version of the kept server."""
-        return [ask_server(n)] if is_node(n) else []
+        return [ask_server(n)] if is_member(n) else []
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A missing server is only a warning: another host's log may be used, and a server may be installed later."""
-        versions = {node.name: kept_version(result) for node, (result, *_) in heard(answers, plan.nodes)}
+        versions = {node.name: kept_version(result) for node, (result, *_) in heard(answers, plan.members)}
         kept = [name for name, version in versions.items() if version]
         for name, version in versions.items():
             if version:

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.checks.commands import is_node
+from runbook.checks.commands import is_api_host, is_member
 from runbook.cluster import clients, etcd, kubernetes
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
@@ -85,7 +85,7 @@ class Members(Check, id="Members"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The member list, which needs a quorum, and the status of each member, which does not."""
-        if not is_node(n):
+        if not is_member(n):
             return ()
         return [own_status(n), members_listing(n), all_statuses(n)]
 
@@ -101,11 +101,11 @@ class Members(Check, id="Members"):
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The member list and the statuses, with more time."""
-        return [longer(members_listing(n)), longer(all_statuses(n))] if is_node(n) else ()
+        return [longer(members_listing(n)), longer(all_statuses(n))] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A listed member outside the plan blocks if it answers; otherwise it is a warning."""
-        answered = list(heard(answers, plan.nodes))
+        answered = list(heard(answers, plan.members))
         no_tool = [node.name for node, results in answered if results[0].code in (126, 127)]
         living: dict[int, str] = {}
         clusters: set[int] = set()
@@ -182,14 +182,14 @@ def _members(result: Result) -> etcd.MemberList | None:
 
 def _planned(plan: Plan, member: etcd.Member) -> Node | None:
     """Return the plan's node of a member: by peer URL, or by name if the host's address has changed."""
-    at = (n for n in plan.nodes if set(n.peer_urls) & set(member.peer_urls))
-    return next(at, None) or next((n for n in plan.nodes if n.name == member.name), None)
+    at = (n for n in plan.members if set(n.peer_urls) & set(member.peer_urls))
+    return next(at, None) or next((n for n in plan.members if n.name == member.name), None)
 
 
 def nodes_listing(n: Target) -> Command:
     """Return the command that lists the nodes, with this host's kubeconfig."""
     asked = clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=LISTING, early=True)
-    return replace(clients.of_quorum(n, asked), large=True)
+    return replace(clients.of_quorum(n, asked) if is_member(n) else asked, large=True)
 
 
 def is_down(said: str) -> bool:
@@ -205,7 +205,7 @@ class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The nodes, from each host's own API server; one answer is enough."""
-        if not is_node(n):
+        if not is_api_host(n):
             return ()
         return [nodes_listing(n)]
 
@@ -213,7 +213,7 @@ class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
         """Match nodes by name (kubeadm gives node and member the same name) or by address."""
         known: dict[str, kubernetes.KubeNode] = {}
         odd: dict[str, str] = {}
-        for node, (result,) in heard(answers, plan.nodes):
+        for node, (result,) in heard(answers, plan.api_hosts):
             try:
                 known |= {n.name: n for n in (kubernetes.nodes(result.out) if result.ok else ())}
                 said = "" if result.ok else result.tail(1)
@@ -228,8 +228,8 @@ class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
             else:
                 yield self.ok("", "no API server answers, so there is no node list to compare with the plan")
             return
-        names = {n.name for n in plan.nodes}
-        hosts = {urlsplit(url).hostname for n in plan.nodes for url in n.peer_urls} | {n.host for n in plan.nodes}
+        names = {n.name for n in plan.api_hosts}
+        hosts = {host for n in plan.api_hosts for host in (n.host, *(urlsplit(url).hostname for url in n.peer_urls))}
         strangers = [
             n for n in known.values() if n.control_plane and n.name not in names and not hosts & set(n.addresses)
         ]

@@ -8,7 +8,7 @@ from datetime import datetime
 
 from runbook.base.text import duration, utc
 from runbook.base.untrusted import whole
-from runbook.checks.commands import is_node, script
+from runbook.checks.commands import is_member, script
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
@@ -54,7 +54,7 @@ class FollowedLogEnd(Check, id="FollowedLogEnd"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """When the member last wrote to its log, and its revision if it runs."""
-        if not is_node(n):
+        if not is_member(n):
             return ()
         return [script(WRITTEN, n.node.paths.wal_dir or f"{n.node.paths.data_dir}/member/wal"), own_status(n)]
 
@@ -65,7 +65,7 @@ class FollowedLogEnd(Check, id="FollowedLogEnd"):
         if not ends:
             return
         end, later = datetime.fromisoformat(ends[0]), {}
-        for node, (written, own) in heard(answers, plan.nodes):
+        for node, (written, own) in heard(answers, plan.members):
             behind = (whole(written.out.strip()) or 0) - end.timestamp()
             if behind > BEHIND and all(status.revision > account["revision"] for status in statuses(own)):
                 later[node.name] = behind

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.commands import is_member, script, ssh_command
 from runbook.checks.host_configs import member_configs, read_config
 from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
@@ -22,12 +22,12 @@ class Ownership(Check, id="Ownership"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The data directory, which is the model for the new data, and the manifest, which names etcd's user."""
-        return [script(LOOK, n.node.paths.data_dir), read_config(n)] if is_node(n) else ()
+        return [script(LOOK, n.node.paths.data_dir), read_config(n)] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """With ``owner: keep``, the new data gets the old data's owner, even if that is wrong."""
         configs = member_configs(plan, answers, 1)
-        for node, (result, _) in heard(answers, plan.nodes):
+        for node, (result, _) in heard(answers, plan.members):
             facts = dict(line.partition(" ")[::2] for line in result.out.splitlines())
             path, member = node.paths.data_dir, configs.get(node.name)
             runs_as = member.user if member and member.user is not None else 0

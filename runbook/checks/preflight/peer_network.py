@@ -7,7 +7,7 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from runbook.base.text import listed
-from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.commands import is_member, is_node, script, ssh_command
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
@@ -41,7 +41,7 @@ class PeerPorts(Check, id="PeerPorts"):
 
     def applies(self, plan: Plan) -> bool:
         """Not for a single node, which has no peers."""
-        return len(plan.nodes) > 1
+        return len(plan.members) > 1
 
     def within(self, plan: Plan) -> float:
         """An etcd that is restarting does not listen all the time."""
@@ -49,9 +49,9 @@ class PeerPorts(Check, id="PeerPorts"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """All peer ports at once, even the host's own, and its etcd's status. A refused connection is an answer too."""
-        if not is_node(n):
+        if not is_member(n):
             return ()
-        words = [word for node in n.plan.nodes for pair in _peers(node) for word in pair]
+        words = [word for node in n.plan.members for pair in _peers(node) for word in pair]
         return [replace(script(REACH, str(CONNECT_TIMEOUT), *words), parallel=True), own_status(n)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -61,7 +61,7 @@ class PeerPorts(Check, id="PeerPorts"):
         another one that can connect, a firewall refuses them, and the check blocks. It also blocks if there is no route
         or no permission.
         """
-        asked = list(heard(answers, plan.nodes))
+        asked = list(heard(answers, plan.members))
         said = {node.name: _rows(reach) for node, (reach, _) in asked}
         open_ = {pair for rows in said.values() for pair, words in rows.items() if words[0] == "0"}
         open_ |= {pair for node, (_, status) in asked if statuses(status) for pair in _peers(node)}

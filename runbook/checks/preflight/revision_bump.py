@@ -11,7 +11,7 @@ from pathlib import Path
 
 from runbook.base import untrusted
 from runbook.base.text import listed
-from runbook.checks.commands import is_node
+from runbook.checks.commands import is_member
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.preflight.snapshot_integrity import status_there
@@ -72,7 +72,7 @@ class Bump(Check, id="Bump"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The member's revision, and that of a snapshot on this host."""
-        if not is_node(n):
+        if not is_member(n):
             return ()
         return [own_status(n), *([status_there(n)] if n.plan.restore.snapshot.node == n.name else [])]
 
@@ -90,14 +90,14 @@ class Bump(Check, id="Bump"):
         """With a lower revision, watches would continue at revisions that now have another meaning."""
         snapshot = _snapshot_revision(plan, answers)
         if snapshot is None:
-            if any(True for _ in heard(answers, plan.nodes)):
+            if any(True for _ in heard(answers, plan.members)):
                 do = "no action needed: runbook checks the bump again during the outage, before it stops etcd"
                 saw = "cannot read the snapshot's revision, so the revision bump was not checked"
                 yield replace(self.warns("", saw, do), code=UNREAD)
             return
         revisions = {
             node.name: living
-            for node, results in heard(answers, plan.nodes)
+            for node, results in heard(answers, plan.members)
             if (seen := statuses(results[0])) and (living := max(s.revision for s in seen)) <= HIGHEST
         }
         bump = plan.restore.cluster.bump_revision
@@ -162,7 +162,7 @@ def _snapshot_revision(plan: Plan, answers: Answers) -> int | None:
     result = answers[""][0]
     if result.ok:
         return int(result.out)
-    for node, results in heard(answers, plan.nodes):
+    for node, results in heard(answers, plan.members):
         if node.name == plan.restore.snapshot.node and len(results) > 1 and results[1].ok:
             try:
                 return etcd.snapshot_status(results[1].out).revision

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed, size
 from runbook.base.untrusted import whole
-from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.commands import is_member, script, ssh_command
 from runbook.checks.preflight.disk_space import WAL, DiskSpace, reserve, snapshot_size
 from runbook.checks.scripts import shell
 from runbook.model import data_places
@@ -34,7 +34,7 @@ class WayBack(Check, id="WayBack"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Possible sources of an etcd server, the size of the data, and the free space."""
-        if not is_node(n):
+        if not is_member(n):
             return ()
         paths, plan_etcd = n.node.paths, n.plan.tools.etcd
         return [script(LOOK, paths.data_dir, paths.wal_dir, paths.workspace, plan_etcd, data_places.hidden(n))]
@@ -42,7 +42,7 @@ class WayBack(Check, id="WayBack"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only warn: the restore itself needs none of this."""
         snapshot = snapshot_size(plan, answers) or 0
-        for node, (look, *_) in heard(answers, plan.nodes):
+        for node, (look, *_) in heard(answers, plan.members):
             words = [line.split() for line in look.out.splitlines()]
             numbers = {kind: [[whole(w) for w in row[1:]] for row in words if row[:1] == [kind]] for kind in KINDS}
             sizes = [row[0] for row in numbers["bytes"] if len(row) == 1 and row[0] is not None]

@@ -15,7 +15,7 @@ from concurrent.futures import Future
 
 from runbook.base.errors import RunbookError
 from runbook.base.text import listed, plural
-from runbook.checks.commands import is_node
+from runbook.checks.commands import is_member
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.hosts.address import Address
@@ -155,7 +155,7 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The versions of the manifest's image and the member; other checks share these commands."""
-        if not is_node(n):
+        if not is_member(n):
             return ()
         return [read_config(n), own_status(n)]
 
@@ -179,7 +179,7 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
         if version:
             yield from self._versions(plan, version, answers)
         theirs = {m.name for m in content.members} | {url for m in content.members for url in m.peer_urls}
-        ours = {n.name for n in plan.nodes} | {url for n in plan.nodes for url in n.peer_urls}
+        ours = {n.name for n in plan.members} | {url for n in plan.members for url in n.peer_urls}
         if theirs and not theirs & ours:
             members = listed(f"{m.name} ({listed(m.peer_urls)})" for m in content.members)
             saw = f"the snapshot is from other etcd members than those in the plan: {members}"

@@ -106,7 +106,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
         looked = answers[""][0]
         if plan.restore.snapshot.node is None:
             yield from self._looked(plan, bound, "", looked)
-        for node, (read, status) in heard(answers, [n for n in plan.nodes if n.name == plan.restore.snapshot.node]):
+        for node, (read, status) in heard(answers, [n for n in plan.members if n.name == plan.restore.snapshot.node]):
             yield from self._there(plan, bound, node, read, status, looked)
 
     def _looked(self, plan: Plan, bound: RunInputs, host: str, result: Result) -> Iterator[Finding]:

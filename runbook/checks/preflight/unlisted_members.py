@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 
 from runbook.base import untrusted
 from runbook.base.text import listed
-from runbook.checks.commands import is_node, script
+from runbook.checks.commands import is_member, script
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import ADD_MEMBER, NEVER_START, members_listing, own_status, statuses, take_in
 from runbook.checks.preflight.peer_network import CONNECT_TIMEOUT, REACH
@@ -114,9 +114,9 @@ class MemberSigns:
 
     def strangers(self, plan: Plan) -> list[Known]:
         """Return the members that are not at a planned address."""
-        peers = {host_and_port(url, USUAL_PEER_PORT) for node in plan.nodes for url in node.peer_urls}
-        clients = {host_and_port(url, USUAL_CLIENT_PORT) for node in plan.nodes for url in node.client_urls}
-        hosts = {a[0] for a in (*peers, *clients) if a} | {node.host.lower() for node in plan.nodes}
+        peers = {host_and_port(url, USUAL_PEER_PORT) for node in plan.members for url in node.peer_urls}
+        clients = {host_and_port(url, USUAL_CLIENT_PORT) for node in plan.members for url in node.client_urls}
+        hosts = {a[0] for a in (*peers, *clients) if a} | {node.host.lower() for node in plan.members}
         found = []
         for k in dict.fromkeys(self.known()):
             mine: set[Address] = {a for a in peers if a}.intersection(k.peers())
@@ -149,7 +149,7 @@ class Peers(Check, id="Peers"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The manifests, the member's status and member list, and the members that its data names."""
-        if not is_node(n):
+        if not is_member(n):
             return ()
         db = f"{data_places.before_swap(n)}/member/snap/db"
         return [
@@ -171,11 +171,11 @@ class Peers(Check, id="Peers"):
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """Return both commands, for members that only the answers name."""
-        return _questions(n, ["$URLS"], ["$HOST", "$PORT"]) if is_node(n) else ()
+        return _questions(n, ["$URLS"], ["$HOST", "$PORT"]) if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that answers any host is running; one with an open peer port may be running. Both block."""
-        asked = [(MemberSigns.of(plan, node, results), results[4:]) for node, results in heard(answers, plan.nodes)]
+        asked = [(MemberSigns.of(plan, node, results), results[4:]) for node, results in heard(answers, plan.members)]
         # One member per host: further statuses from a host do not make other members planned.
         planned = {seen.statuses[0].member_id for seen, _ in asked if seen.statuses}
         found: dict[tuple[str, tuple[str, ...]], _Stranger] = {}
@@ -213,7 +213,7 @@ class Peers(Check, id="Peers"):
         it.listens = it.listens or (not known_ids and bool(open_.intersection(k.peers())))
 
     def _findings(self, plan: Plan, bound: RunInputs, found: Sequence[_Stranger]) -> Iterator[Finding]:
-        names = {node.name for node in plan.nodes}
+        names = {node.name for node in plan.members}
         if not found:
             yield self.ok("", "neither the manifests nor etcd's data name a member that is not in the plan")
         for it in found:

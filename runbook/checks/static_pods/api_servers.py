@@ -127,11 +127,11 @@ def _listening(node: Node, pod: StaticPod, correct: str) -> Iterator[tuple[str, 
 def _members(plan: Plan, node: Node, etcd: StaticPod | None) -> tuple[set[Address], set[Address]]:
     """Return the client addresses of this host's member, under all its names, and those of the other members."""
     listens = etcd.urls("listen-client-urls") if etcd else ()
-    planned = {n.name: {a for url in n.client_urls if (a := host_and_port(url, CLIENT_PORT))} for n in plan.nodes}
-    ports = {n.name: {port for _, port in planned[n.name]} for n in plan.nodes}
-    mine = {a for url in listens if (a := host_and_port(url, CLIENT_PORT))} | planned[node.name]
+    planned = {n.name: {a for url in n.client_urls if (a := host_and_port(url, CLIENT_PORT))} for n in plan.members}
+    ports = {n.name: {port for _, port in planned[n.name]} for n in plan.members}
+    mine = {a for url in listens if (a := host_and_port(url, CLIENT_PORT))} | planned.get(node.name, set())
     hosts = {*LOCAL, host_key(node.host), node.name, *(host for host, _ in mine)}
     own = {(host, port) for host in hosts for port in {port for _, port in mine}}
-    others = {a for n in plan.nodes if n.name != node.name for a in planned[n.name]}
-    others |= {(host_key(n.host), port) for n in plan.nodes if n.name != node.name for port in ports[n.name]}
+    others = {a for n in plan.members if n.name != node.name for a in planned[n.name]}
+    others |= {(host_key(n.host), port) for n in plan.members if n.name != node.name for port in ports[n.name]}
     return own, others

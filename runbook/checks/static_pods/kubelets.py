@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.checks.commands import ask, is_node, script, ssh_command
+from runbook.checks.commands import ask, is_api_host, is_member, is_node, script, ssh_command
 from runbook.checks.preflight.members import is_down, nodes_listing
 from runbook.checks.preflight.peer_network import api_address
 from runbook.checks.scripts import shell
@@ -83,7 +83,7 @@ class KubeletObeys(Check, id="KubeletObeys"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The commands of three other checks, which run only once."""
-        if not is_node(n):
+        if not is_api_host(n):
             return ()
         return [ask("crictl", "ps", "-a", "-o", "json"), nodes_listing(n), api_address(n)]
 
@@ -94,7 +94,7 @@ class KubeletObeys(Check, id="KubeletObeys"):
         """
         serving: dict[str, bool] = {}
         through: dict[str, str] = {}
-        for node, (result, nodes, address) in heard(answers, plan.nodes):
+        for node, (result, nodes, address) in heard(answers, plan.api_hosts):
             try:
                 found = crictl.containers(result.out) if result.ok else None
             except untrusted.ParseError:
@@ -126,7 +126,7 @@ def _reached(plan: Plan, server: str, name: str, serving: Mapping[str, bool]) ->
     host = address[0] if address else ""
     if loops_back(server) and host:
         return serving[name]
-    for node in plan.nodes:
+    for node in plan.api_hosts:
         urls = (*node.peer_urls, *node.client_urls)
         if host in {node.name, node.host.lower(), *(a[0] for url in urls if (a := host_and_port(url, 0)))}:
             return serving.get(node.name, False)
@@ -148,11 +148,11 @@ class OwnerExists(Check, id="OwnerExists"):
     def asks(self, n: Target) -> Sequence[Command]:
         """The names that the host does not know."""
         user, _, group = n.plan.restore.owner.partition(":")
-        return [script(OWNER, user, group or user)] if is_node(n) else ()
+        return [script(OWNER, user, group or user)] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Numeric IDs need no name."""
-        for node, (result,) in heard(answers, plan.nodes):
+        for node, (result,) in heard(answers, plan.members):
             unknown = [line for line in result.out.splitlines() if line.strip() and not line.split()[-1].isdigit()]
             if unknown or not result.ok:
                 do = "set spec.restore.owner: keep; if etcd.yaml runs etcd as another user, set that user's numeric ID"

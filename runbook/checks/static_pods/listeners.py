@@ -108,7 +108,7 @@ def ports(node: Node) -> Mapping[int, str]:
     """Return the ports that the steps wait for, each with its container."""
     urls = [*((url, 2379) for url in node.client_urls), *((url, 2380) for url in node.peer_urls)]
     etcd = {address[1]: ETCD for url, usual in urls if (address := host_and_port(url, usual))}
-    return {**etcd, node.api_server.secure_port: API}
+    return {**etcd, node.api_server.secure_port: API} if node.is_api_host else etcd
 
 
 class Listeners(Check, id="Listeners"):

@@ -122,7 +122,7 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
             return  # reported by the check of the four manifests
         if list(file.pod.settings) == ["config-file"]:
             return  # the file could not be read; reported by the check of etcd's flags
-        differ = list(differences(node, file.pod, alone=len(plan.nodes) == 1))
+        differ = list(differences(node, file.pod, alone=len(plan.members) == 1))
         if differ:
             yield self.blocks(
                 node.name, "; ".join(differ), f"correct the plan, or {file.pod.config_file or 'etcd.yaml'} on the host"

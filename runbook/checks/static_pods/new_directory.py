@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import astuple
 
 from runbook.base.text import listed
-from runbook.checks.commands import is_node, script
+from runbook.checks.commands import is_member, script
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods.manifests import OnManifests
 from runbook.model.check import Answers, Check, heard
@@ -61,11 +61,11 @@ class OldDirectory(Check, id="OldDirectory"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The entries of the data directory, and the mount points in it."""
-        return [script(CONTENT, n.node.paths.data_dir)] if is_node(n) else ()
+        return [script(CONTENT, n.node.paths.data_dir)] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Everything in the directory moves with it, and `finish` removes it."""
-        for node, (result,) in heard(answers, plan.nodes):
+        for node, (result,) in heard(answers, plan.members):
             data, lines = node.paths.data_dir, [line.partition(" ") for line in result.out.splitlines()]
             needed = [path for path in astuple(node.paths) if path.startswith(f"{data}/")]
             needed += [path for word, _, path in lines if word == "mount"]

@@ -9,18 +9,17 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import plural
-from runbook.checks.commands import script, ssh_command
-from runbook.checks.verify.workloads import OnCluster
+from runbook.checks.commands import is_member, script, ssh_command
 from runbook.cluster import member_view
 from runbook.cluster.clients import HASHES, etcdctl
 from runbook.cluster.member_view import total
-from runbook.model.check import Answers, heard
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 
 
-class EtcdHealthy(OnCluster, id="EtcdHealthy"):
+class EtcdHealthy(Check, id="EtcdHealthy"):
     """All members have the same data and no alarm."""
 
     advice = "Check etcd's log on the host."
@@ -29,8 +28,10 @@ class EtcdHealthy(OnCluster, id="EtcdHealthy"):
         """The members were healthy before the API servers started, so the time for a quorum is enough."""
         return plan.timeouts.quorum
 
-    def of(self, n: Target) -> Sequence[Command]:
-        """Return commands for this host's view of the cluster; one host also gets the hashes of all members."""
+    def asks(self, n: Target) -> Sequence[Command]:
+        """Each member's view of the cluster; one of them also gets the hashes of all members."""
+        if not is_member(n):
+            return ()
         views = [
             etcdctl(n, "member", "list", "-w", "json"),
             etcdctl(n, "endpoint", "status", "-w", "json", timeout=15, everyone=True),
@@ -40,7 +41,7 @@ class EtcdHealthy(OnCluster, id="EtcdHealthy"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Every host must see the same cluster, and it must be the planned one."""
-        for node, results in heard(answers, plan.nodes):
+        for node, results in heard(answers, plan.members):
             n = Target(plan, bound, node)
             judges = (member_view.members, member_view.endpoints, member_view.alarms, _hashes)
             bad = [text for judge, one in zip(judges, results, strict=False) if (text := str(total(judge, n)(one)))]

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
-from runbook.checks.commands import is_node
+from runbook.checks.commands import is_api_host, is_member, is_node
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.node_names import places_of
 from runbook.checks.verify.workloads import LISTING
@@ -39,24 +39,22 @@ class WorkByHand(Check, id="WorkByHand"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The DaemonSets, the Deployments of GitOps tools, and the API servers' addresses in etcd and on the host."""
-        if not is_node(n):
-            return ()
-        paths = (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS)
+        paths = (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS) if is_api_host(n) else ()
         lists = [replace(kubectl(n, "get", "--raw", path, timeout=LISTING), large=True) for path in paths]
-        return [*lists, list_addresses(n), read_config(n)]
+        return [*lists, *([list_addresses(n)] if is_member(n) else []), *([read_config(n)] if is_node(n) else [])]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One host's answer to a question is enough. Without any, the work is listed with its condition."""
-        answered = [results for _, results in heard(answers, plan.nodes)]
         apis = (config_of(plan, node, results[-1]).api for node, results in heard(answers, plan.api_hosts))
-        own = {place for node in plan.nodes for place in places_of(node)}
+        own = {place for node in plan.api_hosts for place in places_of(node)}
         own |= {host_key(api.flag("advertise-address")) for api in apis if api}
         found: dict[str, list[str]] = {}
-        for daemon_sets, deployments, leases, _ in answered:
+        for _, (daemon_sets, deployments, *_) in heard(answers, plan.api_hosts):
             with contextlib.suppress(ParseError):
                 found[KUBE_PROXY], found[CNI] = add_ons.network(daemon_sets.out)
             with contextlib.suppress(ParseError):
                 found[GITOPS] = add_ons.gitops(deployments.out)
+        for _, (*_, leases, _) in heard(answers, plan.members):
             if leases.ok:
                 addresses = (key.removeprefix(MASTER_LEASES) for key in leases.out.split())
                 found[OLD_ADDRESSES] = [one for one in addresses if url_address(one) and host_key(one) not in own]

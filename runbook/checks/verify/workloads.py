@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.checks.commands import ask, is_node, script, ssh_command
+from runbook.checks.commands import ask, is_api_host, is_member, script, ssh_command
 from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime
 from runbook.checks.scripts import shell
 from runbook.cluster import etcd, kubernetes
@@ -20,30 +20,29 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding
 from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan
-from runbook.model.services import KUBE_SYSTEM
+from runbook.model.services import COMPONENTS, KUBE_SYSTEM
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.runs.local_checks import WITHHELD, digest
 
 QUICK = 10.0
 RBAC_LOADS = 5.0
 """Seconds during which an API server may answer 403 after it becomes ready; observed: two, on a busy machine."""
-CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 CHECK_API_SERVERS = "check the API servers' containers and logs on the control-plane hosts"
 
 
 class OnCluster(Check):
-    """A check of the serving cluster, asked on every control-plane host."""
+    """A check of the serving cluster, asked on every host with an API server."""
 
     def within(self, plan: Plan) -> float:
         """Controllers need some time with a restored cluster."""
         return plan.timeouts.nodes_ready
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The same commands on every control-plane host."""
-        return self.of(n) if is_node(n) else ()
+        """The same commands on each of these hosts."""
+        return self.of(n) if is_api_host(n) else ()
 
     def of(self, n: Target) -> Sequence[Command]:
-        """Return the commands for a control-plane host."""
+        """Return the commands for one of these hosts."""
         return ()
 
 
@@ -63,7 +62,7 @@ class _FromApi(OnCluster):
     def first(self, plan: Plan, answers: Answers) -> tuple[str, str]:
         """Return the first successful response, or else the error texts."""
         said = []
-        for node, (result, *_) in heard(answers, plan.nodes):
+        for node, (result, *_) in heard(answers, plan.api_hosts):
             if result.ok:
                 return result.out, ""
             said.append(f"{node.name}: {result.tail(1)}")
@@ -89,10 +88,12 @@ class NodesReady(OnCluster, id="NodesReady"):
         """The plan can turn this check off."""
         return plan.verify.nodes_ready
 
-    def of(self, n: Target) -> Sequence[Command]:
-        """Return commands for the nodes, their Leases, and the figures of the restored snapshot."""
-        lists = [replace(kubectl(n, "get", "--raw", path, timeout=LISTING), large=True) for path in (NODES, HEARTBEATS)]
-        return [*lists, Command(("cat", "--", f"{n.generation_dir}/snapshot.json"), QUICK, changes=False)]
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The API's nodes and their Leases, and the members' figures of the restored snapshot."""
+        paths = (NODES, HEARTBEATS) if is_api_host(n) else ()
+        lists = [replace(kubectl(n, "get", "--raw", path, timeout=LISTING), large=True) for path in paths]
+        figures = Command(("cat", "--", f"{n.generation_dir}/snapshot.json"), QUICK, changes=False)
+        return [*lists, figures] if is_member(n) else lists
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Nodes that are not ready block, with the reason. Absent nodes are ignored.
@@ -103,7 +104,7 @@ class NodesReady(OnCluster, id="NodesReady"):
             nodes, instead = self._nodes(plan, answers)
         except untrusted.ParseError as error:
             nodes, instead = {}, str(error)
-        absent = {kube_name(n, tuple(nodes)) for n in plan.nodes if n.name in bound.absent}
+        absent = {kube_name(n, tuple(nodes)) for n in plan.api_hosts if n.name in bound.absent}
         outside = _outside(plan, tuple(nodes))
         waiting = {n.name: why for n, why in nodes.items() if why and n.name not in absent | outside}
         gone = [n.name for n, why in nodes.items() if why and n.name in outside]
@@ -114,7 +115,7 @@ class NodesReady(OnCluster, id="NodesReady"):
                 "", "the restored cluster has no nodes", "go back with `runbook rollback`, and restore another snapshot"
             )
         elif waiting:
-            known = next((n for n in plan.nodes if kube_name(n, tuple(nodes)) in waiting), None)
+            known = next((n for n in plan.api_hosts if kube_name(n, tuple(nodes)) in waiting), None)
             look = f": {ssh_command(known, 'journalctl', '-u', 'kubelet', '-n', '50')}" if known else ""
             saw = f"nodes not Ready: {listed(f'{name} ({why})' for name, why in waiting.items())}"
             yield self.blocks("", saw, f"check their kubelets' logs{look}")
@@ -123,7 +124,8 @@ class NodesReady(OnCluster, id="NodesReady"):
             yield self.ok("", f"{plural(sum(not why for why in nodes.values()), 'node')} Ready{but}")
         if gone:
             saw = f"control planes outside the plan have not reported Ready since the restore: {listed(gone)}"
-            delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", plan.nodes[0].paths.kubeconfig))
+            kubeconfig = plan.api_hosts[0].paths.kubeconfig
+            delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", kubeconfig))
             do = f"if {listed(gone)} will not be back: {delete}; then join new ones: kubeadm join --control-plane"
             places = {n.name: n.internal for n in nodes if n.name in gone and url_address(n.internal)}
             yield self.warns("", saw, do, {**LATER, OUTSIDE: places})
@@ -133,9 +135,10 @@ class NodesReady(OnCluster, id="NodesReady"):
         restored: int | None = None
         said = []
         found: tuple[str, str] | None = None
-        for node, (listing, leases, figures) in heard(answers, plan.nodes):
+        for _, (*_, figures) in heard(answers, plan.members):
             if figures.ok:
                 restored = max(restored or 0, etcd.snapshot_status(figures.out).revision)
+        for node, (listing, leases, *_) in heard(answers, plan.api_hosts):
             if listing.ok and leases.ok:
                 found = found or (listing.out, leases.out)
             else:
@@ -155,7 +158,7 @@ class NodesReady(OnCluster, id="NodesReady"):
 
 def _outside(plan: Plan, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     """Return the control planes that are not in the plan; none if a planned node cannot be told from them."""
-    planned = {kube_name(n, nodes) for n in plan.nodes}
+    planned = {kube_name(n, nodes) for n in plan.api_hosts}
     there = {n.name for n in nodes if n.control_plane}
     return there - planned if planned <= there else set()
 
@@ -185,7 +188,7 @@ class Pods(_FromApi, id="Pods"):
         except untrusted.ParseError as error:
             yield self.blocks("", str(error), CHECK_API_SERVERS)
             return
-        here = [n for n in plan.nodes if n.name not in bound.absent]
+        here = [n for n in plan.api_hosts if n.name not in bound.absent]
         runtimes = {node.name: results[1] for node, results in heard(answers, here)}
         yield from self._control_plane({n: _kube_node(n, runtimes.get(n.name), pods) for n in here}, pods)
         unwell = [f"{p.namespace}/{p.name} ({p.waiting or p.phase})" for p in pods if _unwell(p)]
@@ -202,7 +205,7 @@ class Pods(_FromApi, id="Pods"):
         mine = {p.name: p for p in pods if p.namespace == KUBE_SYSTEM}
         for node, name in nodes.items():
             bad = []
-            for component in CONTROL_PLANE:
+            for component in node.services:
                 pod = mine.get(f"{component}-{name}")
                 if pod is None:
                     bad.append(f"the pod {component}-{name} is missing")
@@ -217,13 +220,13 @@ class Pods(_FromApi, id="Pods"):
 
 def _kube_node(node: Node, runtime: Result | None, pods: Sequence[kubernetes.KubePod]) -> str:
     """Return the node's name in its static pods: from the runtime, else by address, else the member's name."""
-    if runtime and (name := told_by_runtime(runtime, CONTROL_PLANE)):
+    if runtime and (name := told_by_runtime(runtime, COMPONENTS)):
         return name
     return next((p.node for p in pods if p.node and is_at(node, p.host_ips)), node.name)
 
 
 def _unwell(pod: kubernetes.KubePod) -> bool:
-    if pod.namespace == KUBE_SYSTEM and pod.name.startswith(tuple(f"{c}-" for c in CONTROL_PLANE)):
+    if pod.namespace == KUBE_SYSTEM and pod.name.startswith(tuple(f"{c}-" for c in COMPONENTS)):
         return False
     return pod.waiting == "CrashLoopBackOff" or (pod.phase in ("Pending", "Unknown") and not pod.deleting)
 
@@ -250,7 +253,7 @@ class _Objects(OnCluster):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host separately: its API server may use other keys than the next one."""
         names = list(self.named(plan))
-        for node, results in heard(answers, plan.nodes):
+        for node, results in heard(answers, plan.api_hosts):
             bad = [f"{n}: {_reason(r)}" for n, r in zip(names, results, strict=True) if not r.ok]
             if bad:
                 do = (

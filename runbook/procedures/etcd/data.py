@@ -18,7 +18,7 @@ from runbook.cluster.commands import (
     swap_words,
 )
 from runbook.model import data_places
-from runbook.model.plan import Node
+from runbook.model.services import ETCD
 from runbook.model.step import Command, Probe, Result, Target, probe
 from runbook.procedures.etcd import new_directory, scripts
 
@@ -173,17 +173,21 @@ def emptied(n: Target) -> Probe:
 
 
 def _swept(n: Target, says: str, run_dir: str) -> Probe:
-    words = (run_dir, n.node.paths.data_dir, n.node.paths.wal_dir, n.bound.run, _parent(n))
+    words = (run_dir, *_directories(n), n.bound.run, _parent(n))
     return look(says, scripts.SWEPT, *words, timeout=n.plan.timeouts.command)
+
+
+def _directories(n: Target) -> tuple[str, str]:
+    """The directories of the data and the WAL; "" on a host without etcd."""
+    return (n.node.paths.data_dir, n.node.paths.wal_dir) if n.runs(ETCD) else ("", "")
 
 
 def _parent(n: Target) -> str:
     """The parent of the data directory, if the run has hidden directories there; else ""."""
-    return data_places.hidden(n) if n.plan.moves and isinstance(n.place, Node) else ""
+    return data_places.hidden(n) if n.plan.moves and n.runs(ETCD) else ""
 
 
 def sweep(n: Target) -> Sequence[Command]:
     """The commands of `finish`: remove the run's directory and its hidden data directories, and nothing else."""
-    places = (n.node.paths.data_dir, n.node.paths.wal_dir) if isinstance(n.place, Node) else ("", "")
-    words = (*places, n.bound.run, n.run_dir, _parent(n))
+    words = (*_directories(n), n.bound.run, n.run_dir, _parent(n))
     return [Command(("sh", "-c", scripts.SWEEP, "runbook", *words), n.plan.timeouts.restore, bare=True)]

@@ -10,6 +10,7 @@ import shlex
 from collections.abc import Sequence
 
 from runbook.model import data_places
+from runbook.model.services import ETCD
 from runbook.model.step import Target
 from runbook.procedures.etcd import new_directory
 from runbook.procedures.etcd.data import swap_back
@@ -21,6 +22,8 @@ def by_hand(n: Target) -> Sequence[str]:
     run, marks = n.bound.run, shlex.quote(n.generation_dir)
     swapped = f"[ -e {marks}/moving ]" if n.plan.moves else f"[ -e {marks}/old-aside ] && [ ! -e {marks}/new-away ]"
     start, *more = supervisor(n).start_by_hand()
+    if not n.runs(ETCD):
+        return ["# only once etcd runs with its old data on every member:", start, *more]
     return [
         *supervisor(n).stop_by_hand(),
         *(_directory_back(n) if n.plan.moves else _data_back(n)),

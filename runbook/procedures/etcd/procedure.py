@@ -2,11 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from runbook.model.procedure import Procedure
-from runbook.model.step import Probe, Target
+from runbook.model.services import ETCD
+from runbook.model.step import NOTHING, Probe, Target
 from runbook.procedures.etcd import data, manual, old_data, serving
 from runbook.procedures.etcd.steps import BACK_STEPS, STEPS
 from runbook.supervisors.registry import supervisor
+
+
+def _of_members(ask: Callable[[Target], Probe]) -> Callable[[Target], Probe]:
+    """Return a probe about the data, which asks nothing on a host without etcd."""
+    return lambda n: ask(n) if n.runs(ETCD) else NOTHING
+
+
+_mine, _kept = _of_members(data.mine), _of_members(data.kept)
 
 
 def may_roll_back(n: Target) -> Probe:
@@ -15,12 +26,12 @@ def may_roll_back(n: Target) -> Probe:
     Otherwise a rollback would discard a later run's data, or get stuck half-way: at a changed manifest, or at one host
     without its old data while the others have theirs in place.
     """
-    return data.mine(n) & data.kept(n) & supervisor(n).config_unchanged()
+    return _mine(n) & _kept(n) & supervisor(n).config_unchanged()
 
 
 def may_return(n: Target) -> Probe:
     """The same for a rollback by restore. It takes the old data from any host that has it, so one host may lack it."""
-    return data.mine(n) & supervisor(n).config_unchanged()
+    return _mine(n) & supervisor(n).config_unchanged()
 
 
 PROCEDURE = Procedure(
@@ -31,7 +42,7 @@ PROCEDURE = Procedure(
     may_return=may_return,
     sweep=data.sweep,
     by_hand=manual.by_hand,
-    old_data_present=data.kept,
+    old_data_present=_kept,
     data_repair_commands=manual.put_back,
     swept=data.swept,
     emptied=data.emptied,
@@ -39,5 +50,5 @@ PROCEDURE = Procedure(
     serves_old=serving.serves_old,
     etcd_status=old_data.status,
     snapshot_stats=old_data.ask_figures,
-    data_is_from_this_run=data.mine,
+    data_is_from_this_run=_mine,
 )

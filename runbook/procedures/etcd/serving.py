@@ -8,8 +8,8 @@ from __future__ import annotations
 from runbook.cluster import etcd, member_view
 from runbook.cluster.clients import etcdctl
 from runbook.cluster.member_view import total
-from runbook.model.services import COMPONENTS
-from runbook.model.step import Probe, Result, Target, probe
+from runbook.model.services import API_SERVER, COMPONENTS, ETCD
+from runbook.model.step import NOTHING, Probe, Result, Target, probe
 from runbook.procedures.etcd import data
 from runbook.procedures.etcd.cluster import api_ready
 from runbook.supervisors.registry import supervisor
@@ -24,14 +24,19 @@ def serves(n: Target) -> Probe:
     """The manifests are as saved, this run's data is in place, etcd answers, and the API server is ready."""
     ask = etcdctl(n, "endpoint", "status", "-w", "json", timeout=ANSWER, early=True)
     member = probe("etcd serves the restored cluster", ask, total(_restored, n), slow=True)
-    return (supervisor(n).enabled(*COMPONENTS) & data.ours(n) & member & api_ready(n)).within(RETRY_FOR)
+    return _of_host(n, supervisor(n).enabled(*COMPONENTS), data.ours(n) & member)
 
 
 def serves_old(n: Target) -> Probe:
     """After a rollback: the manifests and the old data are in place, and the old cluster answers."""
     ask = etcdctl(n, "member", "list", "-w", "json", timeout=ANSWER, early=True)
     member = probe("etcd serves the old cluster", ask, total(_old, n), slow=True)
-    return (supervisor(n).config_present() & data.old(n) & member & api_ready(n)).within(RETRY_FOR)
+    return _of_host(n, supervisor(n).config_present(), data.old(n) & member)
+
+
+def _of_host(n: Target, config: Probe, member: Probe) -> Probe:
+    api = api_ready(n) if n.runs(API_SERVER) else NOTHING
+    return (config & (member if n.runs(ETCD) else NOTHING) & api).within(RETRY_FOR)
 
 
 def _restored(n: Target, result: Result) -> str:

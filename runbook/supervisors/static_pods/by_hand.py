@@ -5,16 +5,18 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
+from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Target
 
 
 def stop(n: Target) -> Sequence[str]:
     """Return the lines that stop etcd and the API server, if their manifests are saved."""
     manifests, run_dir = shlex.quote(n.node.paths.manifests), shlex.quote(n.run_dir)
-    saved = f"{run_dir}/manifests/etcd.yaml {run_dir}/manifests/kube-apiserver.yaml"
+    files = [f"{name}.yaml" for name in (ETCD, API_SERVER) if n.runs(name)]
+    saved, in_place = (" ".join(f"{place}/{file}" for file in files) for place in (f"{run_dir}/manifests", manifests))
     return [
         f"if ls {saved}; then mkdir -p {run_dir}/by-hand",
-        f"  mv {manifests}/etcd.yaml {manifests}/kube-apiserver.yaml {run_dir}/by-hand/   # missing files are fine",
+        f"  mv {in_place} {run_dir}/by-hand/   # missing files are fine",
         "else echo 'the saved manifests are missing: STOP, and change nothing on this host'; fi",
         "crictl ps --name '^(etcd|kube-apiserver)$'   # must list nothing; else: crictl stop ID",
         "crictl pods --state ready --name '^(etcd|kube-apiserver)-'   # must list nothing; else: crictl stopp ID",

@@ -10,15 +10,11 @@ from functools import lru_cache
 from runbook.base import untrusted
 from runbook.base.shell import load
 from runbook.cluster.commands import script
+from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import pod_manifest
 
-FOUR = {
-    "etcd.yaml": "etcd",
-    "kube-apiserver.yaml": "kube-apiserver",
-    "kube-controller-manager.yaml": "kube-controller-manager",
-    "kube-scheduler.yaml": "kube-scheduler",
-}
+FOUR = {f"{name}.yaml": name for name in COMPONENTS}
 """kubeadm's static pods, and the program in each."""
 ASK = 20.0
 """Seconds for reading the files."""

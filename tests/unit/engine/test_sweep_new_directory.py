@@ -10,7 +10,7 @@ import pytest
 
 from tests.fake.moving_host import MOUNTED, PLAIN
 from tests.fake.sessions import Life, plan
-from tests.fake.sweep import BACK_WAYS, KINDS, WAYS, Case, play
+from tests.fake.sweep import KINDS, Case, every, play
 from tests.support.patching import everywhere
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("directory", [PLAIN, MOUNTED])]
@@ -22,17 +22,12 @@ def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def cases(directory: str, what: str, nodes: int) -> Iterator[Case]:
-    case = Case(0, "", "", wal=directory == MOUNTED, nodes=nodes, what=what, moves=directory)
-    life = case.life()
-    assert life.session(what) in ("complete", "rolled-back")
-    assert not life.faults(restored=what != "backward")
-    for at, kind, then in itertools.product(range(life.moments), KINDS, WAYS if what == "forward" else BACK_WAYS):
-        yield replace(case, at=at, kind=kind, then=then)
+    return every(Case(0, "", "", wal=directory == MOUNTED, nodes=nodes, what=what, moves=directory))
 
 
 def test_a_sample_of_accidents(directory: str) -> None:
-    every = itertools.chain(cases(directory, "forward", 1), cases(directory, "backward", 1))
-    assert play(itertools.islice(every, 0, None, 307))[1] == []
+    both = itertools.chain(cases(directory, "forward", 1), cases(directory, "backward", 1))
+    assert play(itertools.islice(both, 0, None, 307))[1] == []
 
 
 @pytest.mark.sweep

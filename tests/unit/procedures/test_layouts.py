@@ -9,8 +9,7 @@ import pytest
 
 from runbook.base.shell import Script
 from runbook.model.check import CheckStep
-from runbook.model.plan import Node, RunsAs
-from runbook.model.services import CLIENTS, ETCD
+from runbook.model.plan import RunsAs
 from runbook.model.step import NOTHING, Command, Step, Target
 from runbook.procedures.registry import RESTORE, for_plan
 from runbook.supervisors import registry
@@ -19,8 +18,7 @@ from runbook.supervisors.static_pods import blank_host
 from tests.fake.sessions import BOUND, plan
 from tests.support import repair_plans
 
-MEMBERS = tuple(replace(node, services=(ETCD,)) for node in plan().nodes)
-APART = replace(plan(), nodes=(*MEMBERS, Node("api1", "api1", (), (), services=CLIENTS)))
+APART = plan(apis=1)
 TARGETS = [Target(APART, BOUND, node) for node in APART.nodes]
 
 
@@ -34,9 +32,9 @@ def words(step: Step, n: Target) -> list[str]:
 def test_each_step_acts_on_the_hosts_of_its_service_and_all_hosts_are_locked() -> None:
     hosts = {step.id(): " ".join(n.name for n in step.hosts(TARGETS, ())) for step in RESTORE.steps}
     assert {hosts[step] for step in ("RestoreAside", "StopEtcd", "SwapData", "StartEtcd")} == {"m1 m2 m3"}
-    assert {hosts[step] for step in ("StopApiServers", "StartApiServers", "StartControllers")} == {"api1"}
-    assert {hosts[step] for step in ("LockHosts", "SaveManifests")} == {"m1 m2 m3 api1"}
-    assert (APART.members, APART.api_hosts) == (MEMBERS, APART.nodes[3:])
+    assert {hosts[step] for step in ("StopApiServers", "StartApiServers", "StartControllers")} == {"a1"}
+    assert {hosts[step] for step in ("LockHosts", "SaveManifests")} == {"m1 m2 m3 a1"}
+    assert (APART.members, APART.api_hosts) == (APART.nodes[:3], APART.nodes[3:])
     assert APART.initial_cluster == plan().initial_cluster
 
 
@@ -45,6 +43,17 @@ def test_a_host_saves_and_stops_only_its_own_services() -> None:
     assert [w for w in words(RESTORE.step("SaveManifests"), member) if w.startswith("kube-")] == []
     assert [w for w in words(RESTORE.step("StopEtcd"), member) if w.startswith("kube-")] == []
     assert "etcd.yaml" not in words(RESTORE.step("SaveManifests"), api)
+
+
+def test_a_check_asks_etcd_only_on_a_member_and_the_api_only_on_its_host() -> None:
+    wrong = {
+        check.id()
+        for checks in RESTORE.check_lists
+        for check in checks
+        for n, tool in ((TARGETS[0], "kubectl"), (TARGETS[3], "etcdctl"))
+        if any(word.endswith(tool) for command in (*check.asks(n), *check.may_follow(n)) for word in command.words())
+    }
+    assert wrong == {"RestoreNeeded"}  # docs/dev/architecture.md lists it
 
 
 @pytest.mark.parametrize("entries", ["", "restart: m1; renewCertificates: m1; replace: m2", "remove: m3"])

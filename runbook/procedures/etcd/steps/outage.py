@@ -12,6 +12,18 @@ from runbook.procedures.etcd.proof import bump_enough, same_data_everywhere
 from runbook.supervisors.registry import supervisor
 
 
+def _no_api_server(n: Target) -> Probe:
+    return supervisor(n).stopped(API_SERVER) & ports.api_closed(n) if n.runs(API_SERVER) else NOTHING
+
+
+def _no_etcd(n: Target) -> Probe:
+    return supervisor(n).stopped(ETCD) & ports.closed(n, *ports.etcd_ports(n))
+
+
+def _proven(n: Target) -> Probe:
+    return same_data_everywhere(n, brief=True).within(n.plan.timeouts.quorum) if n.runs(ETCD) else NOTHING
+
+
 class StopApiServers(Step, id="StopApiServers"):
     """Stop API servers, schedulers and controller-managers on every host.
 
@@ -37,6 +49,9 @@ class StopApiServers(Step, id="StopApiServers"):
             return before & (data.replaceable(n) if n.runs(ETCD) else NOTHING) & supervisor(n).config_unchanged()
         return before & supervisor(n).enabled(*COMPONENTS)
 
+    def elsewhere(self, n: Target) -> Probe:
+        return self.ready(n)
+
     def do(self, n: Target) -> Sequence[Action]:
         return [cluster.note_api(n), *supervisor(n).stop(API_SERVER, *CONTROLLERS)]
 
@@ -44,7 +59,8 @@ class StopApiServers(Step, id="StopApiServers"):
         return (supervisor(n).stopped(API_SERVER, *CONTROLLERS) & ports.api_closed(n)).within(10)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        start_api = [cluster.await_etcd(n), supervisor(n).start(API_SERVER), cluster.await_api(n)]
+        own_etcd = [cluster.await_etcd(n)] if n.runs(ETCD) else []
+        start_api = [*own_etcd, supervisor(n).start(API_SERVER), cluster.await_api(n)]
         # Before the controllers start, because their manifests are what `undone` looks for.
         return [*start_api, *cluster.remove_discarded(n), supervisor(n).start(*CONTROLLERS), cluster.wake_kubelet(n)]
 
@@ -71,13 +87,16 @@ class StopEtcd(Step, id="StopEtcd"):
     undoing = "runbook was starting etcd with the {kept} data"
 
     def ready(self, n: Target) -> Probe:
-        return supervisor(n).stopped(API_SERVER) & ports.api_closed(n) & bump_enough(n)
+        return _no_api_server(n) & bump_enough(n)
+
+    def elsewhere(self, n: Target) -> Probe:
+        return _no_api_server(n)
 
     def do(self, n: Target) -> Sequence[Action]:
         return [*cluster.keep_discarded(n), cluster.leader_last(n, note=True), *supervisor(n).stop(*COMPONENTS)]
 
     def done(self, n: Target) -> Probe:
-        return (supervisor(n).stopped(ETCD) & ports.closed(n, *ports.etcd_ports(n))).within(10)
+        return _no_etcd(n).within(10)
 
     def undo(self, n: Target) -> Sequence[Action]:
         return [supervisor(n).start(ETCD)]
@@ -115,7 +134,10 @@ class SwapData(Step, id="SwapData"):
 
     def ready(self, n: Target) -> Probe:
         # This step also stops an API server that came back: without etcd it cannot have written anything.
-        return supervisor(n).stopped(ETCD) & ports.closed(n, *ports.etcd_ports(n))
+        return _no_etcd(n)
+
+    def elsewhere(self, n: Target) -> Probe:
+        return _no_api_server(n)
 
     def do(self, n: Target) -> Sequence[Action]:
         return [*supervisor(n).stop(ETCD, API_SERVER), *new_directory.around_swap(n, data.swap(n))]
@@ -149,7 +171,11 @@ class StartEtcd(Step, id="StartEtcd"):
     undoing = "runbook was stopping etcd"
 
     def ready(self, n: Target) -> Probe:
-        return data.swapped(n) & supervisor(n).stopped(ETCD, API_SERVER) & ports.api_closed(n)
+        closed = ports.api_closed(n) if n.runs(API_SERVER) else NOTHING
+        return data.swapped(n) & supervisor(n).stopped(ETCD, API_SERVER) & closed
+
+    def elsewhere(self, n: Target) -> Probe:
+        return _no_api_server(n)
 
     def do(self, n: Target) -> Sequence[Action]:
         wake = [supervisor(n).wake()] if n.plan.restore.start_kubelet else []
@@ -169,7 +195,7 @@ class StartEtcd(Step, id="StartEtcd"):
         return [cluster.leader_last(n, note=False), *supervisor(n).stop(ETCD)]
 
     def undone(self, n: Target) -> Probe:
-        return (supervisor(n).stopped(ETCD) & ports.closed(n, *ports.etcd_ports(n))).within(10)
+        return _no_etcd(n).within(10)
 
 
 class StartApiServers(Step, id="StartApiServers"):
@@ -191,7 +217,10 @@ class StartApiServers(Step, id="StartApiServers"):
     undoing = "runbook was stopping the API server"
 
     def ready(self, n: Target) -> Probe:
-        return same_data_everywhere(n, brief=True).within(n.plan.timeouts.quorum)
+        return _proven(n)
+
+    def elsewhere(self, n: Target) -> Probe:
+        return _proven(n)
 
     def do(self, n: Target) -> Sequence[Action]:
         return [supervisor(n).start(API_SERVER)]

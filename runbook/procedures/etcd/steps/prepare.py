@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from runbook.cluster import kept_server
 from runbook.cluster.commands import in_run
 from runbook.model.check import CheckStep
-from runbook.model.services import COMPONENTS, ETCD
-from runbook.model.step import Action, Effect, Phase, Probe, Step, Target, Upload
-from runbook.procedures.etcd import check_lists, data, host, new_directory, old_data, source
+from runbook.model.services import API_SERVER, COMPONENTS, ETCD
+from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Target, Upload
+from runbook.procedures.etcd import check_lists, cluster, data, host, new_directory, old_data, source
 from runbook.supervisors.registry import supervisor
 
 STAGED = ("snapshot.db", "snapshot.db.proven", "snapshot.json", "living.json", "tools", *kept_server.KEPT)
@@ -95,7 +95,7 @@ class SnapshotKeptData(Step, id="SnapshotKeptData"):
 
     short = "Make a snapshot of the data to restore"
     undo_short = "remove the snapshot"
-    phase, service = Phase.PREPARE, ETCD
+    phase = Phase.PREPARE
     effects = (Effect.MAKES_SNAPSHOT,)
     in_restore = False
     after = "the {kept} cluster is unchanged; one host has a snapshot of the {new} data"
@@ -103,7 +103,7 @@ class SnapshotKeptData(Step, id="SnapshotKeptData"):
 
     def ready(self, n: Target) -> Probe:
         # If an engine died before it locked the hosts again, another run may have changed them.
-        return data.replaceable(n)
+        return data.replaceable(n) if n.runs(ETCD) else NOTHING
 
     def do(self, n: Target) -> Sequence[Action]:
         return [host.make_generation_dir(n), *old_data.snapshot(n)]
@@ -189,7 +189,9 @@ class RestoreAside(Step, id="RestoreAside"):
         return data.restored(n)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return new_directory.around_unrestore(n, data.unrestore(n))
+        # On a host with an API server, the undo of `StopApiServers` has done this.
+        served = [] if n.runs(API_SERVER) else [cluster.await_etcd(n), *cluster.remove_discarded(n)]
+        return [*served, *new_directory.around_unrestore(n, data.unrestore(n))]
 
     def undone(self, n: Target) -> Probe:
         return data.unrestored(n) & new_directory.unstaged(n)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.model.check import CheckStep
+from runbook.model.services import API_SERVER
 from runbook.model.step import Action, Effect, Phase, Probe, Scope, Step, Target
 from runbook.procedures.etcd import check_lists, cluster, host
 
@@ -17,7 +18,7 @@ class RestartKubelets(Step, id="RestartKubelets"):
 
     short = "Restart the kubelets"
     changes_short = "the kubelet's process"
-    phase = Phase.VERIFY
+    phase, service = Phase.VERIFY, API_SERVER
     effects = (Effect.REFRESHES,)
     after = "the control plane was started with the {new} data, and the kubelet was restarted"
     keeps = "the {kept} data is kept next to it"
