@@ -15,7 +15,7 @@ import click
 
 import runbook
 from runbook.base.errors import Halted, Refused, RunbookError, UsageError
-from runbook.base.references import ERRORS
+from runbook.base.references import references as errors
 from runbook.cli.main import cli
 from runbook.cli.verbs import Verbs
 from runbook.engine.lifecycle import RUN_TRANSITIONS, STEP_TRANSITIONS, Row
@@ -92,7 +92,7 @@ def errors_page() -> str:
     codes = references()
     rows = [
         f"| `{name}` | {', '.join(map(str, sorted(codes[name])))} | {cause} | {cure} |"
-        for name, (cause, cure) in sorted(ERRORS.items())
+        for name, (cause, cure) in sorted(errors().items())
     ]
     tables = {ERRORS_HEAD: rows, CHECKS_HEAD: rows_of_checks(), WEBHOOKS_HEAD: rows_of_webhooks()}
     return "".join(head + "\n".join(lines) + "\n" for head, lines in tables.items())

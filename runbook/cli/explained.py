@@ -10,7 +10,7 @@ import click
 
 from runbook.base.errors import Interrupted, NextStep, RunbookError
 from runbook.base.process import USUAL, polite_end
-from runbook.base.references import ERRORS
+from runbook.base.references import references
 from runbook.cli.verbs import Verbs
 
 UNCHANGED = "no cluster and no snapshot was changed"
@@ -18,7 +18,7 @@ UNCHANGED = "no cluster and no snapshot was changed"
 
 def explain(error: RunbookError, command: str, note: str = "") -> None:
     """Give an error the cause and the remedy of its reference, and the next command."""
-    cause, remedy = ERRORS[error.reference]
+    cause, remedy = references()[error.reference]
     error.true, error.means, error.next = UNCHANGED, f"{cause}\n{remedy}", (NextStep(command, note),)
 
 

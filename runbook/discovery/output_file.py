@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from runbook.base.errors import NextStep, UsageError
+from runbook.base.files import replace_file
 
 Again = Callable[[Path], str]
 """Returns the same command, to be typed, with another output file."""
@@ -53,14 +54,12 @@ def may_write(out: Path | None, force: bool, again: Again) -> None:
 
 def write(out: Path, text: str, force: bool, again: Again) -> None:
     """Write the file completely or not at all; do not overwrite one that appeared meanwhile. Raises UsageError."""
-    part = out.with_name(f".{out.name}.{os.getpid()}.part")
     named = False
     try:
         if not force:
             out.open("x").close()  # reserves the name
             named = True
-        part.write_text(text, encoding="utf-8")
-        part.replace(out)
+        replace_file(out, text.encode(), None)
     except FileExistsError:
         raise UsageError(
             f"-o {out}: the file was created in the meantime, and is not overwritten",
@@ -78,8 +77,6 @@ def write(out: Path, text: str, force: bool, again: Again) -> None:
         means = "the plan is printed, but not saved in a file"
         why = f"it cannot be written: {error.strerror}"
         raise _unwritable(out, why, again, "no host is changed, and no file was written", means) from error
-    finally:
-        part.unlink(missing_ok=True)
 
 
 def _unwritable(out: Path, why: str, again: Again, true: str, means: str) -> UsageError:

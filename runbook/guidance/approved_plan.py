@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import hashlib
-import os
 import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
 from runbook.base.errors import Halted, NextStep, RunbookError, UsageError
+from runbook.base.files import replace_file
 from runbook.cluster import tools
 from runbook.guidance import lost_plan
 from runbook.model.events import Event
@@ -143,13 +143,8 @@ def keep_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, past:
 
     ``plan`` is the parsed file.
     """
-    part = run.settings_path.with_suffix(".part")
     text = file.read_bytes()
-    with open(part, "wb", opener=runs.private) as out:
-        out.write(text)
-        out.flush()
-        os.fsync(out.fileno())
-    part.replace(run.settings_path)
+    replace_file(run.settings_path, text)
     absolute, sha256 = file.absolute(), hashlib.sha256(text).hexdigest()
     withheld = past.withheld if local_checks.digest(plan) == past.withheld else ""
     fields = {"file": str(absolute), "base": str(absolute.parent), "sha256": sha256, "withheld": withheld}

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from runbook.base.errors import RunbookError
+from runbook.base.files import replace_file
 from runbook.checks.verify.workloads import OUTSIDE
 from runbook.model.plan import Plan, usual_peer_url
 from runbook.model.repair import Verb
@@ -16,7 +16,7 @@ from runbook.planfile.builder import local
 from runbook.planfile.schema import REPAIR, path_of
 from runbook.planfile.writer import MODELINE, Noted, document
 from runbook.planfile.yaml_tree import Scalar, as_text, parse
-from runbook.runs.directory import Run, private
+from runbook.runs.directory import Run
 from runbook.runs.run_state import RunState
 from runbook.view.report import aftercare
 from runbook.view.report.newest_findings import newest
@@ -40,9 +40,7 @@ def write_plan(run: Run, past: RunState, plan: Plan) -> None:
     try:
         text = render(file.read_bytes(), Path(base), outside).encode()
         planfile.read(text, run.growing_path, repairs=True)
-        with open(part := f"{run.growing_path}.part", "wb", opener=private) as out:
-            out.write(text)
-        os.replace(part, run.growing_path)
+        replace_file(run.growing_path, text)
     except (OSError, RunbookError):
         return  # the result still names the control planes that are missing
 

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, TextIO
 
 from runbook.base.age_keys import IDENTITY, NoKey, identities_of
 from runbook.base.errors import Halted, NextStep, Refused, Unavailable
-from runbook.base.references import ERRORS
+from runbook.base.references import references
 from runbook.base.text import size, utc
 from runbook.guidance import next_steps
 from runbook.hosts.connecting import missing_files
@@ -134,7 +134,7 @@ def recovered(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO) -> 
     try:
         return _fetched(plan, held, stream).snapshot
     except SnapshotUnavailable as error:
-        own_advice = error.do != ERRORS[error.reference][1]
+        own_advice = error.do != references()[error.reference].remedy
         raise Refused(str(error) if own_advice else error.saw, reference=error.reference) from error
 
 
@@ -205,7 +205,9 @@ def _building() -> Iterator[None]:
     try:
         yield
     except Refused as error:
-        raise SnapshotUnavailable(error.message, ERRORS[error.reference][1], reference=error.reference) from error
+        raise SnapshotUnavailable(
+            error.message, references()[error.reference].remedy, reference=error.reference
+        ) from error
     except StoreTrouble as error:
         raise SnapshotUnavailable(error.what, error.do) from error
     except (OSError, SourceTrouble) as error:

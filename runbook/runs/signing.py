@@ -18,6 +18,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from runbook.base.files import replace_file
 from runbook.runs import regular_files
 
 if TYPE_CHECKING:
@@ -57,13 +58,7 @@ class Key:
     def new(cls, directory: Path) -> Key:
         """Create a new key and save it in this directory, in place of an older one."""
         private = os.urandom(32)
-        path = directory / KEY_FILE
-        part = path.with_name(f"{KEY_FILE}.part")
-        with open(part, "wb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
-            file.write(private.hex().encode() + b"\n")
-            file.flush()
-            os.fsync(file.fileno())
-        part.replace(path)
+        replace_file(directory / KEY_FILE, private.hex().encode() + b"\n")
         return cls(private)
 
     @classmethod

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
+from runbook.base.files import replace_file
 from runbook.base.waits import WAITS
 from runbook.hosts.traffic import SILENT, silence
 
@@ -55,8 +56,6 @@ def _note(directory: Path, over: threading.Event) -> None:
         if set(hosts) != before:
             before = set(hosts)
             with contextlib.suppress(OSError):
-                new = directory / f"{FILE}.new"
-                new.write_text(json.dumps(hosts), encoding="utf-8")
-                new.replace(file)
+                replace_file(file, json.dumps(hosts).encode())
     with contextlib.suppress(OSError):
         file.unlink(missing_ok=True)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import re
-import secrets
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
+
+from runbook.base.files import replace_file
 
 
 @dataclass(frozen=True)
@@ -41,12 +41,4 @@ class Textfile:
             if name in values:
                 lines += [f"# HELP {self.prefix}{name} {help_}", f"# TYPE {self.prefix}{name} gauge"]
                 lines.append(f'{self.prefix}{name}{{cluster="{cluster}"}} {values[name]:.17g}')
-        part = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
-        try:
-            fd = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC | os.O_NOFOLLOW, 0o644)
-            os.fchmod(fd, 0o644)  # regardless of the umask
-            with os.fdopen(fd, "w", encoding="utf-8") as out:
-                out.write("\n".join([*lines, ""]))
-            os.replace(part, path)
-        finally:
-            part.unlink(missing_ok=True)
+        replace_file(path, "\n".join([*lines, ""]).encode(), 0o644)

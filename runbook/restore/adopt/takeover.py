@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import os
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -12,6 +11,7 @@ from pathlib import Path
 
 from runbook import __version__
 from runbook.base.errors import Halted, NextStep
+from runbook.base.files import replace_file
 from runbook.hosts.host_argument import targets_of
 from runbook.model.command_lines import adoption
 from runbook.model.events import Event
@@ -255,7 +255,7 @@ def _write(
             journal.append(line.event, line.fields, step=line.step, host=line.host)
         if over.settings or choice.past.settings_base:
             text = over.settings or choice.plan
-            _put(run.settings_path, text)
+            replace_file(run.settings_path, text)
             sha256 = hashlib.sha256(text).hexdigest()
             journal.append(
                 Event.SETTINGS, {"file": "adopt", "base": _base(choice), "sha256": sha256, "withheld": withheld}
@@ -291,23 +291,14 @@ def _journal(run: runs.Run, choice: Choice) -> Iterator[Journal]:
     run.path.mkdir(mode=0o700, exist_ok=True)
     runs.sync_names(run)
     with run.held_here():
-        _put(run.plan_path, choice.plan)
+        replace_file(run.plan_path, choice.plan)
         old = regular_files.contents(run.journal_path) if run.journal_path.is_file() else b""
         if old and old != choice.journal:
-            _put(run.path / f"journal.jsonl.before-{now().replace(':', '')}", old)
-        _put(run.journal_path, choice.journal)
+            replace_file(run.path / f"journal.jsonl.before-{now().replace(':', '')}", old)
+        replace_file(run.journal_path, choice.journal)
         journal = Journal(run.journal_path)
         try:
             journal.new_key()
             yield journal
         finally:
             journal.close()
-
-
-def _put(path: Path, content: bytes) -> None:
-    part = path.with_name(f"{path.name}.part")
-    with open(part, "wb", opener=runs.private) as file:
-        file.write(content)
-        file.flush()
-        os.fsync(file.fileno())
-    part.replace(path)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
 from collections.abc import Iterator
 from datetime import datetime
+from typing import Any, TypeVar
 
+T = TypeVar("T")
 _UID = re.compile(r"[!-~]{1,128}")
 _RENEWED = re.compile(rb'"renewTime"\s*:\s*"([0-9T:.Z+-]{1,40})"')
 
@@ -25,6 +28,32 @@ def varint(data: bytes, at: int) -> tuple[int, int]:
     raise IndexError
 
 
+def fields(data: bytes, *, fixed: bool = False, cut: bool = False) -> Iterator[tuple[int, Any]]:
+    """Yield each field's number, and its value as a number or bytes, in order. Raises IndexError or ValueError.
+
+    ``fixed``: also yield the fields of a fixed width, as bytes. ``cut``: the last value may be incomplete.
+    """
+    at, end = 0, len(data)
+    while at < end:
+        tag, at = varint(data, at)
+        kind = tag & 7
+        if kind == 0:
+            number, at = varint(data, at)
+            yield tag >> 3, number & 0xFFFFFFFFFFFFFFFF
+            continue
+        if kind == 2:
+            length, at = varint(data, at)
+        elif kind in (1, 5):
+            length = 8 if kind == 1 else 4
+        else:
+            raise ValueError("not a protobuf message")
+        if length > end - at and not cut:
+            raise IndexError
+        if kind == 2 or fixed:
+            yield tag >> 3, data[at : at + length]
+        at += length
+
+
 def value_at(head: bytes, at: int) -> int:
     """Return the offset of the value in a ``KeyValue``, given the end of its key; 0 if it has no value."""
     try:
@@ -37,29 +66,16 @@ def value_at(head: bytes, at: int) -> int:
         return 0
 
 
-def _fields(data: bytes) -> Iterator[tuple[int, int, bytes]]:
-    """Yield the fields of a message, as far as they can be parsed: field number, number value, bytes value."""
-    at = 0
-    try:
-        while at < len(data):
-            tag, at = varint(data, at)
-            if tag & 7 == 0:
-                number, at = varint(data, at)
-                yield tag >> 3, number, b""
-            elif tag & 7 == 2:
-                length, at = varint(data, at)
-                yield tag >> 3, 0, data[at : at + length]
-                at += length
-            else:
-                return
-    except IndexError:
-        return
+def _found(data: bytes, wanted: int, kind: type[T]) -> Iterator[T]:
+    """Yield the values of one field, as far as the message can be parsed."""
+    with contextlib.suppress(IndexError, ValueError):
+        yield from (value for number, value in fields(data, cut=True) if number == wanted and isinstance(value, kind))
 
 
 def _inside(data: bytes, *path: int) -> bytes:
     """Return a nested message, given the field numbers that lead to it."""
     for wanted in path:
-        data = next((inner for number, _, inner in _fields(data) if number == wanted and inner), b"")
+        data = next(filter(None, _found(data, wanted, bytes)), b"")
     return data
 
 
@@ -79,7 +95,7 @@ def job_ended(value: bytes) -> bool:
     Fields: k8s.io/api/batch/v1 ``Job.status`` is 3, ``JobStatus.conditions`` 1, ``JobCondition.type`` 1, ``status`` 2.
     """
     if value.startswith(b"k8s\0"):
-        found = (inner for number, _, inner in _fields(_inside(value[4:], 2, 3)) if number == 1)
+        found = _found(_inside(value[4:], 2, 3), 1, bytes)
         return any(_inside(one, 1) in (b"Complete", b"Failed") and _inside(one, 2) == b"True" for one in found)
     try:
         conditions = json.loads(value)["status"]["conditions"]
@@ -96,11 +112,11 @@ def origin(value: bytes) -> tuple[str, int]:
     if value.startswith(b"k8s\0"):
         meta = _inside(value[4:], 2, 1)
         uid: object = _inside(meta, 5).decode("ascii", "replace")
-        created = next((seconds for number, seconds, _ in _fields(_inside(meta, 8)) if number == 1), 0)
+        created = next(_found(_inside(meta, 8), 1, int), 0)
     else:
         try:
-            fields = json.loads(value)["metadata"]
-            uid, stamp = fields.get("uid"), fields.get("creationTimestamp")
+            metadata = json.loads(value)["metadata"]
+            uid, stamp = metadata.get("uid"), metadata.get("creationTimestamp")
             created = int(datetime.fromisoformat(stamp).timestamp()) if stamp else 0
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
             return "", 0
@@ -116,7 +132,7 @@ def renewed(head: bytes) -> float:
     start = head.find(b"k8s\0", 0, 64)
     if start >= 0:
         time = _inside(head[start + 4 :], 2, 2, 4)
-        return float(next((value for number, value, _ in _fields(time) if number == 1), 0))
+        return float(next(_found(time, 1, int), 0))
     found = _RENEWED.search(head)
     try:
         return datetime.fromisoformat(found.group(1).decode()).timestamp() if found else 0.0

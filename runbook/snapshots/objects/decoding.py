@@ -11,14 +11,14 @@ import base64
 import functools
 import gzip
 import json
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
 
 from runbook.base.errors import Refused
-from runbook.snapshots.format.protobuf import varint
+from runbook.snapshots.format.protobuf import fields
 from runbook.snapshots.objects.conversion import convert
 
 Json = dict[str, Any]
@@ -54,21 +54,6 @@ def decode(value: bytes) -> Decoded:
     return found
 
 
-def fields(data: bytes) -> Iterator[tuple[int, Any]]:
-    """Yield each field's number, and its value as a number or bytes. Raises LookupError for damaged data."""
-    at = 0
-    while at < len(data):
-        tag, at = varint(data, at)
-        number, at = varint(data, at) if tag & 7 in (0, 2) else ({1: 8, 5: 4}[tag & 7], at)
-        if tag & 7 == 0:
-            yield tag >> 3, number
-        elif at + number > len(data):
-            raise IndexError
-        else:
-            yield tag >> 3, data[at : at + number]
-            at += number
-
-
 def _protobuf(value: bytes) -> Decoded:
     """The envelope is a ``runtime.Unknown``."""
     envelope = dict(fields(value[len(PROTOBUF) :]))
@@ -88,7 +73,7 @@ def _value(message: str, data: Any, path: str, found: Decoded) -> Any:
         return LEAVES[message](data)
     known = table()["messages"][message]
     result: Json = {}
-    for number, raw in fields(data):
+    for number, raw in fields(data, fixed=True):
         if str(number) not in known:
             found.unknown.append((f"{path}.#{number}", raw))
             continue

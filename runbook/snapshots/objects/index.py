@@ -9,8 +9,8 @@ from runbook.base.errors import Refused
 from runbook.model.object_name import ObjectName
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.object_names import in_namespace, kind_of, matches, name_of
-from runbook.snapshots.format.protobuf import varint
-from runbook.snapshots.objects.decoding import Decoded, decode, fields
+from runbook.snapshots.format.protobuf import fields, varint
+from runbook.snapshots.objects.decoding import Decoded, decode
 from runbook.snapshots.objects.encryption import EncryptionKey, decrypt
 from runbook.snapshots.objects.key_table import EntryLocation, KeyTable
 

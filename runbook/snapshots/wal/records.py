@@ -17,7 +17,7 @@ from dataclasses import dataclass
 
 import google_crc32c
 
-from runbook.snapshots.format.protobuf import varint
+from runbook.snapshots.format.protobuf import fields, varint
 
 METADATA, ENTRY, STATE, CRC, SNAPSHOT = 1, 2, 3, 4, 5
 HEADER = 8
@@ -84,29 +84,6 @@ def crc32c() -> Callable[[int, bytes], int]:
     """Return the function behind :func:`extend`."""
     update: Callable[[int, bytes], int] = google_crc32c.extend
     return update
-
-
-def fields(data: bytes) -> Iterator[tuple[int, int | bytes]]:
-    """Yield number and value of each field of a protobuf message, in order. Raises IndexError or ValueError."""
-    at, end = 0, len(data)
-    while at < end:
-        tag, at = varint(data, at)
-        kind = tag & 7
-        if kind == 0:
-            number, at = varint(data, at)
-            yield tag >> 3, number & 0xFFFFFFFFFFFFFFFF
-        elif kind == 2:
-            length, at = varint(data, at)
-            if length > end - at:
-                raise IndexError
-            yield tag >> 3, data[at : at + length]
-            at += length
-        elif kind in (1, 5):
-            at += 8 if kind == 1 else 4
-            if at > end:
-                raise IndexError
-        else:
-            raise ValueError("not a protobuf message")
 
 
 def frame_size(header: bytes, at: int) -> tuple[int, int]:

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from runbook.snapshots.wal.records import fields, numbers
+from runbook.snapshots.format.protobuf import fields
+from runbook.snapshots.wal.records import numbers
 
 Message = dict[int, Any]
 """Values by field number. Protobuf leaves out zeros and empty values."""

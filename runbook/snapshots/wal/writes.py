@@ -1,8 +1,7 @@
 """List by key what log entries would write, for entries that may not have been acknowledged.
 
-An ordinary entry is an ``InternalRaftRequest`` (go.etcd.io/etcd api/etcdserverpb/raft_internal.proto). Kubernetes
-writes by transactions; both branches of one are read, because only the data decides between them. Values are never
-kept.
+Kubernetes writes by transactions; both branches of one are read, because only the data decides between them. Values are
+never kept.
 """
 
 from __future__ import annotations
@@ -10,14 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from runbook.snapshots.wal import records
+from runbook.snapshots.wal import records, requests
 
-PUT, DELETE, TXN = 4, 5, 6
-OTHERS = {7: "compact", 8: "lease grant", 9: "lease revoke"}
+_WITH_KEY = {requests.PUT: "put", requests.DELETE: "delete"}
+_OTHERS = {requests.COMPACT: "compact", requests.GRANT: "lease grant", requests.REVOKE: "lease revoke"}
 """Requests without a key that change the data for clients."""
-_IN_TXN = {2: "put", 3: "delete"}
-_SUCCESS, _FAILURE, _NESTED = 2, 3, 4
-_DEEPEST = 4
 _LONGEST = 256
 """The maximum length of a key, in characters."""
 
@@ -83,35 +79,14 @@ def writes(entry: records.Entry) -> Iterator[tuple[str, bytes]]:
     if entry.kind != records.NORMAL:
         return
     try:
-        for number, value in records.fields(entry.data):
-            if isinstance(value, int):
-                continue
-            if number in (PUT, DELETE):
-                yield ("put" if number == PUT else "delete"), _key(value)
-            elif number == TXN:
-                yield from _in_txn(value, _DEEPEST)
-            elif number in OTHERS:
-                yield OTHERS[number], b""
-    except (IndexError, ValueError):
+        kind, body = requests.request(entry.data)
+        if kind in _OTHERS:
+            yield _OTHERS[kind], b""
+        for verb, write in requests.possible_writes(kind, body):
+            key = write.get(requests.KEY)
+            yield _WITH_KEY[verb], key if isinstance(key, bytes) else b""
+    except (IndexError, ValueError, TypeError, RecursionError):
         return
-
-
-def _in_txn(data: bytes, deep: int) -> Iterator[tuple[str, bytes]]:
-    for branch, operation in records.fields(data):
-        if branch not in (_SUCCESS, _FAILURE) or isinstance(operation, int):
-            continue
-        for number, request in records.fields(operation):
-            if isinstance(request, int):
-                continue
-            if number in _IN_TXN:
-                yield _IN_TXN[number], _key(request)
-            elif number == _NESTED and deep:
-                yield from _in_txn(request, deep - 1)
-
-
-def _key(request: bytes) -> bytes:
-    """Return the key of a put or a delete: field 1 of either."""
-    return next((value for number, value in records.fields(request) if number == 1 and isinstance(value, bytes)), b"")
 
 
 def shown(key: bytes) -> str:

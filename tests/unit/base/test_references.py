@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from runbook.base.references import ERRORS
+from runbook.base.references import references as errors
 from runbook.guidance import findings
 from runbook.model.check import Check
 from runbook.model.finding import Finding, Severity
@@ -14,11 +14,11 @@ from tests.support.check_lists import all_checks
 
 
 def test_the_table_has_what_the_program_raises_and_nothing_else() -> None:
-    assert set(docs.references()) == set(ERRORS)
+    assert set(docs.references()) == set(errors())
 
 
 def test_every_reference_is_kebab_case_and_says_what_to_do() -> None:
-    for name, (cause, cure) in ERRORS.items():
+    for name, (cause, cure) in errors().items():
         assert re.fullmatch("[a-z]+(-[a-z]+)*", name), name
         assert cause.endswith("."), name
         assert cure.endswith("."), name
@@ -27,7 +27,7 @@ def test_every_reference_is_kebab_case_and_says_what_to_do() -> None:
 def test_every_check_has_a_reference_of_its_own_and_advice() -> None:
     checks = {type(check): check for group in docs.GROUPS for check in all_checks(group)}.values()
     references = [check.reference() for check in checks]
-    assert len(references) == len(set(references) - set(ERRORS))
+    assert len(references) == len(set(references) - set(errors()))
     for check in checks:
         assert re.fullmatch("[a-z]+(-[a-z]+)*", check.reference()), check.id()
         assert check.advice != Check.advice, check.id()

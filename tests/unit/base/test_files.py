@@ -1,0 +1,29 @@
+"""A small file is replaced completely or not at all."""
+
+import os
+import stat
+
+import pytest
+
+from runbook.base.files import replace_file
+
+
+@pytest.mark.parametrize(("mode", "has"), [(0o600, 0o600), (0o644, 0o644), (None, 0o640)])
+def test_only_a_file_without_a_mode_of_its_own_follows_the_umask(tmp_path, mode, has):
+    before = os.umask(0o027)
+    try:
+        replace_file(tmp_path / "file", b"new", mode)
+    finally:
+        os.umask(before)
+    assert (stat.S_IMODE((tmp_path / "file").stat().st_mode), (tmp_path / "file").read_bytes()) == (has, b"new")
+
+
+def test_a_write_that_fails_leaves_the_old_file_and_nothing_else(tmp_path, monkeypatch):
+    def full(_):
+        raise OSError("No space left on device")
+
+    (file := tmp_path / "file").write_bytes(b"old")
+    monkeypatch.setattr(os, "fsync", full)
+    with pytest.raises(OSError, match="No space"):
+        replace_file(file, b"new")
+    assert (list(tmp_path.iterdir()), file.read_bytes()) == ([file], b"old")
