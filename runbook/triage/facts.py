@@ -216,7 +216,8 @@ class Cluster:
     @property
     def awaits_removed(self) -> bool:
         """Whether a quorum needs more votes than ``voters`` implies, because no member that is left knows a removal."""
-        return self.voters_at_start // 2 > self.voters // 2 and not (self.quorum or any(m.silent for m in self.voting))
+        may_help = any(m.silent or (m.data is Data.REMOVED and m.answers) for m in self.voting)
+        return self.voters_at_start // 2 > self.voters // 2 and not (self.quorum or may_help)
 
     @property
     def majority(self) -> int:

@@ -161,19 +161,20 @@ class StepCommands(Check, id="StepCommands"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The exact commands of the steps; other checks share most of them."""
-        of_etcd = [own_status(n), members_listing(n), handshakes(n, pairs(n.node.paths))] if is_member(n) else []
-        return [*of_etcd, *([nodes_listing(n)] if is_api_host(n) else [])]
+        of_api = [nodes_listing(n)] if is_api_host(n) else []
+        if not is_member(n):
+            return of_api
+        return [own_status(n), members_listing(n), *of_api, handshakes(n, pairs(n.node.paths))]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Errors of an unreachable server are ignored. Errors that do not depend on a server block."""
         for node, results in heard(answers, plan.nodes):
-            bad = []
+            bad, of_api = [], list(results)
             if node.is_member:
-                own, members, tls = results[:3]
+                own, members, *of_api, tls = results
                 lives = any(t.verdict == "accepted" for t in verdicts(tls))
                 bad += [f"`etcdctl {words}`: {why}" for words, why in _etcdctl(own, members, lives=lives)]
-            if node.is_api_host:
-                bad += [f"`kubectl get nodes`: {why}" for why in _kubectl(results[-1])]
+            bad += [f"`kubectl get nodes`: {why}" for listing in of_api for why in _kubectl(listing)]
             if bad:
                 saw = f"a command that runbook needs fails on this host: {'; '.join(bad)}"
                 yield self.blocks(node.name, saw, "fix the error on the host, then check again")

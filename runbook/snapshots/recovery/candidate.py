@@ -129,10 +129,12 @@ def voters_at_start(candidate: Candidate) -> frozenset[int]:
     Etcd replays its log only up to the commit on record, and writes a commit only with the next entry. So a member that
     was killed just after a removal counts the removed one again. From 3.7 on, it also reads the database's members.
     """
-    members, database = candidate.log and candidate.log.committed_members, candidate.database
-    if not members:
+    log, database = candidate.log, candidate.database
+    if not log or not log.committed_members:
         return frozenset()
-    return members.voters if database.series in ("", "3.4", "3.5", "3.6") else members.voters - database.removed
+    pending = {c.node for c in log.changes if c.kind == records.REMOVE_NODE and c.index > log.known_commit}
+    voters = log.committed_members.voters & (membership(candidate).voters | pending)  # etcd may have refused an add
+    return voters if database.series in ("", "3.4", "3.5", "3.6") else voters - database.removed
 
 
 class Relation(StrEnum):

@@ -160,3 +160,17 @@ def test_a_restart_helps_the_last_member_only_if_its_log_has_the_commit_of_the_r
             eventually("it asks the removed member for its vote", lambda: asked in left.box.log(left.name).read_text())
             assert first.id is Kind.SURVIVOR
             assert "m2 stopped before the removal of a member was on record" in first.why
+
+
+def test_a_member_that_etcd_refused_to_add_is_not_awaited() -> None:
+    with real.cluster(1) as (m,):
+        m.put(CONFIG)
+        assert "header" not in m.call("cluster/member/add", peerURLs=[m.peer])
+        m.put("/later")
+        stop(m)
+        with real.disks_of([m]) as (disk,):
+            disk.read_log()
+            assert len(disk.log.committed_members.voters) == 2  # the refused change is in the log
+        assert decide(judged([m], "killed"))[0].id is Kind.RESTART
+        m.start([m])
+        m.wait()
