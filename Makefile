@@ -24,7 +24,7 @@ test: setup ## lint, types, the fast tests and the main stories on the lab (unde
 	@if [ "$$(uname) $$(id -u)" = "Linux 0" ]; then $(MAKE) --no-print-directory tools; fi
 	@sh tests/run.sh test
 
-test-more: setup tools ## the rest of CI: slow tests, S3, more labs, a real cluster (needs root and micromamba; 30 minutes)
+test-more: setup tools ## the rest of CI: slow tests, S3, more labs, a real cluster (needs root and micromamba; 35 minutes)
 	@sh tests/packages.sh $(PACKAGES)
 	$(BIN)/python -m tests.stores.building s3
 	@$(MAKE) --no-print-directory etcd-3.7 kube-apiserver
