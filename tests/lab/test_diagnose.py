@@ -132,7 +132,8 @@ def test_half_dead_and_full_of_secrets(lab: Lab, desk: Desk) -> None:
     plant(lab, desk)
     lab.crash("m3")
     lab.exec("m2", ["sh", "-c", f"mv {MANIFESTS}/etcd.yaml /root/"], check=True)
-    # m2's etcd is given its grace, and m1 an election or two, before it knows that it is alone
+    # m2's etcd votes until its grace is over. Until then, m1 may lack a leader only for one election.
+    eventually("m2's etcd has ended", lambda: not lab.exec("m2", ["crictl", "ps", "-q", "--name", "^etcd$"]).stdout)
     eventually("m1 has no leader", lambda: "no leader" in desk.etcdctl("m1", "endpoint", "status", "-w", "json"), 60)
     files, said = diagnosed(lab, desk, "half dead")
     everything = "\n".join(files.values()) + said
@@ -165,7 +166,7 @@ def test_half_dead_and_full_of_secrets(lab: Lab, desk: Desk) -> None:
         "kubernetes.txt": ["/dev/null get --raw /readyz?verbose"],
     }.items():
         for word in words:
-            assert word in m1[name], (name, word)
+            assert word in m1[name], f"{name} lacks {word!r}:\n{m1[name][-2000:]}"
     assert "etcd" in files["hosts/m2/etcd-log.txt"], "an exited container's log"
     assert "Exited" in files["hosts/m2/containers.txt"]
 
