@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed, printable
@@ -20,6 +21,8 @@ from runbook.supervisors.static_pods import blank_host, pod_manifest
 
 KUBEADMS_OWN = "/etc/kubernetes"
 BY_HAND = "remove the member if etcd still lists it, and use `kubeadm join --control-plane`"
+SKEW = {"kubeadm": range(2), "kubelet": range(-3, 1)}
+"""By how many minor versions each may be newer than the API server, in Kubernetes' version skew policy."""
 
 
 class BlankHosts(Check, id="BlankHosts"):
@@ -39,8 +42,13 @@ class BlankHosts(Check, id="BlankHosts"):
             each = (blank_host.adapting(n.plan, n.node, at) for at in newcomers.values())
             return [script(blank_host.DONOR_LACKS, *places, *words, *kubectl) for words in each]
         if n.name in newcomers:
-            kubelet = ask("systemctl", "show", "kubelet", "-p", "LoadState")
-            return [script(blank_host.IS_BLANK, *places), ask("kubeadm", "version"), kubelet, ask("ip", "-o", "addr")]
+            return [
+                script(blank_host.IS_BLANK, *places),
+                ask("kubeadm", "version", "-o", "short"),
+                ask("systemctl", "show", "kubelet", "-p", "LoadState"),
+                ask("ip", "-o", "addr"),
+                ask("kubelet", "--version"),
+            ]
         return ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -50,12 +58,13 @@ class BlankHosts(Check, id="BlankHosts"):
         for index, name in enumerate(repair_order.newcomers(plan.repair)):
             if name == donor or not {name, donor} <= asked.keys():
                 continue
-            blank, *own = asked[name]
+            blank, kubeadm, unit, addresses, kubelet = asked[name]
             if not blank.ok:
                 yield self.ok(name, "the host needs no files from another one")
                 continue
             node, given = plan.node(name), asked[donor][index]
-            faults = [*_of_newcomer(node, *own)] or [*_of_donor(plan, donor, node, given)]
+            faults = [*_of_newcomer(node, kubeadm, unit, addresses)] or [*_of_donor(plan, donor, node, given)]
+            faults = faults or [*_of_versions(given, kubeadm=kubeadm, kubelet=kubelet)]
             yield from (self.blocks(name, f"the host has none of kubeadm's files, and {saw}", do) for saw, do in faults)
             if not faults:
                 more = "".join(f", {printable(file)}" for file in _parts(given)[1].splitlines())
@@ -82,6 +91,19 @@ def _of_newcomer(node: Node, kubeadm: Result, kubelet: Result, addresses: Result
         yield "kubeadm needs an IP address", "write the host's address into peerURLs"
     elif addresses.ok and wanted not in (url_address(word.partition("/")[0]) for word in addresses.out.split()):
         yield f"it does not have the address {wanted}", "correct peerURLs, or the host's network"
+
+
+def _minor(version: str) -> int | None:
+    return int(found[1]) if (found := re.search(r"(?<![\d.])1\.(\d{1,3})\.\d", version)) else None
+
+
+def _of_versions(given: Result, **programs: Result) -> Iterator[tuple[str, str]]:
+    """A version that does not show is not judged: an image may have only a digest."""
+    cluster = _minor(pod_manifest.manifest(_parts(given)[3]).version)
+    for name, said in programs.items():
+        own = _minor(said.out)
+        if cluster is not None and own is not None and own - cluster not in SKEW[name]:
+            yield f"its {name} is 1.{own}, but the cluster has Kubernetes 1.{cluster}", f"install {name} 1.{cluster}"
 
 
 def _of_donor(plan: Plan, donor: str, node: Node, given: Result) -> Iterator[tuple[str, str]]:
