@@ -69,6 +69,15 @@ def created(lab: Lab) -> dict[str, int]:
     return {base64.b64decode(each["key"]).decode(): int(each["create_revision"]) for each in found}
 
 
+def add_voter(lab: Lab, peer_url: str) -> None:
+    """Etcd refuses a change until its members have been connected for five seconds."""
+
+    def refused() -> str:
+        return "" if ask(lab, lab.nodes[0], "cluster/member/add", {"peerURLs": [peer_url]}) else "no answer"
+
+    eventually("etcd takes the voter", refused)
+
+
 def kill(lab: Lab, host: Host, damage: str = "") -> None:
     """Do the damage, SIGKILL this host's etcd, and let the kubelet start it again."""
     lab.exec(host.name, ["sh", "-ec", f"{damage}\n{KILL}"], check=True)

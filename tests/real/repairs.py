@@ -81,6 +81,18 @@ def test_reset_host(desk: RealDesk) -> None:
     assert_a_control_plane(desk, host)
 
 
+def test_phantom_voter(desk: RealDesk) -> None:
+    """A voter was added and never started. Then one host loses its files, so two of four voters have no quorum."""
+    lab, host = desk.lab, desk.lab.nodes[2]
+    with Writer(lab, lab.nodes[0]) as writer:
+        members.add_voter(lab, "https://10.0.1.50:2380")
+        writer.wait_for(20)
+        desk.seen = desk.revision_shown()
+        members.reset(lab, host, leaves=False)
+    assert loop(desk) == ["survivor", "replace-member"]
+    assert_whole(desk, writer)
+
+
 def test_expired(desk: RealDesk) -> None:
     """The certificates of all three hosts have expired, and their control planes have restarted since."""
     lab = desk.lab
