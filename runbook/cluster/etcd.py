@@ -30,6 +30,12 @@ class EndpointStatus:
     leader: int
     errors: tuple[str, ...]
 
+    @property
+    def alarms(self) -> set[tuple[int, str]]:
+        """The cluster's alarms, each with the ID of the member that it concerns; 0 if etcd names none."""
+        found = (re.search(r"(?:memberID:(\d{1,20}) +)?alarm:([A-Z]+)", error) for error in self.errors)
+        return {(int(one[1] or 0), one[2]) for one in found if one}
+
 
 def endpoint_status(text: str) -> tuple[EndpointStatus, ...]:
     """Parse ``etcdctl endpoint status [--cluster] -w json``.

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from runbook.base import untrusted
 from runbook.base.text import listed
 from runbook.checks.commands import script
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import all_statuses, members_listing, own_status, statuses
 from runbook.checks.repair.walk import INTERRUPTS, Walk
 from runbook.cluster import clients, etcd, membership
@@ -17,7 +18,7 @@ from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
+from runbook.model.repair import CORRUPT, JOINING, LEAVING, NOSPACE, Verb
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import longer
 
@@ -37,7 +38,7 @@ class _View:
 
     @classmethod
     def of(cls, results: Sequence[Result]) -> _View:
-        own, listing, everyone, config, api = (*results, *[Result(1)] * 4)[:5]
+        own, _, listing, everyone, config, api = (*results, *[Result(1)] * 5)[:6]
         try:
             members = etcd.member_list(listing.out).members if listing.ok else ()
         except untrusted.ParseError:
@@ -59,16 +60,22 @@ class Quorum(Check, id="Quorum"):
     advice = "Change the plan as the message says, or type `runbook triage`."
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The status of the host's own member, which needs no quorum."""
-        return [own_status(n)]
+        """The status of the host's own member, which needs no quorum, and the API server's prefix."""
+        return [own_status(n), read_config(n)]
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Only a member that serves is asked for more, and with patience: a slow peer must not count as dead."""
-        return self.may_follow(n) if _View.of(results).serves else ()
+        if not _View.of(results).serves:
+            return ()
+        api = config_of(n.plan, n.node, results[1]).api
+        return self._of_cluster(n, api.etcd_prefix if api else ETCD_PREFIX)
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The member list, all statuses, whether the cluster may have started empty, and the API server's state."""
-        key = ("get", ETCD_PREFIX + KUBEADM_CONFIG, "--keys-only", "--consistency=s")
+        return self._of_cluster(n, "$PREFIX")
+
+    def _of_cluster(self, n: Target, prefix: str) -> Sequence[Command]:
+        key = ("get", prefix + KUBEADM_CONFIG, "--keys-only", "--consistency=s")
         config, api = clients.etcdctl(n, *key, timeout=30, early=True), clients.kubectl(n, "get", "--raw", "/readyz")
         return [longer(members_listing(n)), longer(all_statuses(n)), config, api]
 
@@ -116,8 +123,20 @@ class Quorum(Check, id="Quorum"):
         seen = (s for view in views.values() for s in (*view.everyone, *([view.own] if view.own else [])))
         walk = Walk(plan, list(ours.members), {s.member_id for s in seen if s.leader and s.cluster_id == cluster})
         found = [(self.blocks if one.blocks else self.warns)("", one.saw, one.do) for one in walk.through()]
-        found += self._other_data(plan, views, witness, cluster)
+        found += [*self._other_data(plan, views, witness, cluster), *self._blamed(plan, ours)]
         yield from found or [self.ok("", f"{len(walk.serving)} of {len(walk.members)} members serve afterwards")]
+
+    def _blamed(self, plan: Plan, ours: _View) -> Iterator[Finding]:
+        """Only a majority with equal hashes can overrule the alarm, which the repair would disarm."""
+        targets = (repair.target for repair in plan.repair if repair.verb in LEAVING)
+        leaving = [member for target in targets for member in membership.matching(ours.members, plan, target)]
+        voters = [member for member in ours.members if not member.is_learner]
+        staying = [member for member in voters if member not in leaving]
+        alarms = ours.own.alarms if ours.own else set()
+        blamed = [member for member in staying if alarms & {(member.id, CORRUPT), (0, CORRUPT)}]
+        if blamed and 2 * len(staying) <= len(voters):
+            saw = f"the alarm CORRUPT applies to {listed(map(membership.called, blamed))}, whose data would stay"
+            yield self.blocks("", f"{saw}, and no majority confirms that data", TRIAGE)
 
     def _other_data(self, plan: Plan, views: dict[str, _View], witness: str, cluster: int) -> Iterator[Finding]:
         """The data that is set aside may be the right one."""
@@ -130,8 +149,8 @@ class Quorum(Check, id="Quorum"):
             yield self.blocks(witness, saw, TRIAGE)
         for name in dropped:
             view = views.get(name)
-            if view and view.own and view.serves and view.own.cluster_id != cluster:
-                saw = f"etcd here serves another cluster, {view.own.cluster_id:x}, at revision {view.own.revision}"
+            if view and view.own and view.own.cluster_id != cluster:
+                saw = f"etcd here is of another cluster, {view.own.cluster_id:x}, at revision {view.own.revision}"
                 if len(view.members) > 1 and not view.unconfigured:
                     yield self.blocks(name, f"{saw}, with {len(view.members)} members", TRIAGE)
                 else:

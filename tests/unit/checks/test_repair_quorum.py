@@ -1,0 +1,57 @@
+"""What the check of a repair's quorum says about the data that the repair sets aside."""
+
+from __future__ import annotations
+
+import json
+from types import SimpleNamespace
+
+import pytest
+
+from runbook.checks.repair import quorum
+from runbook.cluster.host_config import ApiServerConfig, Setting
+from runbook.model.finding import Severity
+from runbook.model.step import Result, RunInputs, Target
+from tests.support.repair_plans import plan
+
+
+def status(*ids: int, cluster: int = 1, leader: int = 1, errors: tuple[str, ...] = ()) -> Result:
+    each = ({"header": {"cluster_id": cluster, "member_id": n}, "leader": leader, "errors": errors} for n in ids)
+    return Result(0, json.dumps([{"Endpoint": "cp", "Status": one} for one in each]))
+
+
+def serving(size: int, *errors: str) -> dict[str, tuple[Result, ...]]:
+    ids = range(1, size + 1)
+    members = [{"ID": n, "name": f"m{n}", "peerURLs": [f"https://10.0.1.{n + 9}:2380"]} for n in ids]
+    listing = Result(0, json.dumps({"header": {"cluster_id": 1, "member_id": 1}, "members": members}))
+    return {
+        f"m{n}": (status(n, errors=errors), Result(1), listing, status(*ids), Result(0, "key"), Result(0)) for n in ids
+    }
+
+
+@pytest.mark.parametrize(
+    ("size", "alarm", "blocks"),
+    [
+        (2, "memberID:1 alarm:CORRUPT ", True),
+        (2, "alarm:CORRUPT ", True),
+        (2, "memberID:2 alarm:CORRUPT ", False),
+        (2, "memberID:1 alarm:NOSPACE ", False),
+        (3, "memberID:1 alarm:CORRUPT ", False),
+    ],
+)
+def test_a_blamed_member_stays_only_with_a_majority(size: int, alarm: str, blocks: bool) -> None:
+    found = list(quorum.Quorum().judge(plan("replace: m2", size), RunInputs(run="r"), serving(size, alarm)))
+    assert ["CORRUPT" in one.saw for one in found if one.severity is Severity.BLOCKS] == [True] * blocks
+
+
+def test_another_cluster_is_named_although_it_has_no_leader() -> None:
+    answers = serving(1) | {"m2": (status(7, cluster=0xABC, leader=0), Result(1))}
+    found = list(quorum.Quorum().judge(plan("add: m2", 2), RunInputs(run="r"), answers))
+    assert [(one.severity, "abc" in one.saw) for one in found if one.host == "m2"] == [(Severity.WARNS, True)]
+
+
+def test_kubeadms_config_map_is_looked_for_below_the_api_servers_prefix(monkeypatch: pytest.MonkeyPatch) -> None:
+    api = ApiServerConfig(origin="kube-apiserver.yaml", settings={"etcd-prefix": Setting("/own", "--etcd-prefix")})
+    monkeypatch.setattr(quorum, "config_of", lambda *_: SimpleNamespace(api=api))
+    replacing = plan("replace: m2")
+    asked = quorum.Quorum().follow(Target(replacing, RunInputs(run="r"), replacing.nodes[0]), (status(1), Result(0)))
+    assert any("/own/configmaps/kube-system/kubeadm-config" in command.argv for command in asked)
