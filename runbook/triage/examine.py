@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import re
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -30,7 +29,6 @@ from runbook.triage.host_state import Answers
 
 HASHING = 120.0
 """Seconds for the hashes of all members. Each reads its whole database."""
-_ALARM = re.compile(r"(?:memberID:(\d{1,20}) +)?alarm:([A-Z]+)")
 _APART = (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
 
 
@@ -143,14 +141,16 @@ def _with_etcds_hashes(
 
 
 def _with_etcds_view(cluster: Cluster, answers: Sequence[Answers]) -> Cluster:
-    """Add the alarms. A CORRUPT alarm without an ID means that no majority agrees.
+    """Add the alarms. A CORRUPT alarm without an ID blames everyone, except a majority with equal hashes.
 
     A leader with wrong data may blame the others. So where the hashes differ, they decide, and not the alarm.
     """
-    errors = (error for answer in answers for status in statuses(answer["status"]) for error in status.errors)
-    alarms = {(int(found[1] or 0), found[2]) for error in errors if (found := _ALARM.search(error))}
+    alarms = {alarm for answer in answers for status in statuses(answer["status"]) for alarm in status.alarms}
     cluster = replace(cluster, alarms=tuple(sorted({alarm for _, alarm in alarms})))
-    blamed = [m for m in cluster.members if alarms & {(m.id, "CORRUPT"), (0, "CORRUPT")}]
+    compared = [m for m in cluster.members if m.hash is not None and not m.broken]
+    cleared = compared if sum(not m.learner for m in compared) >= cluster.majority else []
+    everyone = (0, "CORRUPT") in alarms
+    blamed = [m for m in cluster.members if (m.id and (m.id, "CORRUPT") in alarms) or (everyone and m not in cleared)]
     if not blamed or cluster.disputed or any(m.data is Data.CORRUPT for m in cluster.members):
         return cluster
     members = tuple(

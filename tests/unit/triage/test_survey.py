@@ -224,3 +224,17 @@ def test_a_host_without_manifests_is_not_dismissed_because_the_nodes_came_late()
     assert membership.lacks_nodes([serving, HostSurvey(NODE)])
     assert not membership.lacks_nodes([listed, HostSurvey(NODE)])
     assert not membership.lacks_nodes([HostSurvey(NODE), HostSurvey(NODE)])
+
+
+@pytest.mark.parametrize(
+    ("states", "broken", "way"),
+    [
+        ("hash-1 hash-1 wiped", ["m3"], Kind.REPLACE),
+        ("hash-1 hash-1 hash-1", [], Kind.ALARM),
+        ("hash-1 up up", ["m1", "m2", "m3"], Kind.SNAPSHOT),
+    ],
+)
+def test_an_alarm_without_an_id_does_not_blame_a_majority_with_equal_hashes(states, broken, way) -> None:
+    status = {"header": {"cluster_id": 1, "member_id": 1}, "errors": ["alarm:CORRUPT "]}
+    c = _with_etcds_view(cluster(states), [{"status": Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}]))}])
+    assert ([m.name for m in c.broken], decide(c)[0].id) == (broken, way)
