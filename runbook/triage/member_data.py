@@ -112,9 +112,43 @@ def _elect(candidates: Sequence[Candidate], members: Sequence[Member]) -> Electi
             chosen = elect(candidates, one.name)
             if _prevails(chosen, candidates, members):
                 return elect(candidates, chosen.best)
+        if chosen_database := _database_ahead(candidates, members):
+            return chosen_database
         if refusal.reference == "members-disagree":
             raise
         return elect(candidates, max(usable, key=lambda one: one.database.revision).name)
+
+
+def _database_ahead(candidates: Sequence[Candidate], members: Sequence[Member]) -> Election | None:
+    """Choose a database without a log, if no member serves and all other data is an earlier state of it.
+
+    A first node that has lost its log begins a new one, and leads itself. It applies nothing until that log reaches its
+    database's index, so it does not count as serving.
+    """
+    stalled = {one.name for one in candidates if one.log and one.log_end[1] < one.database.applied}
+    serving = any(m.serves and m.name not in stalled for m in members)
+    best = max(candidates, key=lambda one: (one.database.applied, not one.log))
+    others = [one for one in candidates if one is not best and (one.log or one.database.applied)]
+    if best.log or serving or not all(_precedes(one, best) for one in others):
+        return None
+    chosen = elect(candidates, best.name)
+    behind = {one.name: Standing.BEHIND for one in others if chosen.standing[one.name] is Standing.OTHER}
+    return replace(chosen, standing={**chosen.standing, **behind})
+
+
+def _precedes(one: Candidate, later: Candidate) -> bool:
+    """A restore by hand begins a new history with the same IDs. Without one, each revision has an entry."""
+    own, theirs = one.database, later.database
+    return (
+        not (one.log and one.log.restored)
+        and len(theirs.members) > 1
+        and bool(own.members)
+        and own.members.keys() <= {*theirs.members, *theirs.removed}
+        and 0 < own.revision <= theirs.revision
+        and 0 <= own.applied - own.revision <= theirs.applied - theirs.revision
+        and max(own.term, one.log_end[0]) <= theirs.term
+        and max(own.applied, one.log_end[1]) <= theirs.applied
+    )
 
 
 def _prevails(chosen: Election, candidates: Sequence[Candidate], members: Sequence[Member]) -> bool:

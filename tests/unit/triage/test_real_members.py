@@ -174,3 +174,20 @@ def test_a_member_that_etcd_refused_to_add_is_not_awaited() -> None:
         assert decide(judged([m], "killed"))[0].id is Kind.RESTART
         m.start([m])
         m.wait()
+
+
+def test_databases_without_a_log_are_preferred_to_the_log_of_a_member_that_fell_behind() -> None:
+    with real.cluster(3) as members:
+        members[0].put(CONFIG)
+        members[0].wait()
+        stop(members[0])
+        eventually("a write", lambda: members[1].put("/later"))
+        revision = members[1].put("/last")
+        members[2].wait()
+        stop(*members[1:])
+        for member in members[1:]:
+            shutil.rmtree(member.data / "member/wal")
+        c = judged(members, "killed killed killed")
+        way = decide(c)[0]
+        assert (way.id, way.source, way.losses[0].revision) == (Kind.SURVIVOR, "member://m2", revision)
+        assert [m.data for m in c.members] == [Data.INTACT, Data.DAMAGED, Data.DAMAGED]
