@@ -41,6 +41,8 @@ class Repair:
     """The oldest revision that ``clearAlarm`` keeps; 0 for the current one."""
     then_start: tuple[str, ...] = ()
     """Nodes whose etcd refuses to start while the target's answers with other data."""
+    files_only: bool = False
+    """Whether ``renewCertificates`` starts and restarts nothing."""
 
     def __str__(self) -> str:
         if self.verb is Verb.CLEAR_ALARM:
@@ -57,8 +59,15 @@ def as_journalled(repairs: Sequence[Repair]) -> list[dict[str, Any]]:
 
 def of_header(header: Mapping[str, Any]) -> tuple[Repair, ...]:
     """Return what decides the steps of the repairs in a journal's first line; nothing for a restore."""
-    entries = header.get("repair", ())
-    return tuple(Repair(Verb(one["verb"]), one["target"], then_start=tuple(one["then_start"])) for one in entries)
+    return tuple(
+        Repair(
+            Verb(one["verb"]),
+            one["target"],
+            then_start=tuple(one["then_start"]),
+            files_only=bool(one.get("files_only")),
+        )
+        for one in header.get("repair", ())
+    )
 
 
 def is_journalled(value: object) -> bool:

@@ -64,6 +64,7 @@ FIELDS = {
     "configFile": "config_file",
     "compactTo": "compact_to",
     "thenStart": "then_start",
+    "filesOnly": "files_only",
     "urlFrom": "url_from",
     "headersFrom": "headers_from",
     "routingKeyFrom": "routing_key_from",

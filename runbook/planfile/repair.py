@@ -19,6 +19,7 @@ OPTIONS = {
     "configFile": (Verb.RESTART, Verb.RENEW, Verb.ADD, *LEAVING, Verb.PREPARE),
     "compactTo": (Verb.CLEAR_ALARM,),
     "thenStart": LEAVING,
+    "filesOnly": (Verb.RENEW,),
 }
 """The further keys of an entry, with the repairs that take them."""
 

@@ -42,7 +42,7 @@ class Diagnosis:
 def diagnose(c: Cluster) -> list[Diagnosis]:
     """Return what is wrong on each host, without what only follows from a fault elsewhere."""
     down = c.down
-    found = (_host(m) or (_member(c, m) if m in down else None) or _forced(m) for m in c.members)
+    found = (_host(m) or (_member(c, m) if m in down else _wrong_flag(m)) or _forced(m) for m in c.members)
     return [diagnosis for diagnosis in found if diagnosis]
 
 
@@ -87,6 +87,12 @@ def _host(m: Member) -> Diagnosis | None:
         says = f"the kubelet on {m.name} ends each time that systemd starts it"
         return Diagnosis(m, "kubelet-fails", says, "correct what the kubelet's log names", KUBELET, of_host=True)
     return None
+
+
+def _wrong_flag(m: Member) -> Diagnosis | None:
+    """New data would not cure this. While the kubelet is stopped, the manifest may have been corrected since."""
+    ended = m.exit_of(ETCD)
+    return _pod(m, ETCD) if m.broken and ended and ended.cause is Cause.FLAG and KUBELET not in m.stopped else None
 
 
 def _forced(m: Member) -> Diagnosis | None:

@@ -11,7 +11,7 @@ from runbook.cluster.repair_files import RESET
 from runbook.model.repair import JOINING, NOSPACE, Repair, Verb
 from runbook.triage.decision import Kind, to_investigate, to_read, to_renew, to_replace, to_restart
 from runbook.triage.diagnosis import held_back
-from runbook.triage.facts import ETCD, KUBELET, RUNTIME, Cluster, Member
+from runbook.triage.facts import ETCD, KUBELET, RUNTIME, Cluster, Data, Member
 
 NO_LOGIN = "the repair needs a healthy member: fix the login on one, and name it with --host"
 JOIN = "`kubeadm join --control-plane`"
@@ -44,6 +44,15 @@ def _obstacles(m: Member, *, joins: bool = False) -> Iterator[str]:
         yield f"correct {m.config_file or 'etcd.yaml'} on {m.name}: {'; '.join(dangers)}"
 
 
+def _to_start_as_it_is(m: Member) -> Iterator[str]:
+    """``thenStart`` edits nothing, and the quorum waits for that member."""
+    yield from _obstacles(m)
+    if m.stray:
+        yield f"move {m.stray} back to {m.node.paths.manifests} on {m.name}"
+    if m.forces_new_cluster:
+        yield f"remove force-new-cluster from {m.config_file or 'etcd.yaml'} on {m.name}"
+
+
 def _restart(c: Cluster) -> Work:
     """If a quorum first needs a person's work, nothing is started: the run could not be verified."""
     if unread := to_read(c):
@@ -64,7 +73,8 @@ def _renew(c: Cluster) -> Work:
         elif obstacles := list(_obstacles(m)):
             work.by_hand += obstacles
         else:
-            work.repairs.append(Repair(Verb.RENEW, m.name, m.stray, m.config_file))
+            apart = m.data in (Data.EMPTY, Data.FOREIGN)  # its API server would show the workers another cluster
+            work.repairs.append(Repair(Verb.RENEW, m.name, m.stray, m.config_file, files_only=apart))
     return work
 
 
@@ -88,7 +98,8 @@ def _replace(c: Cluster) -> Work:
     failed, in_list = to_replace(c), {entry.id for entry in c.roster}
     gone = [m for m in failed if m.silent or (m.bare and not m.blank)]
     back = [m for m in failed if m not in gone]
-    if obstacles := [work for m in back for work in _obstacles(m, joins=True)]:
+    obstacles = [work for m in back for work in _obstacles(m, joins=True)]
+    if obstacles := obstacles + [work for m in held_back(c) for work in _to_start_as_it_is(m)]:
         return Work(by_hand=obstacles)
     leaving = sorted((m for m in back if m.id in in_list), key=lambda m: not m.answers)
     waiting = tuple(m.name for m in held_back(c))

@@ -39,7 +39,7 @@ class Repaired(Check, id="Repaired"):
         """The member's status. On a repaired host also the API server's, the containers, and the nodes."""
         if n.plan.repair[0].verb is Verb.PREPARE:  # the restore's own checks judge these hosts
             return ()
-        if n.name not in repair_order.subjects(n.plan.repair):
+        if n.name not in repair_order.subjects([repair for repair in n.plan.repair if not repair.files_only]):
             return [own_status(n)]
         nodes = replace(clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=30, early=True), large=True)
         ready = clients.kubectl(n, "get", "--raw", "/readyz", early=True)

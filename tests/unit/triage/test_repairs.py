@@ -11,12 +11,14 @@ import pytest
 
 from runbook.discovery.draft import Draft
 from runbook.model import repair_order
-from runbook.model.repair import Repair, Verb
+from runbook.model.repair import Repair, Verb, as_journalled, of_header
 from runbook.planfile import load as planfile
+from runbook.procedures.etcd.repair.base import RepairStep
+from runbook.procedures.etcd.repair.sequence import procedure
 from runbook.triage import repair_plans
 from runbook.triage.by_hand import investigation
 from runbook.triage.decision import Kind, decide
-from runbook.triage.facts import Cluster
+from runbook.triage.facts import Cluster, Data
 from runbook.triage.repairs import REPAIRS, after_investigation, before_restore
 from runbook.triage.report import Report
 from tests.unit.triage.test_decision import DELETED, STATES, cluster, report
@@ -114,3 +116,38 @@ def test_an_investigation_prints_only_commands_that_read() -> None:
     c = cluster("up crashes kubelet-loops")
     assert [step.command for step in investigation(c) if "systemctl" in step.command] == []
     assert after_investigation(c).repairs == [Repair(Verb.RESTART, "m2")]
+
+
+def changed(c: Cluster, **first: object) -> Cluster:
+    return replace(c, members=(replace(c.members[0], **first), *c.members[1:]))
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        {"full": True},
+        {"no_manifest": ("etcd",), "stray": "/root/etcd.yaml"},
+        {"forces_new_cluster": True, "dangers": ("--force-new-cluster is set",)},
+    ],
+)
+def test_no_member_is_stopped_for_one_that_cannot_start(fault) -> None:
+    work = REPAIRS[Kind.REPLACE](changed(cluster("refused hash-1 diverged"), **fault))
+    assert (work.repairs, ["on m1" in one for one in work.by_hand]) == ([], [True])
+
+
+def test_a_renewal_starts_nothing_of_an_empty_cluster() -> None:
+    c = changed(cluster("empty wiped expired"), expired=("peer.crt",), stopped=("kubelet", "etcd"))
+    repairs = REPAIRS[decide(c)[0].id](c).repairs
+    text = repair_plans.render(repairs, c, Draft(), "they have expired", datetime.now(UTC))
+    plan, _ = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)
+    for entries_ in (plan.repair, of_header({"repair": as_journalled(plan.repair)})):
+        steps = [step for step in procedure(entries_, ["m1", "m2", "m3"]).steps if isinstance(step, RepairStep)]
+        assert [type(step).__name__ for step in steps if step.repair.target == "m1"] == ["RenewCertificates"]
+        assert "RestartClients" in [type(step).__name__ for step in steps if step.repair.target == "m3"]
+
+
+@pytest.mark.parametrize(("stopped", "way"), [((), Kind.INVESTIGATE), (("kubelet",), Kind.SURVIVOR)])
+def test_a_wrong_flag_on_a_wiped_host_is_corrected_before_a_restore(stopped, way) -> None:
+    """While the kubelet is stopped, the exit says nothing about the present manifest."""
+    c = changed(cluster("bad-flag wiped stopped"), data=Data.MISSING, stopped=("etcd", *stopped))
+    assert decide(c)[0].id is way

@@ -103,8 +103,9 @@ def _steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:
             yield from (services.RenewCertificates(*entry) for entry in entries)
             # A newcomer's old data must not start: with another one's, it could form the old cluster again.
             joining = {later.target for later in repairs[entries[0][0] :] if later.verb in JOINING}
+            started = [(at, repair) for at, repair in entries if not (repair.target in joining or repair.files_only)]
             for kind in (services.MendManifest, services.RestartClients):
-                yield from (kind(at, repair) for at, repair in entries if repair.target not in joining)
+                yield from (kind(*entry) for entry in started)
         elif verb is Verb.ADD:
             yield from _add(entries)
         else:
