@@ -19,6 +19,7 @@ from statistics import median
 from runbook.lab import Lab
 from tests.lab.repairkit import plan
 from tests.real import members
+from tests.real.api import Api
 from tests.real.cluster import is_serving, join_config, kubeadm, not_ready
 from tests.real.desk import RealDesk
 from tests.real.judge import eventually
@@ -37,6 +38,7 @@ def with_kubeadm(desk: RealDesk) -> float:
     lab, first, host = desk.lab, desk.lab.nodes[0], desk.lab.nodes[2]
     key, token, begun = secrets.token_hex(32), f"{secrets.token_hex(3)}.{secrets.token_hex(8)}", time.monotonic()
     members.reset(lab, host)
+    Api(lab, first).delete("node", host.name)  # kubeadm refuses the name of a Node that is still Ready
     version = f"kind: ClusterConfiguration\nkubernetesVersion: {lab.spec['kubernetes']}\n"
     api = "apiVersion: kubeadm.k8s.io/v1beta4\n"
     config = f"{api}kind: InitConfiguration\ncertificateKey: '{key}'\n---\n{api}{version}"
