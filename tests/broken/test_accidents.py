@@ -11,6 +11,6 @@ from tests.broken.sample import assert_ends_healthy
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.parametrize("seed", [24, 247])
+@pytest.mark.parametrize("seed", [17, 24, 247])
 def test_the_loop_of_triage_ends_healthy(seed: int, tmp_path: Path) -> None:
     assert_ends_healthy(seed, tmp_path)

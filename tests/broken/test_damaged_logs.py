@@ -1,4 +1,4 @@
-"""Seeds with damaged logs."""
+"""Seeds with damaged or removed logs."""
 
 from __future__ import annotations
 
@@ -11,6 +11,6 @@ from tests.broken.sample import assert_ends_healthy
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.parametrize("seed", [4, 20])
+@pytest.mark.parametrize("seed", [4, 20, 91])
 def test_the_loop_of_triage_ends_healthy(seed: int, tmp_path: Path) -> None:
     assert_ends_healthy(seed, tmp_path)
