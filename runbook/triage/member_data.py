@@ -119,17 +119,21 @@ def _elect(candidates: Sequence[Candidate], members: Sequence[Member]) -> Electi
         return elect(candidates, max(usable, key=lambda one: one.database.revision).name)
 
 
-def _database_ahead(candidates: Sequence[Candidate], members: Sequence[Member]) -> Election | None:
-    """Choose a database without a log, if no member serves and all other data is an earlier state of it.
+def _serving(candidates: Sequence[Candidate], members: Sequence[Member]) -> set[str]:
+    """Return the members that can take writes.
 
-    A first node that has lost its log begins a new one, and leads itself. It applies nothing until that log reaches its
-    database's index, so it does not count as serving.
+    A first node that has lost its log begins a new one, and leads itself. But it applies nothing until that log reaches
+    its database's index.
     """
     stalled = {one.name for one in candidates if one.log and one.log_end[1] < one.database.applied}
-    serving = any(m.serves and m.name not in stalled for m in members)
+    return {m.name for m in members if m.serves} - stalled
+
+
+def _database_ahead(candidates: Sequence[Candidate], members: Sequence[Member]) -> Election | None:
+    """Choose a database without a log, if no member serves and all other data is an earlier state of it."""
     best = max(candidates, key=lambda one: (one.database.applied, not one.log))
     others = [one for one in candidates if one is not best and (one.log or one.database.applied)]
-    if best.log or serving or not all(_precedes(one, best) for one in others):
+    if best.log or _serving(candidates, members) or not all(_precedes(one, best) for one in others):
         return None
     chosen = elect(candidates, best.name)
     behind = {one.name: Standing.BEHIND for one in others if chosen.standing[one.name] is Standing.OTHER}
@@ -153,7 +157,7 @@ def _precedes(one: Candidate, later: Candidate) -> bool:
 
 def _prevails(chosen: Election, candidates: Sequence[Candidate], members: Sequence[Member]) -> bool:
     """Most hosts have this history, and none serves another. They serve it, or it was restored over the others."""
-    serving = {m.name for m in members if m.serves}
+    serving = _serving(candidates, members)
     fitting = [one for one in candidates if chosen.standing[one.name] not in _APART]
     ours = [one for one in fitting if chosen.standing[one.name] is Standing.SAME or one.name in serving]
     others = [one for one in candidates if one.log and one not in ours]

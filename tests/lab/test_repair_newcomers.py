@@ -53,3 +53,15 @@ def test_the_result_of_a_restore_on_the_survivor_names_the_plan_that_grows_the_c
     desk.paste(grow)
     desk.assert_whole()
     finish(desk)
+
+
+def test_a_renewal_leaves_an_empty_cluster_stopped_and_the_restore_follows(desk: Responder) -> None:
+    do(desk, "stop m1 m2", "wipe m1 m2", "start_empty m1", "stop m1", "expire_etcd m1 m2 m3", "kill m3")
+    found = desk.triage("-o", "plans")
+    assert found["recommended"] == "renew-certificates"
+    desk.follow(found["ways"]["renew-certificates"])
+    assert on(desk, "m1", "crictl ps -q --name etcd; systemctl is-active kubelet || true").split() == ["inactive"]
+    for _ in range(3):
+        if (found := desk.triage("-o", "plans"))["recommended"] != "nothing":
+            desk.follow(found["ways"][found["recommended"]])
+    desk.assert_whole()
