@@ -115,13 +115,13 @@ def _replay(cluster: Cluster, disks: Sequence[HostDisk]) -> Salvage | None:
     logs, snapshot = [disk for disk in disks if disk.log and disk.name not in left_out], cluster.snapshot
     if not (logs and snapshot.url):
         return None
+    logs.sort(key=lambda disk: disk.candidate().log_end, reverse=True)
     try:
         with contextlib.ExitStack() as held:
             if base := _opened(snapshot.url, disks, held):
-                account = from_snapshot(base, logs, Recovery(base=snapshot.url), held.enter_context(scratch.room(0)))
-                name, revision = account.member, account.revision
+                name, revision = _replayed(base, snapshot.url, logs)
             else:
-                name, revision = _estimated(logs, snapshot.revision or 0)
+                name, revision = _estimated(logs[0], snapshot.revision or 0)
     except (Refused, NotBolt, SourceTrouble):
         return None
     if revision <= (snapshot.revision or 0):
@@ -145,10 +145,17 @@ def _opened(url: str, disks: Sequence[HostDisk], held: contextlib.ExitStack) -> 
     return None
 
 
-def _estimated(logs: Sequence[Disk], taken: int) -> tuple[str, int]:
-    """Return the newest log and its last revision, as far as its requests show it; 0 if it begins too late."""
-    disk = max(logs, key=lambda disk: disk.candidate().log_end)
+def _replayed(base: IO[bytes], url: str, logs: Sequence[Disk]) -> tuple[str, int]:
+    """Return the first of these logs that continues the snapshot, and its last revision; 0 if none does."""
+    for disk in logs:
+        with contextlib.suppress(Refused), scratch.room(0) as out:
+            return disk.name, from_snapshot(base, [disk], Recovery(base=url), out).revision
+    return "", 0
+
+
+def _estimated(disk: Disk, taken: int) -> tuple[str, int]:
+    """Return the log's name and its last revision, as far as its requests show it; 0 if it begins too late."""
     first = last = 0
-    for event in events(disk):
+    for event in events(disk, uncertain=True):
         first, last = first or event.revision, max(last, event.revision)
     return disk.name, last if 0 < first <= taken + 1 and taken else 0

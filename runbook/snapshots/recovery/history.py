@@ -59,12 +59,16 @@ def newest_log(disks: Sequence[Disk]) -> Disk:
     raise Refused("; ".join(f"{disk.name}: {disk.why}" for disk in disks), reference="member-data-unreadable")
 
 
-def events(disk: Disk) -> Iterator[Event]:
-    """Yield the committed changes in a log that was read, oldest first."""
+def events(disk: Disk, *, uncertain: bool = False) -> Iterator[Event]:
+    """Yield the committed changes in a log that was read, oldest first.
+
+    ``uncertain``: also those at its end, which may have been acknowledged although their commit is not on record.
+    """
+    last = max(disk.applied, disk.log.known_commit if disk.log else 0, disk.entries.last if uncertain else 0)
     with contextlib.closing(sqlite3.connect("")) as db:  # an unnamed temporary file
         db.executescript(_TABLES)
         tracker = _Tracker(db)
-        for index, data in disk.entries.between(0, max(disk.applied, disk.log.known_commit if disk.log else 0)):
+        for index, data in disk.entries.between(0, last):
             with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError, RecursionError):
                 tracker.take(*pb.request(data))
             if index == disk.applied and disk.settled:

@@ -9,11 +9,13 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.discovery.draft import Source
 from runbook.snapshots.wal import records
 from runbook.triage.decision import Kind, decide, to_replace
 from runbook.triage.exits import Cause, failure
 from runbook.triage.facts import EMPTIED, ETCD, Cluster, Data
 from runbook.triage.member_data import judge
+from runbook.triage.other_data import _replay
 from runbook.triage.report import Report
 from tests.lab.conftest import eventually
 from tests.support import members as real
@@ -191,3 +193,24 @@ def test_databases_without_a_log_are_preferred_to_the_log_of_a_member_that_fell_
         way = decide(c)[0]
         assert (way.id, way.source, way.losses[0].revision) == (Kind.SURVIVOR, "member://m2", revision)
         assert [m.data for m in c.members] == [Data.INTACT, Data.DAMAGED, Data.DAMAGED]
+
+
+@pytest.mark.parametrize("place", ["file", "store"])
+def test_a_snapshot_is_continued_to_the_end_of_the_newest_log(place: str, tmp_path) -> None:
+    """A log does not have the commit of its last entry, and the first host's log is not the longest."""
+    with real.cluster(3) as members:
+        taken = members[0].put(CONFIG)
+        members[0].wait()
+        file = shutil.copy(members[0].snapshot(), tmp_path / "etcd.db")
+        members[0].put("/earlier")
+        members[0].kill()
+        eventually("a write", lambda: members[1].put("/later"))
+        members[1].snapshot()  # its database tells which revision an entry has
+        last = members[1].put("/last")
+        for member in members[1:]:
+            member.kill()
+        source = Source(f"file://{file}" if place == "file" else "s3://backups/?latest", revision=taken)
+        with real.disks_of(members) as disks:
+            for disk in disks:
+                disk.read_log()
+            assert _replay(cluster("wiped wiped wiped", snapshot=source), disks).revision == last
