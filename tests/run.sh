@@ -41,7 +41,7 @@ part lab session -n 4 --dist loadfile -m lab
 if [ "$target" = test-long ]; then
   part real make --no-print-directory real
   part real-1.31 make --no-print-directory real KUBERNETES=1.31.4 \
-    S="plain rollback destroyed corrupt_member reset_host expired last_disk"
+    S="plain rollback destroyed corrupt_member reset_host phantom_voter expired last_disk"
   part real-1.29 make --no-print-directory real KUBERNETES=1.29.4 S="plain rollback destroyed"
 fi
 

@@ -183,7 +183,8 @@ def test_databases_without_a_log_are_preferred_to_the_log_of_a_member_that_fell_
         members[0].put(CONFIG)
         members[0].wait()
         stop(members[0])
-        eventually("a write", lambda: members[1].put("/later"))
+        members[1].wait()  # for an election, if the first one was the leader
+        members[1].put("/later")
         revision = members[1].put("/last")
         members[2].wait()
         stop(*members[1:])
@@ -204,7 +205,8 @@ def test_a_snapshot_is_continued_to_the_end_of_the_newest_log(place: str, tmp_pa
         file = shutil.copy(members[0].snapshot(), tmp_path / "etcd.db")
         members[0].put("/earlier")
         members[0].kill()
-        eventually("a write", lambda: members[1].put("/later"))
+        members[1].wait()  # for an election, if the first one was the leader
+        members[1].put("/later")
         members[1].snapshot()  # its database tells which revision an entry has
         last = members[1].put("/last")
         for member in members[1:]:
