@@ -183,13 +183,17 @@ class Client:
             raise
 
     def _connect(self) -> ssl.SSLSocket:
-        plain = socket.create_connection((self.host, self.port), self.timeout)
+        """Wrap first: Python 3.11's ``wrap_socket`` leaks a connected socket that the server has just reset."""
+        plain = socket.socket(socket.AF_INET6 if ":" in self.host else socket.AF_INET)
+        plain.settimeout(self.timeout)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        sock = self.context.wrap_socket(plain, server_hostname=self.host)
         try:
-            return self.context.wrap_socket(plain, server_hostname=self.host)
+            sock.connect((self.host, self.port))
         except OSError:
-            plain.close()
+            sock.close()
             raise
+        return sock
 
     def _request(self, method: str, path: str, body: Any) -> bytes:
         data = b"" if body is None else json.dumps(body).encode()
