@@ -10,12 +10,10 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import IO
 
-from runbook.base import age_keys
 from runbook.base.errors import RunbookError
 from runbook.base.text import duration
 from runbook.base.untrusted import Untrusted
@@ -25,24 +23,18 @@ from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import StoredNodes
 from runbook.discovery.observations import HostSurvey, target
 from runbook.hosts.upload import SourceTrouble
-from runbook.model.plan import StoreLocation
 from runbook.model.recovery_url import FRESHEST
-from runbook.model.snapshot_url import parse_reference
 from runbook.planfile.builder import snapshot_of
 from runbook.snapshots import scratch
-from runbook.snapshots.download import Coming, bring
+from runbook.snapshots.download import UNAVAILABLE, downloaded
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.objects.index import Index, Wanted
 from runbook.snapshots.recovery.disks import HostDisk
 from runbook.snapshots.recovery.rebuild import opened
-from runbook.snapshots.sealing import Unsealable
-from runbook.snapshots.selection import find
-from runbook.snapshots.stores.base import StoreTrouble
-from runbook.snapshots.stores.registry import open_store
 
 _Nodes = tuple[KubeNode, ...]
 _Read = Callable[[], _Nodes]
-_TROUBLE = (RunbookError, SourceTrouble, StoreTrouble, Unsealable, age_keys.NoKey, OSError, ValueError)
+_TROUBLE = (SourceTrouble, *UNAVAILABLE)
 
 
 @dataclass
@@ -127,11 +119,7 @@ def _on_host(s: HostSurvey, path: str) -> _Nodes:
 
 
 def _in_store(url: str) -> _Nodes:
-    reference = parse_reference(url)
-    store = open_store(StoreLocation(reference.place_url), None)
-    found = find(store, reference, datetime.now(UTC))
-    with scratch.room(found.plain_size) as file:
-        bring(store, found, age_keys.of_environment(), file, scratch.place(), Coming(found.name, found.size))
+    with downloaded(url) as file:
         return _nodes_in(file)
 
 

@@ -2,15 +2,25 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Iterable, Iterator, Sequence
+from datetime import UTC, datetime
 from typing import IO, Any
 
+from runbook.base import age_keys
+from runbook.base.errors import RunbookError
 from runbook.base.text import so_far
-from runbook.snapshots.scratch import own_disk
+from runbook.model.plan import StoreLocation
+from runbook.model.snapshot_url import parse_reference
+from runbook.snapshots.scratch import own_disk, place, room
 from runbook.snapshots.sealing import Opened, Unsealable
-from runbook.snapshots.selection import Found
-from runbook.snapshots.stores.base import Store
+from runbook.snapshots.selection import Found, find
+from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.snapshots.stores.registry import open_store
+
+UNAVAILABLE = (RunbookError, StoreTrouble, Unsealable, age_keys.NoKey, OSError, ValueError)
+"""What :func:`downloaded` raises."""
 
 
 class Coming:
@@ -52,6 +62,17 @@ def bring(store: Store, found: Found, identities: Sequence[Any], into: IO[bytes]
     if found.taken:
         at = found.taken.timestamp()
         os.utime(into.fileno(), (at, at))  # the only date of a snapshot that contains no Lease
+
+
+@contextlib.contextmanager
+def downloaded(url: str) -> Iterator[IO[bytes]]:
+    """Yield a store's snapshot as an unnamed file. Without a plan, credentials and keys are the environment's."""
+    reference = parse_reference(url)
+    store = open_store(StoreLocation(reference.place_url), None)
+    found = find(store, reference, datetime.now(UTC))
+    with room(found.plain_size) as file:
+        bring(store, found, age_keys.of_environment(), file, place(), Coming(found.name, found.size))
+        yield file
 
 
 def _watched(pieces: Iterable[bytes], coming: Coming) -> Iterator[bytes]:

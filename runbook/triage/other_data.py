@@ -12,11 +12,14 @@ from urllib.parse import quote, unquote, urlsplit
 from runbook.base.errors import Refused
 from runbook.base.shell import load
 from runbook.checks.commands import script
+from runbook.discovery.draft import Source
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import FRESHEST
+from runbook.model.snapshot_url import is_reference
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots import scratch
+from runbook.snapshots.download import UNAVAILABLE, downloaded
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.recovery.disks import Disk, HostDisk, State, in_parallel
 from runbook.snapshots.recovery.election import Standing, elect, started_empty
@@ -118,7 +121,7 @@ def _replay(cluster: Cluster, disks: Sequence[HostDisk]) -> Salvage | None:
     logs.sort(key=lambda disk: disk.candidate().log_end, reverse=True)
     try:
         with contextlib.ExitStack() as held:
-            if base := _opened(snapshot.url, disks, held):
+            if base := _opened(snapshot, disks, held):
                 name, revision = _replayed(base, snapshot.url, logs)
             else:
                 name, revision = _estimated(logs[0], snapshot.revision or 0)
@@ -131,10 +134,14 @@ def _replay(cluster: Cluster, disks: Sequence[HostDisk]) -> Salvage | None:
     return Salvage(with_option(snapshot.url, f"until={revision}"), revision, what, loses)
 
 
-def _opened(url: str, disks: Sequence[HostDisk], held: contextlib.ExitStack) -> IO[bytes] | None:
-    """Open a snapshot on this machine or on a host; None for one in a store, which only the restore downloads."""
-    parts = urlsplit(url)
-    if parts.query or parts.path.endswith((".age", "/")):
+def _opened(snapshot: Source, disks: Sequence[HostDisk], held: contextlib.ExitStack) -> IO[bytes] | None:
+    """Open the snapshot; None if it cannot be read yet, for example because only the plan will name its key."""
+    parts = urlsplit(snapshot.url)
+    if is_reference(snapshot.url):
+        with contextlib.suppress(*UNAVAILABLE):  # a known revision shows that the store answers
+            return held.enter_context(downloaded(snapshot.url)) if snapshot.revision else None
+        return None
+    if parts.query or parts.path.endswith("/"):
         return None
     if parts.scheme == "file":
         return held.enter_context(Path(unquote(parts.path)).open("rb"))

@@ -8,7 +8,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 import pytest
+from click.testing import CliRunner
 
+from runbook.cli.snapshot.push import push
 from runbook.discovery.draft import Source
 from runbook.snapshots.wal import records
 from runbook.triage.decision import Kind, decide, to_replace
@@ -196,9 +198,12 @@ def test_databases_without_a_log_are_preferred_to_the_log_of_a_member_that_fell_
         assert [m.data for m in c.members] == [Data.INTACT, Data.DAMAGED, Data.DAMAGED]
 
 
-@pytest.mark.parametrize("place", ["file", "store"])
+@pytest.mark.parametrize("place", ["file", "store", "unreadable store"])
 def test_a_snapshot_is_continued_to_the_end_of_the_newest_log(place: str, tmp_path) -> None:
-    """A log does not have the commit of its last entry, and the first host's log is not the longest."""
+    """A log does not have the commit of its last entry, and the first host's log is not the longest.
+
+    Only a database shows the revisions of these requests. Without one, the snapshot itself must be read.
+    """
     with real.cluster(3) as members:
         taken = members[0].put(CONFIG)
         members[0].wait()
@@ -211,7 +216,13 @@ def test_a_snapshot_is_continued_to_the_end_of_the_newest_log(place: str, tmp_pa
         last = members[1].put("/last")
         for member in members[1:]:
             member.kill()
-        source = Source(f"file://{file}" if place == "file" else "s3://backups/?latest", revision=taken)
+        store = f"file://{tmp_path}/store/"
+        if place == "store":
+            (tmp_path / "store").mkdir(mode=0o700)
+            assert CliRunner().invoke(push, [str(file), store, "--name=lab"]).exit_code == 0
+        for member in members * (place != "unreadable store"):
+            (member.data / "member/snap/db").unlink()
+        source = Source(f"file://{file}" if place == "file" else f"{store}?latest=verified", revision=taken)
         with real.disks_of(members) as disks:
             for disk in disks:
                 disk.read_log()
