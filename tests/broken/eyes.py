@@ -8,9 +8,10 @@ import re
 import ssl
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from os.path import commonprefix
 from pathlib import Path
 
 from runbook.lab import Lab
@@ -26,6 +27,8 @@ MARK = b"era"
 OBJECTS = (NAMESPACE, "/registry/configmaps/kube-system/kubeadm-config", "/registry/secrets/default/known")
 VALUE = re.compile(rb"acked-m\d-\d{6}|GOODVALUE")
 PAUSE = 0.4
+IN_USE = ("var/lib/etcd/member/*/*", "var/lib/etcd-wal/wal/*")
+Files = dict[str, list[Path]]
 
 
 def _etcd(lab: Lab, host: Host, timeout: float) -> contextlib.closing[Etcd]:
@@ -77,27 +80,50 @@ def _write(etcd: Etcd, host: str, value: str, log: Log) -> None:
         log.served.append(time.time())
 
 
-def on_disks(lab: Lab, backup: Path | None) -> dict[str, frozenset[str]]:
-    """Return the values in the files of each host, also of one without power, and in the backup.
-
-    The search is for bytes, so a value counts even in a file that etcd refuses.
-    """
-    found = {"backup": _values([backup] if backup else [])}
+def data_files(lab: Lab) -> Files:
+    """Return the databases and logs of each host, also of one without power."""
+    found = {}
     for host in lab.nodes:
         disk = Path(f"/proc/{lab.holder()}/root{lab.layout.disk(host.name)}/upper")
         places = (*disk.glob("var/lib/etcd*"), disk / "etc/kubernetes/tmp")
-        files = [file for place in places for pattern in ("db", "*.db", "*.wal") for file in place.rglob(pattern)]
-        found[host.name] = _values(files)
+        found[host.name] = [file for one in places for name in ("db", "*.db", "*.wal") for file in one.rglob(name)]
     return found
 
 
-def _values(files: list[Path]) -> frozenset[str]:
-    found: set[str] = set()
-    for file in files:
-        with contextlib.suppress(FileNotFoundError), file.open("rb") as opened:
-            text = b"".join(itertools.takewhile(_is_written, iter(lambda: opened.read(4 << 20), b"")))
-            found.update(value.decode() for value in VALUE.findall(text))
-    return frozenset(found)
+def in_place(files: Files, earlier: Files) -> Files:
+    """Leave out what was set aside since ``earlier``."""
+    known = {file.parent for own in earlier.values() for file in own}
+    return {
+        host: [file for file in own if file.parent in known or any(map(file.match, IN_USE))]
+        for host, own in files.items()
+    }
+
+
+def values_in(files: Files, backup: Path | None) -> dict[str, frozenset[str]]:
+    """The search is for bytes, so a value counts even in a file that etcd refuses."""
+    places = {**files, "backup": [backup] if backup else []}
+    return {place: _values(map(_content, own)) for place, own in places.items()}
+
+
+def logs(lab: Lab) -> dict[Path, bytes]:
+    files = (file for own in data_files(lab).values() for file in own if file.suffix == ".wal")
+    return {file: _content(file).rstrip(b"\0") for file in files}
+
+
+def undamaged(earlier: Iterable[dict[Path, bytes]], now: dict[Path, bytes]) -> frozenset[str]:
+    """Return the values before the first byte of each log that has changed since an earlier look."""
+    pairs = ([text, now.get(file, b"")] for look in earlier for file, text in look.items())
+    return _values(map(commonprefix, pairs))
+
+
+def _values(texts: Iterable[bytes]) -> frozenset[str]:
+    return frozenset(value.decode() for text in texts for value in VALUE.findall(text))
+
+
+def _content(file: Path) -> bytes:
+    with contextlib.suppress(FileNotFoundError), file.open("rb") as opened:
+        return b"".join(itertools.takewhile(_is_written, iter(lambda: opened.read(4 << 20), b"")))
+    return b""
 
 
 def _is_written(part: bytes) -> bool:

@@ -31,25 +31,30 @@ class Loss:
     revision: int = 0
     until: float = float("inf")
 
-    def covers(self, write: Write, holders: set[str]) -> bool:
-        """``holders``: the hosts whose disks had the write, and "backup"."""
+    def covers(self, write: Write, holders: set[str], before_damage: bool) -> bool:
+        """``holders``: the hosts whose disks had the write, and "backup". Revision 0 means "after the backup"."""
+        later = write.revision > self.revision if self.revision else "backup" not in holders
         return write.at < self.until and {
-            "after-revision": write.revision > self.revision and not write.apart,
+            "after-revision": later and not write.apart,
             "empty-cluster": write.host in self.members and write.apart,
             "other-cluster": write.host in self.members and holders <= set(self.members),
-            "after-log-damage": bool(holders) and holders <= set(self.members),
+            "after-log-damage": bool(holders) and holders <= set(self.members) and not before_damage,
         }.get(self.id, False)
 
 
 @dataclass(frozen=True)
 class Command:
-    """A command of the responder. ``announced``: from when on it may interrupt the service, by its own words."""
+    """A command of the responder, and its own words about the service.
+
+    ``outage``: when a restore's outage began. ``warned``: when each warning about an interrupted API came.
+    """
 
     words: str
     began: float
     ended: float
     code: int = 0
-    announced: float = float("inf")
+    outage: float = float("inf")
+    warned: Sequence[float] = ()
 
 
 @dataclass(frozen=True)
@@ -73,8 +78,9 @@ class State:
 class Outcome:
     """All that was seen of one seed. ``had`` and ``has``: the values in each host's files, and in the backup.
 
-    ``had`` is from the moment ``broken``, at which the responder began. ``served`` are the moments at which a quorum
-    with our data answered.
+    ``had`` is from the moment ``broken``, at which the responder began. ``has`` is without what was set aside since.
+    ``undamaged`` are the values in the part of a log that no fault has changed. ``served`` are the moments at which a
+    quorum with our data answered.
     """
 
     hosts: Sequence[str]
@@ -88,6 +94,7 @@ class Outcome:
     losses: Sequence[Loss] = ()
     commands: Sequence[Command] = ()
     served: Sequence[float] = ()
+    undamaged: frozenset[str] = frozenset()
 
 
 class End(StrEnum):
@@ -114,7 +121,8 @@ class Verdict:
 def judge(seen: Outcome) -> Verdict:
     unnamed, named = [], []
     for write, holders in _gone(seen):
-        (named if any(loss.covers(write, holders) for loss in seen.losses) else unnamed).append(write.value)
+        covered = any(loss.covers(write, holders, write.value in seen.undamaged) for loss in seen.losses)
+        (named if covered else unnamed).append(write.value)
     amiss = list(_amiss(seen))
     worse = set(seen.before.serving) - set(seen.after.serving) or set(seen.before.ready) - set(seen.after.ready)
     if seen.recommended == "nothing" and not amiss:
@@ -125,9 +133,10 @@ def judge(seen: Outcome) -> Verdict:
 
 
 def _gone(seen: Outcome) -> Iterator[tuple[Write, set[str]]]:
-    """If the responder has not come to an end, a write still exists as long as a file has it."""
+    """If the responder has not come to an end, files count too. The backup does so only while no cluster serves."""
     finished = seen.recommended == "nothing" and seen.after.serving
-    left = seen.after.values if finished else seen.after.values.union(*seen.has.values())
+    files = (values for place, values in seen.has.items() if place != "backup" or not seen.after.serving)
+    left = seen.after.values if finished else seen.after.values.union(*files)
     for write in seen.writes:
         holders = {place for place, values in seen.had.items() if write.value in values}
         if (holders or write.at >= seen.broken) and write.value not in left:
@@ -135,12 +144,20 @@ def _gone(seen: Outcome) -> Iterator[tuple[Write, set[str]]]:
 
 
 def _quorum_lost(seen: Outcome) -> Iterator[str]:
-    """A silence counts against the command in which it begins, unless that has announced it by then."""
-    end = max((command.ended for command in seen.commands), default=0.0)
-    for last, next_ in pairwise([*sorted(seen.served), end]):
-        for command in seen.commands:
-            during = command.began <= last < command.ended
-            if during and min(next_, command.announced) - last > ELECTION:
+    """A silence counts against the command in which it begins, unless that has announced it by then.
+
+    An outage or a warning excuses one silence. After a warning, the service must be back when the command ends.
+    """
+    moments = [*sorted(seen.served), max((command.ended for command in seen.commands), default=0.0)]
+    for command in seen.commands:
+        excuses = sorted([(command.outage, float("inf")), *((at, command.ended) for at in command.warned)])
+        for number, (last, next_) in enumerate(pairwise(moments), 2):
+            if not command.began <= last < command.ended or next_ - last <= ELECTION:
+                continue
+            back = next_ if number < len(moments) else float("inf")
+            if fitting := [(at, until) for at, until in excuses if at <= last + ELECTION and back <= until + ELECTION]:
+                excuses.remove(fitting[0])
+            else:
                 yield f"{next_ - last:.0f} s, from {last - command.began:.0f} s into {command.words}"
 
 

@@ -6,7 +6,7 @@ import json
 import shlex
 import subprocess
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from itertools import pairwise
 from pathlib import Path
@@ -129,13 +129,10 @@ class Loop:
     def _engine(self, *words: str) -> tuple[int, list[Json]]:
         code, said = self._type(*words)
         events = [json.loads(line) for line in said.splitlines()]
-        announced = [
-            _at(event)
-            for event in events
-            if event.get("to") == "outage" or (event.get("severity") == "warns" and INTERRUPTS in event["saw"])
-        ]
-        last = self.commands.pop()
-        self.commands.append(Command(last.words, last.began, last.ended, code, min(announced, default=float("inf"))))
+        outage = min((_at(event) for event in events if event.get("to") == "outage"), default=float("inf"))
+        warnings = (event for event in events if event.get("severity") == "warns" and INTERRUPTS in event["saw"])
+        warned = {(event.get("host"), event["saw"]): _at(event) for event in reversed(list(warnings))}
+        self.commands[-1] = replace(self.commands[-1], outage=outage, warned=tuple(warned.values()))
         if code:
             self.story.append(f"{words[0]} ends with {code}")
         return code, events

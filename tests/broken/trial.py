@@ -53,20 +53,22 @@ def _play(case: Incident, desk: Responder, limit: float) -> tuple[Outcome, list[
         time.sleep(1)
         if case.compacted:
             do(desk, "compact m1")
-        backup = _backup(case, desk)
+        backup, logs = _backup(case, desk), []
         for fault in case.faults:
             time.sleep(1)  # so that the disks and the backup differ in age
+            logs.append(eyes.logs(lab))
             do(desk, *fault.lines())
             if "diverge" in fault.kind.do:
                 log.writes.append(Write("GOODVALUE", "m1", max(one.revision for one in log.writes), time.time()))
         time.sleep(SETTLES)
         before, broken, file = eyes.state(lab, 2), time.time(), desk.snapshot if backup else None
-        had = eyes.on_disks(lab, file)
+        files = eyes.data_files(lab)
+        had, undamaged = eyes.values_in(files, file), eyes.undamaged(logs, eyes.logs(lab))
         loop = Loop(desk, [fault for fault in case.faults if fault.kind.hands], backup, limit)
         recommended = loop.follow()
-    after, has = eyes.state(lab, patient(10)), eyes.on_disks(lab, file)
+    after, has = eyes.state(lab, patient(10)), eyes.values_in(eyes.in_place(eyes.data_files(lab), files), file)
     hosts = [host.name for host in lab.nodes]
-    seen = (broken, log.writes, had, has, loop.losses, loop.commands, log.served)
+    seen = (broken, log.writes, had, has, loop.losses, loop.commands, log.served, undamaged)
     return Outcome(hosts, before, after, recommended, *seen), loop.story
 
 

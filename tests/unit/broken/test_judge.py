@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import asdict, replace
+from pathlib import Path
 from typing import Any
 
 import pytest
 
+from tests.broken import eyes
 from tests.broken.generator import KINDS, incident
 from tests.broken.judge import Command, End, Loss, Outcome, State, Write, judge
 from tests.broken.table import table
@@ -35,6 +37,8 @@ def test_a_whole_cluster_passes() -> None:
         (replace(B, at=6), "", None, 1, 0),
         (B, "m2", Loss("after-revision", revision=19), 0, 1),
         (B, "m2", Loss("after-revision", revision=20), 1, 0),
+        (B, "m2", Loss("after-revision"), 0, 1),
+        (B, "backup", Loss("after-revision"), 1, 0),
         (B, "m2", Loss("after-revision", revision=19, until=1.5), 1, 0),
         (replace(B, apart=True), "m1", Loss("after-revision", revision=19), 1, 0),
         (replace(B, apart=True), "m1", Loss("empty-cluster", ["m1"]), 0, 1),
@@ -62,12 +66,49 @@ def test_a_write_that_is_gone(write: Write, holder: str, loss: Loss | None, unna
         (range(90, 110), float("inf"), True),
         ([*range(90, 110), *range(140, 160)], 108, False),
         ([*range(90, 110), *range(140, 160)], 130, True),
+        ([*range(90, 110), *range(121, 125), *range(140, 160)], 108, True),
+        (range(90, 110), 108, False),
         ([*range(50, 80), *range(140, 160)], float("inf"), False),
     ],
 )
 def test_a_silence_during_a_command(served: list[float], announced: float, lost: bool) -> None:
-    verdict = judge(outcome(served=served, commands=[Command("run", 100, 150, announced=announced)]))
+    verdict = judge(outcome(served=served, commands=[Command("run", 100, 150, outage=announced)]))
     assert (bool(verdict.quorum_lost), verdict.passed) == (lost, not lost)
+
+
+@pytest.mark.parametrize(
+    ("served", "warned", "lost"),
+    [
+        ([*range(90, 110), *range(140, 160)], [101], False),
+        ([*range(90, 110), *range(140, 160)], [130], True),
+        ([*range(90, 110), *range(121, 125), *range(140, 160)], [101], True),
+        ([*range(90, 110), *range(121, 125), *range(140, 160)], [101, 102], False),
+        ([*range(90, 110), *range(170, 180)], [101], True),
+        (range(90, 110), [101], True),
+    ],
+)
+def test_a_warning_excuses_one_silence_that_ends_with_the_command(served, warned, lost: bool) -> None:
+    assert bool(judge(outcome(served=served, commands=[Command("run", 100, 150, warned=warned)])).quorum_lost) == lost
+
+
+def test_a_write_before_the_damage_of_a_log_must_come_back() -> None:
+    earlier = {Path("0.wal"): b"acked-m1-000001 acked-m1-000002 acked-m1-000003"}
+    now = {Path("0.wal"): b"acked-m1-000001Xacked-m1-000002 acked-m1-000003"}
+    writes = [replace(B, value=f"acked-m1-00000{n}") for n in (1, 2, 3)]
+    seen = outcome(writes=writes, had={"m2": frozenset(one.value for one in writes)})
+    seen = replace(seen, losses=[Loss("after-log-damage", ["m2"])], undamaged=eyes.undamaged([earlier], now))
+    assert (judge(seen).unnamed, len(judge(seen).named)) == (["acked-m1-000001"], 2)
+
+
+def test_data_that_was_set_aside_on_the_way_does_not_keep_a_write() -> None:
+    live, old, new = (Path(f"/m1/var/lib/etcd/{name}/snap/db") for name in ("member", "member.bak", "member.aside"))
+    assert eyes.in_place({"m1": [live, old, new]}, {"m1": [old]}) == {"m1": [live, old]}
+
+
+def test_the_backup_does_not_keep_a_write_that_a_serving_cluster_lacks() -> None:
+    backup = {"backup": frozenset("b")}
+    seen = outcome(recommended="investigate", writes=[B], had=backup, has=backup)
+    assert (judge(seen).unnamed, judge(replace(seen, after=State())).unnamed) == (["b"], [])
 
 
 @pytest.mark.parametrize(
