@@ -51,6 +51,13 @@ for tool in etcdctl etcdutl kubectl; do
   [ -n "$at" ] || continue
   say tool "$tool $at"
 done
+# After `kubeadm reset`, no volume of an old manifest has a file: neither data nor certificates.
+left_over() {
+  volumes=$(sed -n 's|^ *path: *\(/.*\)|\1|p' "$1")
+  [ -n "$volumes" ] && [ -z "$(printf '%s\n' "$volumes" | while IFS= read -r volume; do
+    LC_ALL=C find -H "$volume" ! -type d 2>&1 | grep -v 'No such file' | head -n 1
+  done)" ]
+}
 if [ ! -e "$dir/etcd.yaml" ]; then
   IFS='|'
   for sign in $signs; do if [ -e "$sign" ]; then say sign "$sign"; fi; done
@@ -63,6 +70,7 @@ if [ ! -e "$dir/etcd.yaml" ]; then
     [ -f "$f" ] && [ ! -L "$f" ] || continue
     # only a file that nobody but root can write
     case $(stat -c '%u %A' -- "$f") in "0 -"????[!w]??[!w]*) ;; *) continue ;; esac
+    left_over "$f" && continue
     say stray "$f"
     printf 'stray-text %s\n' "$(head -c 1048576 -- "$f" | base64 -w 0)"
     break

@@ -30,7 +30,10 @@ def require_serving(live: LiveRun, past: RunState, targets: Mapping[str, Target]
         return
     old = past.state == "rolled-back" and not past.back.number  # a rollback by restore puts this run's data in place
     ask = live.procedure.serves_old if old else live.procedure.serves
-    views = ask_until(live.hosts, {n.name: ask(n) for n in nodes}, live.clock)
+    probes = {n.name: probe for n in nodes if (probe := ask(n)).questions}
+    if not probes:
+        return
+    views = ask_until(live.hosts, probes, live.clock)
     saw = {host: str(v) for host, v in views.items()}
     bad = {host: view for host, view in views.items() if view.verdict is not Verdict.YES}
     known = {} if bad and not accept else dict(_consented(past))

@@ -8,7 +8,7 @@ from runbook.base.errors import NextStep
 from runbook.base.text import listed, stamp
 from runbook.model import repair_order
 from runbook.model.events import Event
-from runbook.model.repair import THROUGH_A_MEMBER
+from runbook.model.repair import THROUGH_A_MEMBER, Verb
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Scope, Step
 from runbook.procedures.registry import of_run
@@ -17,6 +17,7 @@ from runbook.runs.run_state import RunState
 UNCHANGED = "the cluster was not changed"
 KEPT = "old data, old files and the snapshot are kept on the hosts until `runbook finish`"
 SERVICES = "services that it has started may keep running; `runbook triage` shows what runs"
+RENEWED = "a certificate stays renewed if the old one has expired, or its key has changed"
 NOT_MEASURED = "A repair stops services on one host at a time, and does not measure whether clients notice."
 
 
@@ -28,6 +29,12 @@ def _acted(past: RunState, step: Step) -> bool:
     """A step that was found done has changed nothing, whatever a rollback has made of its state since."""
     own = (line for line in past.lines if line["event"] == Event.STEP and line["step"] == step.id())
     return any(line["to"] in (StepState.ACTING, StepState.DONE, StepState.FAILED, StepState.UNKNOWN) for line in own)
+
+
+def _undone(past: RunState, step: Step) -> bool:
+    """The step's state says nothing about a host that the rollback has left out."""
+    left_out = step.on is Scope.NAMED and any(name in past.absent for name in step.nodes)
+    return past.steps[step.id()] == StepState.UNDONE and not left_out
 
 
 def changed(past: RunState) -> bool:
@@ -68,12 +75,10 @@ def statements(past: RunState) -> list[str]:
     if not changed(past):
         return [UNCHANGED]
     if past.state == "rolled-back":
-        left = [
-            s.name()
-            for s in _steps(past)
-            if s.undo_short and _acted(past, s) and past.steps[s.id()] != StepState.UNDONE
-        ]
+        acted = [s for s in _steps(past) if _acted(past, s)]
+        left = [s.name() for s in acted if s.undo_short and not _undone(past, s)]
         said = "the repair was given up" if stays or left else "the repair was undone"
+        stays += [RENEWED] * any(past.repairs[s.at].verb is Verb.RENEW for s in acted)
         return [said, *stays, *([f"not undone: {'; '.join(left)}"] if left else []), SERVICES, *kept]
     if all(past.steps.get(step.id()) in FINISHED for step in _steps(past)):
         return ["all steps of the repair are done, but it is not verified", *kept]

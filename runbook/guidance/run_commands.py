@@ -126,9 +126,14 @@ def _open(past: RunState, run: str) -> tuple[NextStep, ...]:
             *((back(past, run),) if past.back.number else ()),
         ),
         "rolling-back": (NextStep(f"runbook resume {run}", "continues the rollback"),),
-        "stuck": (NextStep(back(past, run), "tries the rollback again"),),
+        "stuck": _stuck(past, run),
     }
     return by_state.get(past.state) or _forward(past, run)
+
+
+def _stuck(past: RunState, run: str) -> tuple[NextStep, ...]:
+    again, silent = NextStep(back(past, run), "tries the rollback again"), awaited(past)
+    return again, *(without(past, again.command, silent) if silent else ())
 
 
 def _anew(past: RunState) -> tuple[NextStep, ...]:

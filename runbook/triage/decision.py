@@ -137,6 +137,8 @@ def _renew(c: Cluster) -> Way:
         return Way(Kind.RENEW, False, f"{clock_of(wrong[0])}; new certificates would get their dates from it")
     why = f"certificates have expired on {names(expired)}; a restore would not renew them"
     outage = "none for etcd; each API server is down for about a minute, one after the other"
+    if not c.quorum:
+        outage = "the cluster stays down at least until the certificates are renewed"
     return Way(Kind.RENEW, True, why, "", "nothing", outage)
 
 
@@ -390,6 +392,8 @@ def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
         yield "empty-cluster", f"a new, empty cluster has started on {names(empty)}, and can look healthy; {danger}"
     if c.unconfigured:
         yield "no-kubeadm-config", "the cluster has no ConfigMap kubeadm-config: make sure that its data is yours"
+    if c.quorum and c.voters == 2:
+        yield "two-voters", "the cluster has two voters, and stops if either fails: add a third member soon"
     for m in c.members:
         yield from (("flag-destroys-data", f"etcd.yaml on {m.name}: {danger}") for danger in m.dangers)
         if abs(m.clock) > CLOCKS_AGREE:

@@ -92,7 +92,7 @@ def _certificates(node: Node) -> list[str]:
     pki = certificates.pki(node)
     return [
         node.paths.etcd_ca,
-        *(f"{certificates.beside(node)}/{name}.crt" for name in ("server", "peer")),
+        *(f"{certificates.beside(node)}/{name}.crt" for name in ("server", "peer", "healthcheck-client")),
         *(f"{pki}/{name}.crt" for name in ("ca", "apiserver", "apiserver-etcd-client", "apiserver-kubelet-client")),
         *(f"{posixpath.dirname(pki)}/{name}.conf" for name in ("admin", "controller-manager", "scheduler")),
     ]

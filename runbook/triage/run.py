@@ -58,7 +58,8 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     notes = list(warnings(cluster))
     known = {m.node.host for m in cluster.members}
     for s in (s for s in seen if s.place.host not in known):
-        notes.append(("host-ignored", f"{s.word} is no known member: {s.silent or 'it has no etcd.yaml'}"))
+        why = s.silent or "it has no etcd.yaml; if it is to join the cluster, write a repair plan with `add`"
+        notes.append(("host-ignored", f"{s.word} is no known member: {why}"))
     if membership.lacks_nodes(seen) and any(not (s.silent or s.place.host in known) for s in seen):
         notes.append(("nodes-unread", "no API server listed the Nodes, which show whether that host should join again"))
     if snapshot.damage:

@@ -49,8 +49,10 @@ def test_a_member_is_replaced_while_the_cluster_takes_writes(desk: Responder) ->
     assert on(desk, "m2", "ls /var/lib/etcd/.lab-*.1.old/member/snap/db")
     assert on(desk, "m1", "stat -c %a /var/lib/etcd-runbook/*/before-repair.db") == "600\n"
     assert desk.status()["repair"] == [{"replace": "m2"}]
-    assert desk.runbook("report").stdout.startswith("# Repair")
-    assert "Repaired and verified" in desk.runbook("report", "--output", "html").stdout
+    text, page = desk.runbook("report").stdout, desk.runbook("report", "--output", "html").stdout
+    assert text.startswith("# Repair")
+    assert "Repaired and verified" in page
+    assert "not compared" not in text + page
     finish(desk)
 
 
@@ -92,6 +94,7 @@ def test_the_cluster_shrinks_to_one_member_and_grows_back(desk: Responder) -> No
         assert set(members(desk, "m2")) == {"m2"}
         assert on(desk, "m1", f"ls {MANIFESTS}; crictl ps -q") == ""
         desk.runbook("finish", "--yes")
+        assert [list(line["saw"]) for line in desk.lines() if line["event"] == "serving"] == [["m2"]]
         desk.runbook("run", plan(desk, {"add": "m1"}, {"add": "m3"}), "--yes")
     order = [line["step"] for line in desk.lines() if line.get("to") == "DONE"]
     assert order.index("SetDataAside-2") < order.index("Promote-1")

@@ -27,6 +27,7 @@ def test_a_host_that_was_reset_gets_its_files_and_the_edits_of_the_serving_membe
     eventually("the API server has the flag", lambda: flag in on(desk, "m1", "cat /proc/[0-9]*/cmdline; :"), every=1)
     desk.lab.wait_healthy(120)
     desk.etcdctl("m1", "member", "remove", f"{members(desk)['m3']['ID']:x}")  # as the real reset does
+    on(desk, "m3", f"cp {MANIFESTS}/etcd.yaml /root")  # an old copy must not count as a manifest that was moved
     do(desk, "reset m3")
     way = desk.triage()["ways"]["replace-member"]
     desk.runbook("run", way["plan"], "--yes", "--verbose", "--log-file", desk.home / "log")

@@ -106,12 +106,13 @@ class Quorum(Check, id="Quorum"):
 
     def _witnesses(self, plan: Plan, views: dict[str, _View], names: Sequence[str]) -> Iterator[Finding]:
         first = views[names[0]]
+        leaving = {repair.target for repair in plan.repair if repair.verb in LEAVING}
         for name in names:
             if name != names[0] and any(r.target == name and r.verb in JOINING for r in plan.repair):
                 continue  # an earlier repair makes it a member
             view = views[name]
             if not (view.serves and view.members):
-                others = [other for other in views if views[other].serves and other != name]
+                others = [other for other in views if views[other].serves and other not in (name, *leaving)]
                 do = f"list a member that serves first in spec.nodes: {listed(others)}" if others else TRIAGE
                 yield self.blocks(name, "the repair talks to etcd through this member, which does not serve", do)
             elif view.own and first.own and view.own.cluster_id != first.own.cluster_id:

@@ -40,7 +40,12 @@ class Walk:
                 yield objection
                 if objection.blocks:
                     return
-        if len(self.voters) == 2 and any(repair.verb in (*LEAVING, *JOINING) for repair in self.plan.repair):
+        if not any(repair.verb in (*LEAVING, *JOINING) for repair in self.plan.repair):
+            return
+        if len(self.voters) == 1:
+            saw = "afterwards the cluster has one voter, whose disk has the only current copy of the data"
+            yield Objection(saw, "add two members soon", blocks=False)
+        if len(self.voters) == 2:
             saw = "afterwards the cluster has two voters, and stops if either fails"
             yield Objection(saw, "add a third member soon", blocks=False)
 

@@ -55,6 +55,8 @@ def of_step(row: Row, line: Line, label: str, title: str, *, with_absent: bool) 
         label, title, where = f"{label} on {line['joining']} alone:", row.step.name(), ""
     done = [host for host, v in saw.items() if v == "yes"]
     already = f" (already done on {', '.join(done)})" if done else ""
+    left_out = with_absent and row.step.phase is Phase.REPAIR and not saw
+    undone = "left as it is, because its host is absent" if left_out else f"undone{took}{row.late()}"
     sentences = {
         StepState.ACTING: f"{label} {'again: ' if line['trigger'] == 'resume' else ''}{title}{already}",
         StepState.PENDING: f"{label} checking again before the start: {title}",
@@ -70,7 +72,7 @@ def of_step(row: Row, line: Line, label: str, title: str, *, with_absent: bool) 
         if line["trigger"] == ADOPTED
         else f"{label} UNKNOWN{after}, because a host does not answer: {title}",
         StepState.UNDOING: f"{label} {row.title} ({row.step.name()})" if row.changes() else "",
-        StepState.UNDONE: f"{label} undone{took}{row.late()}" if row.changes() else "",
+        StepState.UNDONE: f"{label} {undone}" if row.changes() else "",
         StepState.STUCK: f"{label} could not be undone: {title}",
     }
     sentence = sentences.get(row.state, f"{label} {row.state}: {title}")

@@ -58,7 +58,7 @@ def text(report: Mapping[str, Any]) -> str:
         "Accepted manifests", table(("time", "host", "file", "sha256 before", "sha256 now"), _accepted(report))
     )
     lines += _objections(report)
-    lines += _proof(report)
+    lines += [] if "repair" in report["header"] else _proof(report)
     lines += _section("Details", table(("", ""), facts(report)))
     lines += _section(
         "Runbook processes", table(("number", "command", "who", "version", "from", "until"), _engines(report))

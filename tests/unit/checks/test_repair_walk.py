@@ -21,6 +21,7 @@ OK, WARNS, BLOCKS = [], [False], [True]
         ("up up down", "remove: m2", 3, BLOCKS),
         ("up up down", "restart: m3; replace: m2", 3, OK),
         ("up up down", "remove: m3", 3, WARNS),
+        ("up up up", "remove: m3; remove: m2", 3, WARNS),
         ("up up down", "remove: '0003'", 2, WARNS),
         ("up up down", "remove: '3'", 3, BLOCKS),
         ("up up up", "remove: m7", 3, BLOCKS),

@@ -80,3 +80,15 @@ def test_a_promotion_by_hand_ends_the_way_back_too() -> None:
 def test_a_renewal_does_not_start_a_newcomers_old_data() -> None:
     steps = for_plan(plan("renewCertificates: m1; renewCertificates: m2; add: m2")).steps
     assert [one.nodes for one in steps if one.id().startswith("RestartClients")] == [("m1",)]
+
+
+def test_a_rollback_that_is_stuck_on_a_dead_host_can_go_on_without_it() -> None:
+    past = at("replace: m3", "StartLearner-1", "stuck")
+    stuck = line("step", 3, step="StartLearner-1", to="STUCK", saw={"m3": "unknown: no route"}, **{"from": "UNDOING"})
+    offered = run_commands.commands(replay([*past.lines, stuck]), "r")
+    assert offered == ("runbook rollback r --give-up", "runbook rollback r --give-up --without m3")
+
+
+def test_the_rollback_of_a_renewal_names_the_certificates_that_stay() -> None:
+    assert repairs.RENEWED in repairs.statements(at("renewCertificates: m1", "RestartClients-1", "rolled-back"))
+    assert repairs.RENEWED not in repairs.statements(at("add: m3", "StartLearner-1", "rolled-back"))

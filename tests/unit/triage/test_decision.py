@@ -333,3 +333,10 @@ def test_the_losses_for_programs(states: str, facts: dict[str, Any], losses: lis
 
 def test_a_voter_that_never_started_takes_no_write_with_it() -> None:
     golden(*(decide(cluster(states))[0].loses for states in ("waits unstarted", "waits wiped unstarted")))
+
+
+@pytest.mark.parametrize(
+    ("states", "warns"), [("up", False), ("up up", True), ("up up up", False), ("stopped stopped", False)]
+)
+def test_two_voters_get_a_warning(states: str, warns: bool) -> None:
+    assert ("two-voters" in dict(warnings(cluster(states)))) == warns
