@@ -116,6 +116,12 @@ class MemberConfig(ServiceConfig):
         return (self.file("wal-dir") or None) if self.flag("wal-dir") else ""
 
     @property
+    def tls_files(self) -> tuple[str, ...]:
+        """The host's paths of the certificates and keys that it names."""
+        flags = (f"{side}{kind}-file" for side in ("", "peer-") for kind in ("cert", "key", "trusted-ca"))
+        return tuple(dict.fromkeys(filter(None, map(self.file, flags))))
+
+    @property
     def initial_cluster(self) -> dict[str, tuple[str, ...]]:
         """Name → peer URLs of the members when this one joined.
 

@@ -72,6 +72,9 @@ def _host(m: Member) -> Diagnosis | None:
         says = f"etcd.yaml on {m.name} listens on {lost}, but the host does not have that address"
         remedy = f"give {m.name} the address {lost} back; the certificates and the member list name it too"
         return Diagnosis(m, Cause.ADDRESS, says, remedy, ETCD, of_host=True)
+    if m.lost_files:
+        says = f"etcd cannot start on {m.name} without {listed(m.lost_files)}"
+        return Diagnosis(m, Cause.CERTIFICATE, says, _REMEDIES[Cause.CERTIFICATE], ETCD, of_host=True)
     if m.wrong_clock and (m.expired or m.premature):
         says = f"{clock_of(m)}, and by that clock its certificates are not valid"
         remedy = f"correct the wrong clock, on {m.name} or on this machine, before you renew any certificate"

@@ -86,6 +86,8 @@ class Member:
     """Seconds by which the host's clock is ahead of this machine's, at least; negative if it is behind."""
     lost_addresses: tuple[str, ...] = ()
     """Addresses on which etcd.yaml listens, and which the host does not have."""
+    lost_files: tuple[str, ...] = ()
+    """Certificates and keys that etcd's settings name, and which the host does not have."""
     dangers: tuple[str, ...] = ()
     """The settings in etcd.yaml that destroy data when etcd starts."""
     forces_new_cluster: bool = False

@@ -48,7 +48,11 @@ def first_questions(n: Target, seen: HostSurvey) -> dict[str, Command]:
         "inodes": ask("df", "--output=ipcent", paths.data_dir, paths.wal_dir or paths.data_dir),
         **_services(),
         **_health(n, seen, questions.QUICK),
-        **({} if seen.member else {"blank": script(IS_BLANK, *places(n.node)), "kubeadm": ask("kubeadm", "version")}),
+        **(
+            {"tls files": script(questions.STAT, *seen.member.tls_files)}
+            if seen.member
+            else {"blank": script(IS_BLANK, *places(n.node)), "kubeadm": ask("kubeadm", "version")}
+        ),
     }
 
 
@@ -124,6 +128,7 @@ def member(node: Node, seen: HostSurvey, first: Answers, second: Answers, asked:
         no_manifest=tuple(pod for pod in PODS if f"{pod}.yaml" not in seen.looked.files),
         stray=seen.looked.words.get("stray", ""),
         lost_addresses=() if own else tuple(_lost_addresses(seen)),
+        lost_files=() if own else tuple(_lost_files(seen, answers)),
         dangers=seen.member.dangers if seen.member else (),
         forces_new_cluster=bool(seen.member and seen.member.forces_new_cluster),
         blank="blank" in answers and answers["blank"].ok and answers["kubeadm"].ok,
@@ -177,6 +182,12 @@ def _lost_addresses(seen: HostSurvey) -> Iterator[str]:
             special = address.is_loopback or address.is_unspecified or address.is_link_local
             if seen.addresses and not special and address not in map(ipaddress.ip_address, seen.addresses):
                 yield host
+
+
+def _lost_files(seen: HostSurvey, answers: Answers) -> Iterator[str]:
+    if seen.member:
+        found = questions.stats(seen.member.tls_files, answers["tls files"])
+        yield from (path for path, stat in found.items() if stat is None)
 
 
 def _with_certificates(m: Member, answers: Answers, asked: tuple[float, float]) -> Member:

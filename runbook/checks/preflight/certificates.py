@@ -41,8 +41,10 @@ class _File:
     renew: str = ""
     urls: tuple[str, ...] = ()
     vital: bool = False
-    of_server: bool = False
-    """Only checked if etcd.yaml names it as the server certificate."""
+    flag: str = ""
+    """The setting of etcd that usually names it. If it does, etcd cannot start without the file."""
+    only_named: bool = False
+    """Whether it is checked only then."""
 
 
 def pki(node: Node) -> str:
@@ -68,11 +70,13 @@ def _files(node: Node) -> tuple[_File, ...]:
     server = f"{beside(node)}/server.crt"
     of_etcd = [_File(paths.etcd_cert, renewal(paths.etcd_cert), node.client_urls, vital=True)]
     if server != paths.etcd_cert:
-        of_etcd.append(_File(server, renewal(server), node.client_urls, of_server=True))
+        of_etcd.append(_File(server, renewal(server), node.client_urls, flag="cert-file", only_named=True))
     return (
         _File(paths.etcd_ca, vital=True),
         *of_etcd,
-        _File(f"{beside(node)}/peer.crt", "etcd-peer", node.peer_urls),
+        _File(f"{beside(node)}/peer.crt", "etcd-peer", node.peer_urls, flag="peer-cert-file"),
+        _File(f"{beside(node)}/server.key", flag="key-file", only_named=True),
+        _File(f"{beside(node)}/peer.key", flag="peer-key-file", only_named=True),
         _File(f"{there}/ca.crt"),
         _File(f"{there}/apiserver.crt", "apiserver"),
         _File(f"{there}/apiserver-etcd-client.crt", "apiserver-etcd-client"),
@@ -239,7 +243,9 @@ def _used(node: Node, member: MemberConfig | None) -> Iterator[_File]:
     for file in _files(node):
         if file.path == node.paths.etcd_cert and server and server != file.path:
             yield replace(file, urls=())
-        elif not file.of_server or file.path == server:
+        elif member and file.flag and member.file(file.flag) == file.path:
+            yield replace(file, vital=True)
+        elif not file.only_named:
             yield file
 
 

@@ -55,6 +55,7 @@ STATES: dict[str, dict[str, Any]] = {
     "bad-flag": fails(Cause.FLAG),
     "was-full": fails(Cause.NO_SPACE, has_room=True),
     "moved": fails(Cause.ADDRESS, lost_addresses=("10.0.0.9",)),
+    "keyless": {"data": Data.DAMAGED, "stopped": (KUBELET, ETCD), "lost_files": ("peer.key",)},
     "refused": fails(Cause.INCONSISTENT, hash=1),
     "diverged": UP | {"data": Data.CORRUPT, "fault": "hash-differs", "hash": 2},
     "hash-1": UP | {"hash": 1},
@@ -340,3 +341,8 @@ def test_a_voter_that_never_started_takes_no_write_with_it() -> None:
 )
 def test_two_voters_get_a_warning(states: str, warns: bool) -> None:
     assert ("two-voters" in dict(warnings(cluster(states)))) == warns
+
+
+@pytest.mark.parametrize("states", ["keyless stopped", "keyless up up"])
+def test_no_member_is_restored_or_replaced_on_a_host_without_its_key(states: str) -> None:
+    assert decide(cluster(states))[0].id is Kind.INVESTIGATE

@@ -1,0 +1,9 @@
+hosts:
+  m2:
+    certificates:
+      etcd/peer.key: |
+        missing
+finds:
+- host: m2
+  severity: blocks
+  saw: peer.key
