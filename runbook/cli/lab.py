@@ -85,6 +85,9 @@ def lab(context: click.Context, name: str | None) -> None:
 @lab.command(epilog="Example: runbook lab up --nodes 3")
 @click.option("--nodes", type=int, default=3, show_default=True, help="Number of control-plane nodes: m1, m2, …")
 @click.option("--workers", type=int, default=0, show_default=True, help="Number of workers: w1, w2, …")
+@click.option(
+    "--api-hosts", type=int, default=0, help="External etcd: the API servers get hosts of their own, a1, a2, …"
+)
 @click.option("--wal-dir", is_flag=True, help="Put etcd's WAL into a separate directory, /var/lib/etcd-wal/wal.")
 @click.option("--user", default="ops", show_default=True, help="A second user besides root, with passwordless sudo.")
 @click.option(
@@ -99,12 +102,9 @@ def lab(context: click.Context, name: str | None) -> None:
 @OUTPUT
 @click.pass_context
 @tells
-def up(
-    context: click.Context, nodes: int, workers: int, wal_dir: bool, user: str, disk: str, etcd: str, output: str
-) -> None:
+def up(context: click.Context, wal_dir: bool, output: str, **shape: Any) -> None:
     """Boot a lab and wait until it is healthy."""
-    wal = WAL_DIR if wal_dir else ""
-    made = Lab.up(context.obj, nodes=nodes, workers=workers, wal_dir=wal, user=user, disk=disk, etcd=etcd)
+    made = Lab.up(context.obj, wal_dir=WAL_DIR if wal_dir else "", **shape)
     status = made.status()
     hosts = "\n".join(f"  {h['name']}  {h['alias']}  {h['ip']}" for h in status["hosts"])
     ssh = f"ssh -F {made.ssh_config} m1"

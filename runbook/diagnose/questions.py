@@ -13,6 +13,7 @@ from runbook.cluster.tools import FIND, directory, staged
 from runbook.diagnose import scripts
 from runbook.model import data_places
 from runbook.model.plan import Node
+from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Command, Target
 from runbook.model.transport import LOCK
 
@@ -45,12 +46,11 @@ def topics(n: Target) -> tuple[Topic, ...]:
         *_host(n),
         *(_node(n) if isinstance(n.place, Node) else ()),
         *_runtime(),
-        *(_cluster(n) if _is_node(n) else ()),
+        *([_log(n, "etcd-log", ETCD)] if n.runs(ETCD) else ()),
+        *([_log(n, "apiserver-log", API_SERVER)] if n.runs(API_SERVER) else ()),
+        *(_cluster(n) if n.runs(ETCD) else ()),
+        *([_kubernetes(n)] if n.runs(API_SERVER) else ()),
     )
-
-
-def _is_node(n: Target) -> bool:
-    return isinstance(n.place, Node)
 
 
 def _topic(
@@ -68,10 +68,10 @@ def _run(n: Target) -> str:
 
 def _host(n: Target) -> Sequence[Topic]:
     restore = (n.place.paths.workspace, LOCK, _run(n))
-    dirs: tuple[str, ...] = (n.node.paths.data_dir, n.node.paths.wal_dir) if _is_node(n) else ()
+    dirs: tuple[str, ...] = (n.node.paths.data_dir, n.node.paths.wal_dir) if n.runs(ETCD) else ()
     dirs += (data_places.new_directory(n),) if dirs and n.plan.moves and _run(n) else ()
     tools = ("kubelet", "kubeadm", "kubectl", "crictl", "containerd", "crio")
-    mine = (staged(n, "etcdctl"), staged(n, "etcdutl")) if _is_node(n) else ()
+    mine = (staged(n, "etcdctl"), staged(n, "etcdutl")) if n.runs(ETCD) else ()
     run = f"the run {_run(n)}" if _run(n) else "the newest runs"
     about = f"output of the commands that {run} started on this host"
     programs = "etcdctl version; etcdutl version; kubelet --version; …"
@@ -134,8 +134,6 @@ def _cluster(n: Target) -> Sequence[Topic]:
     own, all_ = n.node.client_urls, [url for node in n.plan.members for url in node.client_urls]
     who = "members of the etcd cluster, according to this host's etcd"
     return (
-        _log(n, "etcd-log", "etcd"),
-        _log(n, "apiserver-log", "kube-apiserver"),
         _etcd(
             n,
             "etcd-status",
@@ -158,14 +156,17 @@ def _cluster(n: Target) -> Sequence[Topic]:
         ),
         _etcd(n, "etcd-members", who, own, "member", "list", "-w", "table"),
         _etcd(n, "etcd-alarms", "alarms that this host's etcd reports", own, "alarm", "list"),
-        _topic(
-            "kubernetes",
-            "answers of this host's own API server",
-            "kubectl get --raw /version; /readyz; nodes; pods",
-            scripts.KUBERNETES,
-            *kubectl_words(n, ANSWER + 1),
-            each=ANSWER + 1,
-        ),
+    )
+
+
+def _kubernetes(n: Target) -> Topic:
+    return _topic(
+        "kubernetes",
+        "answers of this host's own API server",
+        "kubectl get --raw /version; /readyz; nodes; pods",
+        scripts.KUBERNETES,
+        *kubectl_words(n, ANSWER + 1),
+        each=ANSWER + 1,
     )
 
 

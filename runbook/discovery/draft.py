@@ -54,6 +54,8 @@ class Draft:
     """The content of the plan. ``said``: notes by key, with the hosts concerned; ``loud``: those that are warnings."""
 
     nodes: list[Node] = field(default_factory=list)
+    api_hosts: list[Node] = field(default_factory=list)
+    """The hosts of the API servers, if etcd is external."""
     workers: list[Worker] = field(default_factory=list)
     ssh: Ssh = field(default_factory=Ssh)
     paths: Paths = field(default_factory=Paths)
@@ -68,7 +70,7 @@ class Draft:
     secrets: list[str] = field(default_factory=list)
     rbac: list[str] = field(default_factory=list)
     missing: list[str] = field(default_factory=list)
-    """Addresses of members, certain or possible, that are on no given host."""
+    """Addresses of members and API servers, certain or possible, that are on no given host."""
     put_back: list[str] = field(default_factory=list)
     """The commands that move each misplaced etcd.yaml back to the kubelet's directory."""
     said: dict[str, dict[str, list[str]]] = field(default_factory=dict)
@@ -286,7 +288,7 @@ def add_workers(
     for by, found in lists:  # the newest first; a control plane that registers again has lost its label
         nodes |= {node.name: (node, by) for node in found if node.name not in nodes or node.control_plane}
     if not nodes:
-        reasons = grouped((s.name, s.api_said) for s in seen if s.api_said)
+        reasons = grouped((s.name or s.word, s.api_said) for s in seen if s.api_said)
         why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons) or "no host could ask one"
         draft.note("workers", f"unknown: no API server answered ({why})")
         draft.note("workers", "the restore works without workers; add them to remove their phantom pods sooner")
@@ -295,7 +297,7 @@ def add_workers(
         draft.warn("workers", f"the workers could not be read from the data ({why}): add them to spec.workers")
     mine = {n.name for n in draft.nodes} | {n.host for n in draft.nodes}
     mine |= {host_of(u) for n in draft.nodes for u in n.peer_urls} | {s.looked.words.get("hostname", "") for s in given}
-    mine |= {s.place.host for s in given}
+    mine |= {s.place.host for s in given} | {place for n in draft.api_hosts for place in (n.name, n.host)}
     for node, by in nodes.values():
         if not node.control_plane and not {node.name, *node.addresses} & mine:
             mine |= {node.internal} - {""}  # a machine may have had another name in older data
@@ -360,7 +362,7 @@ def common(draft: Draft, seen: Sequence[HostSurvey]) -> None:
             )
         if "etcd.yaml" not in s.looked.files:
             _put_aside(draft, s)
-        if not words.get("kubeconfig"):
+        if not (words.get("kubeconfig") or s.etcd_only):
             draft.warn(
                 "kubeconfig",
                 "no admin.conf was found that root can read, but the checks after the restore need one",

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from threading import Thread
 from typing import TYPE_CHECKING, Any
@@ -23,7 +24,7 @@ from runbook.discovery import backup_writer, worker_logins
 from runbook.discovery.draft import StoredNodes, preview_command, run_command
 from runbook.discovery.duplicate_hosts import refuse_twins, twice
 from runbook.discovery.observations import survey
-from runbook.discovery.output_file import NOTHING
+from runbook.discovery.output_file import NO_PLAN, NOTHING
 from runbook.discovery.plan_writer import render
 from runbook.discovery.snapshot_argument import listing, named, source
 from runbook.discovery.stored_nodes import NodeReader
@@ -36,7 +37,7 @@ from runbook.hosts.login import Unreachable
 from runbook.hosts.parallel import connect
 from runbook.hosts.settings import look_up
 from runbook.model.login_options import LoginOptions, as_options
-from runbook.model.plan import Plan, Ssh
+from runbook.model.plan import Plan, Ssh, with_services
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
@@ -198,7 +199,8 @@ def plan_from(asked: Request, seen: Sequence[HostSurvey], found: Source) -> Made
     """Judge the answers, write the plan, and parse it again. Raises Refused and HostLocked."""
     has_workers = (asked.verb, asked.kind) == ("init", "restore")
     stored = asked.node_reader.read(seen, found.url) if has_workers else StoredNodes()
-    draft = judge(seen, found, _resolved(seen), worker_logins.known(seen, stored), stored, asked.tools)
+    logins, again = worker_logins.known(seen, stored), partial(_with_hosts, asked, seen[0].place.ssh.user)
+    draft = judge(seen, found, _resolved(seen), logins, stored, asked.tools, again, restores=asked.kind == "restore")
     draft.workers = worker_logins.configured(draft.workers, seen, asked.hosts)
     draft.start_kubelet = asked.start_kubelet
     if asked.kind == "restore":
@@ -220,8 +222,11 @@ def _mind_snapshot(draft: Draft, found: Source, seen: Sequence[HostSurvey]) -> N
 
 def _complete(draft: Draft, asked: Request) -> str:
     """Return the same command with the missing members as hosts."""
-    missing = (f"{draft.ssh.user}@{place}" for place in draft.missing)
-    return replace(asked, ssh=draft.ssh, tools=draft.upload).to([*asked.hosts, *missing])
+    return _with_hosts(replace(asked, ssh=draft.ssh, tools=draft.upload), draft.ssh.user, draft.missing)
+
+
+def _with_hosts(asked: Request, user: str, more: Sequence[str]) -> str:
+    return asked.to([*asked.hosts, *(f"{user}@{place}" for place in more)])
 
 
 def _invalid(error: planfile.PlanErrors, again: str) -> Refused:
@@ -229,7 +234,7 @@ def _invalid(error: planfile.PlanErrors, again: str) -> Refused:
     return Refused(
         f"the settings found on the hosts do not make a valid plan:\n{visible(faults)}",
         reference="discovery-no-valid-plan",
-        true="no host is changed, and no plan was written",
+        true=NO_PLAN,
         means="a value in a host's files is not allowed in a plan, or two values contradict each other",
         next=(NextStep(again, "after correcting the value on the host, or with only the hosts of this cluster"),),
     )
@@ -261,7 +266,7 @@ def _read_back(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made
         plan, problems = planfile.read(text.encode(), asked.out or Path("plan.yaml"))
     except planfile.PlanErrors as error:
         raise _invalid(error, again) from error
-    if plan.nodes != tuple(map(_expanded, draft.nodes)):
+    if plan.nodes != tuple(map(_expanded, with_services(draft.nodes, draft.api_hosts))):
         raise RunbookError(
             "the written plan does not match the hosts' answers: this is a bug in runbook; please report it",
             reference="internal-error",
@@ -274,7 +279,11 @@ def _read_back(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made
     checks = "runs all checks and shows every step; changes nothing"
     next_ += [NextStep(preview_command(draft, seen, name), checks), NextStep(run_command(draft, seen, name))]
     if draft.missing:
-        next_.append(NextStep(again, "adds the missing members, unless they are gone for good"))
+        next_.append(
+            NextStep(
+                again, f"adds the missing {'hosts' if draft.api_hosts else 'members'}, unless they are gone for good"
+            )
+        )
     return Made(text, yaml.safe_load(text), draft, tuple(next_), warnings)
 
 

@@ -15,7 +15,7 @@ from runbook.base.untrusted import ParseError, Untrusted, from_json, from_yaml
 from runbook.checks.commands import script
 from runbook.checks.preflight import etcd_tools
 from runbook.checks.preflight.members import statuses
-from runbook.cluster import etcd, kubernetes, member_database
+from runbook.cluster import api_leases, etcd, kubernetes, member_database
 from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig, MemberConfig
 from runbook.cluster.member_database import Written
 from runbook.discovery import client_certificate
@@ -77,6 +77,8 @@ class HostSurvey:
     kubeadm: Mapping[str, str] = field(default_factory=dict)
     backups: tuple[Backup, ...] = ()
     client: Choice = field(default_factory=Choice)
+    api_addresses: tuple[str, ...] = ()
+    """The API servers that its member's data names. Only an external etcd is asked."""
     inventory: tuple[Result, ...] = ()
     """The answers about the programs that a restore needs; see ``etcd_tools.lacks``."""
 
@@ -121,6 +123,17 @@ class HostSurvey:
         """The settings of its API server."""
         api = self.looked.config.api
         return api if api and api.readable else None
+
+    @property
+    def etcd_only(self) -> bool:
+        """Whether it is the host of an external etcd: it has a member, and no trace of a control plane."""
+        words = self.looked.words
+        return bool(self.member) and not self.api and "standalone" in words and "kubeconfig" not in words
+
+    @property
+    def api_only(self) -> bool:
+        """Whether it has an API server and no member, and that server names only etcd servers on other hosts."""
+        return not self.member and bool(self.foreign) and len(self.foreign) == len(self.etcd_servers)
 
     @property
     def api_server(self) -> ApiServer:
@@ -202,8 +215,9 @@ def survey(hosts: Hosts, places: Sequence[Node], snapshot: tuple[str, str] = (""
     seen = [first(p, got[p.name]) for p in places]
     targets = {s.word: target(s, len(places)) for s in seen}
     wanted = {s.word: round_two(s, targets[s.word]) for s in seen if s.member}
+    wanted |= {s.word: asks.of_api_host(targets[s.word]) for s in seen if s.api_only}
     got = hosts.ask(wanted) if wanted else {}
-    seen = [second(s, got[s.word]) if s.word in got else s for s in seen]
+    seen = [(second if s.member else _with_nodes)(s, got[s.word]) if s.word in got else s for s in seen]
     others = {s.word: target(s, len(places)) for s in seen if s.client.pair}
     targets |= others
     again = {s.word: [asks.status(others[s.word])] for s in seen if s.word in others}
@@ -259,8 +273,13 @@ def second(seen: HostSurvey, results: Sequence[Result]) -> HostSurvey:
     client = Choice() if seen.statuses else client
     seen = replace(seen, disk=asks.stats(asks.disk_paths(seen.paths), disk), client=client)
     seen = replace(seen, inventory=(missing, options, where))
+    return _with_nodes(seen, api)
+
+
+def _with_nodes(seen: HostSurvey, api: Sequence[Result]) -> HostSurvey:
+    """Add the answer of the host's API server, if it was asked."""
     if not api:
-        return replace(seen, api_said="no kubeconfig on this host")
+        return replace(seen, api_said="" if seen.etcd_only else "no kubeconfig on this host")
     if not api[0].ok:
         return replace(seen, api_said=_why(api[0], "kubectl"))
     try:
@@ -303,6 +322,8 @@ def round_three(
         n, mine = targets[s.word], found.setdefault(s.word, {})
         if s.statuses:
             mine |= asks.members(n)
+            if s.etcd_only:
+                mine["api addresses"] = api_leases.question(n)
             if "secrets" not in once:
                 once.add("secrets")
                 mine["secrets"] = asks.secrets(n, s.prefix)
@@ -334,6 +355,8 @@ def third(seen: HostSurvey, answers: Mapping[str, Result], snapshot: str = "") -
         seen = replace(seen, members=members, members_said=said, everyone=statuses(answers["everyone"]))
     if secrets := answers.get("secrets"):
         seen = replace(seen, secrets=asks.secret_names(secrets, seen.prefix))
+    if leases := answers.get("api addresses"):
+        seen = replace(seen, api_addresses=tuple(api_leases.addresses(leases.out.split())))
     if dead := answers.get("dead"):
         seen = replace(seen, dead=asks.revision(dead))
     if named := answers.get("written"):

@@ -12,6 +12,7 @@ from runbook.base.files import replace_file
 
 Again = Callable[[Path], str]
 """Returns the same command, to be typed, with another output file."""
+NO_PLAN = "no host is changed, and no plan was written"
 NOTHING = "no host was contacted, and no file was written"
 MEANS = "runbook checks the output file before it contacts any host"
 

@@ -44,7 +44,7 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
         ),
         "ssh": ssh(draft),
         "etcd": {"runsAs": STATIC_POD},
-        "controlPlane": {"runsAs": STATIC_POD},
+        "controlPlane": {"runsAs": STATIC_POD, **_api_hosts(draft, seen)},
         "tools": tools(draft),
         "paths": paths(draft),
         "restore": {
@@ -80,6 +80,11 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
 def nodes(draft: Draft, seen: Sequence[HostSurvey]) -> Noted:
     """Return ``spec.nodes``."""
     return Noted([_node(draft, node, seen) for node in draft.nodes], draft.notes("nodes"))
+
+
+def _api_hosts(draft: Draft, seen: Sequence[HostSurvey]) -> dict[str, Noted]:
+    hosts = [_node(draft, node, seen) for node in draft.api_hosts]
+    return {"hosts": Noted(hosts, draft.notes("api hosts"))} if hosts else {}
 
 
 def ssh(draft: Draft) -> dict[str, Any]:
@@ -133,13 +138,14 @@ def _said(s: HostSurvey) -> str:
     """Describe one host in a line."""
     if s.silent:
         return f"did not answer: {s.silent}"
+    api = "API server answers" if s.nodes else f"API server does not answer ({s.api_said})"
+    api += f", Kubernetes {s.api.version if s.api and s.api.version else 'unknown'}"
     if not s.member:
-        return "no control plane"
+        return api if s.api_only else "no control plane"
     tag = s.member.version or "no tag"
     how = "could not be asked" if s.etcd_said == NO_TOOL else "does not answer"
     etcd = f"etcd {etcd_version(s)} answers" if s.statuses else f"etcd {how} ({s.etcd_said})"
-    api = "API server answers" if s.nodes else f"API server does not answer ({s.api_said})"
-    return f"{s.name}; {etcd}, image {tag}; {api}, Kubernetes {s.api.version if s.api and s.api.version else 'unknown'}"
+    return f"{s.name}; {etcd}, image {tag}" + ("" if s.etcd_only else f"; {api}")
 
 
 def _snapshot(source: Source, seen: Sequence[HostSurvey], notes: Sequence[str]) -> dict[str, Any]:
@@ -168,12 +174,11 @@ def _snapshot(source: Source, seen: Sequence[HostSurvey], notes: Sequence[str]) 
 def _node(draft: Draft, node: Node, seen: Sequence[HostSurvey]) -> Noted:
     own = {"ssh": _differing(node.ssh, draft.ssh), "paths": _differing(node.paths, draft.paths)}
     own["apiServer"] = _differing(node.api_server, ApiServer())
-    host = next((s for s in seen if node.name in (s.word, s.name)), None)
+    host = next((s for s in seen if node.name in (s.word, s.name) or (s.api_only and s.place.host == node.host)), None)
     value = {
         "name": node.name,
         "host": node.host,
-        "peerURLs": node.peer_urls,
-        "clientURLs": node.client_urls,
+        **({"peerURLs": node.peer_urls, "clientURLs": node.client_urls} if node not in draft.api_hosts else {}),
         **{key: settings for key, settings in own.items() if settings},
     }
     return Noted(value, [*draft.notes(f"node {node.name}"), *_flags(host)])

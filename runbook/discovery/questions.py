@@ -171,6 +171,11 @@ def second(n: Target, kubectl: bool, more: Sequence[Command] = ()) -> list[Comma
     return [disk, status(n), *more, *([nodes] if kubectl else [])]
 
 
+def of_api_host(n: Target) -> list[Command]:
+    """Return the question to a host whose API server uses an external etcd."""
+    return [replace(clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=QUICK, early=True), large=True)]
+
+
 def status(n: Target) -> Command:
     """Return the question for the status of the host's own member."""
     return etcdctl(n, "endpoint", "status")

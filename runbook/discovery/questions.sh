@@ -39,6 +39,8 @@ for f in /etc/kubernetes/admin.conf /etc/kubernetes/super-admin.conf /root/.kube
   say cluster "$(sed -n '/^clusters:/,/^[a-z]/s/^[ -]*name: *//p' "$f" | head -n 1)"
   break
 done
+# Beside an external etcd, the kubelet has no API server, and the host has none of Kubernetes' certificates.
+[ -e /etc/kubernetes/kubelet.conf ] || [ -e /etc/kubernetes/pki/ca.crt ] || say standalone yes
 for tool in etcdctl etcdutl kubectl; do
   at=$(command -v "$tool" 2> /dev/null)
   if [ -n "$at" ]; then

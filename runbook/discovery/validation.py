@@ -9,11 +9,12 @@ from runbook.base.text import listed
 from runbook.checks import k3s_restore
 from runbook.checks.commands import ssh_command
 from runbook.cluster import distributions, k3s_server
+from runbook.discovery import api_hosts, settings
 from runbook.discovery import draft as drafting
-from runbook.discovery import settings
 from runbook.discovery.draft import UNLISTED, Draft, Source, StoredNodes, no_control_plane
 from runbook.discovery.duplicate_hosts import mind_clones
 from runbook.discovery.observations import NO_TOOL, HostSurvey, host_of
+from runbook.discovery.output_file import NO_PLAN
 from runbook.guidance.foreign_lock import MEANS
 from runbook.model.command_lines import adoption
 from runbook.model.host_lock import described
@@ -23,7 +24,6 @@ from runbook.planfile.locations import etcd_url
 from runbook.supervisors.static_pods.manifest_files import not_running
 from runbook.view.preview.quoting import grouped
 
-TRUE = "no host is changed, and no plan was written"
 SERVICES = {"etcd": "etcd as a service of the host", "k3s": "k3s", "rke2-server": "RKE2"}
 
 
@@ -34,22 +34,33 @@ def judge(
     known: Mapping[str, bool] | None = None,
     stored: StoredNodes | None = None,
     upload: str = "",
+    again: api_hosts.Again = lambda hosts: " --host ".join(("runbook init", *hosts)),
+    *,
+    restores: bool = True,
 ) -> Draft:
     """Return the draft of a plan. Raises Refused if none can be made, HostLocked if another run is the reason.
 
     ``resolved``: the addresses of silent hosts, by host name; ``known``: which names and addresses known_hosts has;
-    ``upload``: the directory with tools for the hosts.
+    ``upload``: the directory with tools for the hosts. Only a plan that ``restores`` needs the API servers' hosts.
     """
-    made = Draft(source=source, upload=upload)
-    _refuse(seen)
-    given = [s for s in seen if not s.silent and not s.member]
+    made, stored, others = Draft(source=source, upload=upload), stored or StoredNodes(), seen
+    if api_hosts.is_external(seen):
+        apis = api_hosts.among(seen)
+        others = [s for s in seen if s not in apis]
+        if not any(s.member for s in seen) and any(not s.silent and (s.holder or _others(s)) for s in others):
+            _refuse(others)
+        api_hosts.refuse_half(seen, stored, again, restores=restores)
+        others = api_hosts.add(made, seen, resolved or {}, stored) if restores else others
+    _refuse(others)
+    given = [s for s in others if not s.silent and not s.member]
     for s in seen:
         if s.holder:
             made.warn("top", f"another run has locked {s.word}: {described(s.holder)}; {MEANS}")
     mind_clones(made, seen)
-    drafting.add_nodes(made, seen, resolved or {})
+    drafting.add_nodes(made, others, resolved or {})
     drafting.common(made, seen)
-    drafting.add_workers(made, seen, given, known or {}, stored or StoredNodes())
+    api_hosts.share_paths(made)
+    drafting.add_workers(made, seen, given, known or {}, stored)
     settings.owner(made, seen)
     settings.bump(made, seen)
     settings.tools(made, seen)
@@ -68,26 +79,9 @@ def _refuse(seen: Sequence[HostSurvey]) -> None:
         raise Refused(
             "no host answered:\n  " + "\n  ".join(reasons),
             reference="no-host-answers",
-            true=TRUE,
+            true=NO_PLAN,
             means="init needs the answers of at least one control plane",
             next=tuple(ssh_command(s.place, "true") for s in seen[:1]),
-        )
-    # An API server may list every member. That is no external etcd, even if this host has lost its etcd.yaml.
-    ours = {name for s in heard if s.api for name in s.called}
-    external = [s for s in heard if s.api and not s.member and s.foreign and len(s.foreign) == len(s.etcd_servers)]
-    external = [s for s in external if not ours & {host_of(url) for url in s.foreign}]
-    if external:
-        servers = [f"{s.word}: kube-apiserver has --etcd-servers={','.join(s.etcd_servers)}" for s in external]
-        raise Refused(
-            f"etcd is external, not a static pod on the control planes: {'; '.join(servers)}",
-            reference="etcd-external",
-            true=TRUE,
-            means="runbook restores only etcd that runs as a static pod next to the API server, as set up by kubeadm",
-            next=(
-                NextStep(
-                    "etcdutl snapshot restore --help", "restore etcd on its own hosts, with all API servers stopped"
-                ),
-            ),
         )
     _unreadable(heard)
     headless = [s for s in heard if s.api and not s.member]
@@ -101,7 +95,7 @@ def _refuse(seen: Sequence[HostSurvey]) -> None:
             raise Refused(
                 f"{other} and {s.word} are two machines, but both etcd.yaml files have --name={s.name}",
                 reference="member-name-twice",
-                true=TRUE,
+                true=NO_PLAN,
                 means="one machine may be a copy or a replacement of the other; only one of them can be this member",
                 next=(
                     NextStep(
@@ -126,7 +120,7 @@ def _unreadable(heard: Sequence[HostSurvey]) -> None:
         raise Refused(
             "etcd.yaml is ambiguous: " + "; ".join(f"{s.word}: {why}" for s, why in unclear),
             reference="etcd-manifest-unreadable",
-            true=TRUE,
+            true=NO_PLAN,
             means="runbook reads a member's name, URLs and directories from its etcd.yaml and its configuration file",
             next=(NextStep(edit, "give each setting once, with a plain value, then run runbook init again"),),
         )
@@ -148,7 +142,7 @@ def _unreachable(members: Sequence[HostSurvey]) -> None:
             "members advertise addresses that other hosts cannot reach: "
             + "; ".join(f"{s.word}: {why}" for s, why in wrong),
             reference="member-address-unreachable",
-            true=TRUE,
+            true=NO_PLAN,
             means="after a restore, the members must reach each other at these addresses",
             next=(NextStep(edit, "on each of these hosts, set the host's own address; then run runbook init again"),),
         )
@@ -165,7 +159,7 @@ def _k3s(seen: Sequence[HostSurvey]) -> None:
     raise Refused(
         f"this is {names}, not a kubeadm control plane: runbook does not restore {listed(n.name for n, _ in servers)}",
         reference="distribution-unsupported",
-        true=TRUE,
+        true=NO_PLAN,
         means=order.warning,
         next=(verify if order.tasks else "use that distribution's own restore procedure",),
         by_hand=order.lines(),
@@ -184,7 +178,7 @@ def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> Non
         raise HostLocked(
             f"{who}; no etcd.yaml was found there, and that run may have moved it",
             reference="host-locked",
-            true=TRUE,
+            true=NO_PLAN,
             means=MEANS,
             next=next_,
         )
@@ -197,14 +191,14 @@ def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> Non
         raise Refused(
             f"this is {names}, not a kubeadm control plane: {'; '.join(instead)}",
             reference="distribution-unsupported",
-            true=TRUE,
+            true=NO_PLAN,
             means=means or "runbook restores only etcd that runs as a static pod of kubeadm",
             next=("use that distribution's own restore procedure",),
         )
     raise Refused(
         f"no etcd.yaml: {'; '.join(instead)}",
         reference="no-etcd-manifest",
-        true=TRUE,
+        true=NO_PLAN,
         means="init reads member names, URLs and directories from etcd.yaml on each control plane",
         next=("move the manifests back to the kubelet's directory, or name the control planes with --host",),
     )

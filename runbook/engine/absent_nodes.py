@@ -130,7 +130,8 @@ class CatchUp:
         """Run the final checks; the node stays absent until they pass. Raises Halted."""
         if self.live.plan.repair:  # it has only released its lock
             return
-        found = self.executor.look(self.live.procedure.last_checks, self.executor.nodes)
+        apart = [n for n in self._everyone() if not n.node.is_member]  # an external etcd has no API server to ask
+        found = self.executor.look(self.live.procedure.last_checks, [*self.executor.nodes, *apart])
         self._journal_findings(found, f"{self.name} ran its pending steps and joined the cluster, but checks failed")
 
     def _journal_findings(self, found: Sequence[Finding], what: str) -> None:

@@ -32,6 +32,7 @@ NO_ROLLBACK = "a rollback is no longer possible"
 KEEP_STOPPED, LET_START = "systemctl mask --now kubelet", "systemctl unmask kubelet && systemctl start kubelet"
 """Commands that keep systemd from starting an absent host's kubelet at boot, and that allow it again."""
 OLD_ALONE = "an absent host that boots starts its own etcd, which has no quorum, so it serves nothing and does no harm"
+OLD_IN_USE = "an absent host that boots starts its own etcd, which has no quorum, so API requests that reach it fail"
 
 
 def closed(past: RunState) -> str:
@@ -54,7 +55,8 @@ def _pending(past: RunState) -> list[str]:
         return [f"{names}: only the last checks are pending, and `runbook resume` runs them"]
     they, are = ("it", "is") if len(past.absent) == 1 else ("they", "are")
     later = catch_up_command(past, past.run)
-    return [f"{names} {are} absent: once {they} {are} back, type `{later}` to run the pending steps there", OLD_ALONE]
+    old = OLD_IN_USE if past.api_hosts else OLD_ALONE
+    return [f"{names} {are} absent: once {they} {are} back, type `{later}` to run the pending steps there", old]
 
 
 def absent_node_notes(past: RunState) -> list[str]:
@@ -65,14 +67,15 @@ def absent_node_notes(past: RunState) -> list[str]:
     names = ", ".join(past.absent)
     they, them, are = ("it", "it", "is") if len(past.absent) == 1 else ("they", "them", "are")
     later = catch_up_command(past, past.run)
-    spare = len(past.header.get("nodes", ())) - len(past.absent) - 1 > len(past.header.get("nodes", ())) // 2
+    spare = len(past.members) - len(past.absent) - 1 > len(past.members) // 2
+    node = "" if past.api_hosts else f", `kubectl delete node {names.replace(',', '')}`"
     return [
         "; ".join(pending),
         *([] if spare else [f"until {they} {are} back, no other control plane may fail: etcd would lose its quorum"]),
         f"to keep {them} stopped until then, type `{KEEP_STOPPED}` on {names} (if powered off, boot without network "
         f"first); before you type `{later}`, type `{LET_START}` there",
         f"to remove {them} from the cluster for good, type on a running control-plane host: `etcdctl member list`, "
-        f"`etcdctl member remove ID`, `kubectl delete node {names.replace(',', '')}`; then type on this machine: "
+        f"`etcdctl member remove ID`{node}; then type on this machine: "
         f"`runbook finish {past.run} --accept`",
     ]
 

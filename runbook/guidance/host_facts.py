@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from runbook.model.events import Event
 from runbook.model.generation import FORWARD, Generation
+from runbook.model.services import API_SERVER, ETCD
 from runbook.model.states import FINISHED, StepState, journalled_view
 from runbook.model.step import Effect, Phase, Scope
 from runbook.procedures.registry import of_run
@@ -71,7 +72,8 @@ def gather(lines: Sequence[Line], past: RunState) -> dict[str, Fact]:
     """The facts of all hosts. Those in the journal's first line come first, in the plan's order."""
     names = [*past.header.get("nodes", ()), *past.header.get("workers", ())]
     procedure = of_run(past.header)
-    reader = _Reader(procedure, {name: Fact() for name in names})
+    only = dict.fromkeys(past.members if past.api_hosts else (), ETCD) | dict.fromkeys(past.api_hosts, API_SERVER)
+    reader = _Reader(procedure, {name: Fact() for name in names}, only)
     for line in lines:
         reader.take(line)
     facts = reader.facts
@@ -88,9 +90,13 @@ def gather(lines: Sequence[Line], past: RunState) -> dict[str, Fact]:
 
 
 class _Reader:
-    """The facts while the journal is read; ``before`` has those from the start of each generation."""
+    """The facts while the journal is read; ``before`` has those from the start of each generation.
 
-    def __init__(self, procedure: Procedure, facts: dict[str, Fact]) -> None:
+    ``only`` has the service of each host that has etcd or an API server, but not both.
+    """
+
+    def __init__(self, procedure: Procedure, facts: dict[str, Fact], only: Mapping[str, str]) -> None:
+        self.only = only
         self.procedure, self.facts, self.back, self.undoing = procedure, facts, FORWARD, False
         self.before: list[tuple[Generation, dict[str, Fact]]] = []
 
@@ -128,7 +134,7 @@ class _Reader:
             fact.at = fact.at if fact.silent else line["at"]
             if verdict == "yes":
                 undone = to in (StepState.UNDONE, StepState.STUCK)
-                fact.become((before if undone else after)(step, self.procedure, self.back))
+                fact.become((before if undone else after)(step, self.procedure, self.back, self.only.get(host, "")))
                 fact.begun = ""
             reason = why or ("no answer" if fact.silent else "not done")
             fact.amiss = f"{step}: {reason}" if verdict in ("no", "unknown") else ""
@@ -201,15 +207,19 @@ def _take_removal(line: Line, fact: Fact) -> None:
     fact.at, fact.amiss = line["at"], ""
 
 
-def after(step: str, procedure: Procedure, back: Generation) -> State:
-    """The state of a host on which the step is done."""
+def after(step: str, procedure: Procedure, back: Generation, only: str = "") -> State:
+    """The state of a host on which the step is done. ``only``: its service, if etcd is external."""
     found = procedure.find(step)
-    return (step, worded(found.after, back), worded(found.keeps, back)) if found else (step, f"{step} done", "")
+    if not found:
+        return step, f"{step} done", ""
+    said = found.after_alone if only and found.after_alone else found.after
+    return step, worded(said, back), "" if only == API_SERVER else worded(found.keeps, back)
 
 
-def before(step: str, procedure: Procedure, back: Generation) -> State:
+def before(step: str, procedure: Procedure, back: Generation, only: str = "") -> State:
     """The state of a host on which the step was undone: the same as after the step before it."""
     order = [one for one in procedure.steps_of(back) if one.on is not Scope.WORKERS]
+    order = [one for one in order if not only or one.service in ("", only)]
     ids = [one.id() for one in order]
     if step not in ids:
         return "", f"{step} undone", ""
@@ -218,4 +228,4 @@ def before(step: str, procedure: Procedure, back: Generation) -> State:
         return "", order[index].after_undo or "the repair was taken back as far as possible", ""
     if Effect.MAKES_SNAPSHOT in order[index].effects:
         return "", worded("the {kept} cluster is the same as before this rollback", back), ""
-    return after(ids[index - 1], procedure, back) if index else ("", OLD_AND_WHOLE, "")
+    return after(ids[index - 1], procedure, back, only) if index else ("", OLD_AND_WHOLE, "")

@@ -204,9 +204,9 @@ def without(
     silent: Sequence[str],
     why: str = "does not wait; once the host is back, repeat the command without this option",
 ) -> list[NextStep]:
-    """The same command without these hosts, if they are a minority."""
-    others = len(past.header.get("nodes", ())) - 1
-    if len({*silent, *past.absent}) > (others if past.repairs else others // 2):
+    """The same command without these hosts, if they are a minority of the members."""
+    others = len(past.members) - 1
+    if {*silent} & {*past.api_hosts} or len({*silent, *past.absent}) > (others if past.repairs else others // 2):
         return []
     names = " ".join(f"--without {name}" for name in silent)
     return [NextStep(f"{command} {names}", why)]

@@ -101,7 +101,7 @@ def _has_other_host_keys(place: Node | Worker) -> bool:
 def _files(plan: Plan) -> list[tuple[str, Path, list[Node | Worker]]]:
     """Return each file with the plan's key that names it, and the hosts that use it."""
     by_file: dict[tuple[str, Path], list[tuple[str, Node | Worker]]] = {}
-    places: list[tuple[str, Node | Worker]] = [(f"nodes[{i}]", n) for i, n in enumerate(plan.nodes)]
+    places: list[tuple[str, Node | Worker]] = [(plan.key_of(n), n) for n in plan.nodes]
     places += [(f"workers[{i}]", w) for i, w in enumerate(plan.workers)]
     for where, place in places:
         files = {"knownHostsFile": place.ssh.known_hosts_file, "identityFile": place.ssh.identity_file}

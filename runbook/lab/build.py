@@ -16,7 +16,7 @@ from runbook.lab.errors import LabError, LabUsageError, Missing
 from runbook.lab.fill import first_objects
 from runbook.lab.handle import LabHandle, require_root_on_linux
 from runbook.lab.health import wait_healthy
-from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, SHARED, Host, make_hosts
+from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, SHARED, Host
 from runbook.lab.pki import ClusterPki
 from runbook.lab.process import script
 
@@ -53,7 +53,8 @@ def build(
             hold(lab, lock, disk, hosts)
             spec: dict[str, object] = {
                 "name": lab.name,
-                "nodes": sum(not host.worker for host in hosts),
+                "nodes": sum(host.etcd and not host.worker for host in hosts),
+                "api_hosts": sum(not host.etcd for host in hosts),
                 "workers": sum(host.worker for host in hosts),
                 "names": [host.name for host in hosts if host.port],
                 "wal_dir": wal_dir,
@@ -73,12 +74,14 @@ def build(
             settle(lab, wait)
 
 
-def check(nodes: int, workers: int, wal_dir: str, user: str, disk: str) -> None:
+def check(nodes: int, workers: int, wal_dir: str, user: str, disk: str, api_hosts: int = 0) -> None:
     """Refuse invalid parameters."""
     if not 1 <= nodes <= MAX_NODES or not 0 <= workers <= MAX_WORKERS:
         raise LabUsageError(
             f"{nodes} nodes and {workers} workers: a lab has 1 to {MAX_NODES} nodes and 0 to {MAX_WORKERS} workers"
         )
+    if not 0 <= api_hosts <= MAX_NODES:
+        raise LabUsageError(f"{api_hosts} API hosts: a lab has 0 to {MAX_NODES}")
     if wal_dir and not re.fullmatch(r"(/[\w.-]+){2,}", wal_dir):
         raise LabUsageError(f"WAL directory {wal_dir!r}: must be an absolute path with at least two directories")
     if not re.fullmatch(r"[a-z][a-z0-9_-]{0,30}", user) or user == "root":
@@ -115,7 +118,7 @@ def furnish(
             disk = HostDisk(f"{inside}{lab.layout.disk(host.name)}", host, hosts)
             disk.system(str(spec["user"]), keys[host], public)
             disk.kubernetes(pki, str(spec["wal_dir"]), str(spec["etcd"]))
-            if not host.worker:
+            if host.etcd and not host.worker:
                 disk.bootstrap()
         spec["binds"] = [*base.result(), *((source, f"{SHARED}/{name}") for name, source in shared.items())]
     for name in shared:
@@ -126,14 +129,14 @@ def furnish(
     write_private(lab.dir / "hosts" / "names", hosts_file(hosts).encode())
     (lab.dir / "hosts" / "names").chmod(0o644)
     write_private(lab.ssh_config, ssh_config(lab, hosts).encode())
-    operator_pki(lab, pki)
+    operator_pki(lab, pki, next(host for host in hosts if host.api))
     write_private(lab.layout.spec, json.dumps(spec, indent=2).encode())
 
 
-def operator_pki(lab: LabHandle, pki: ClusterPki) -> None:
+def operator_pki(lab: LabHandle, pki: ClusterPki, api: Host) -> None:
     """Write the operator's credentials for etcd and the API servers."""
     crt, key = pki.etcd_ca.issue("lab-operator", pki.client_usage)
-    servers = [f"https://{h.ip}:6443" for h in make_hosts(1, 0)]
+    servers = [f"https://{api.ip}:6443"]
     files = {
         "etcd-ca.crt": pki.etcd_ca.crt,
         "etcd-client.crt": crt,

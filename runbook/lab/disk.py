@@ -14,6 +14,7 @@ from pathlib import Path
 import yaml
 
 import runbook
+from runbook.lab.guest.wire import STANDALONE
 from runbook.lab.layout import GUEST, Host
 from runbook.lab.manifests import manifests
 from runbook.lab.pki import ClusterPki, Files
@@ -263,10 +264,14 @@ class HostDisk:
     def kubernetes(self, pki: ClusterPki, wal_dir: str, etcd: str) -> None:
         """Write kubeadm's and the kubelet's files; `etcd` is its version."""
         control = [h for h in self.everyone if not h.worker]
-        servers = [self.host] if not self.host.worker else control
-        conf, pem = pki.kubelet(self.host, [f"https://{h.ip}:6443" for h in servers])
-        files: Files = {"kubelet.conf": conf}
+        files: Files = {}
         self.folder("etc/kubernetes/manifests", 0o755)
+        if self.host.api:
+            servers = [h for h in control if h.api] if self.host.worker else [self.host]
+            files["kubelet.conf"], pem = pki.kubelet(self.host, [f"https://{h.ip}:6443" for h in servers])
+            self.write("/var/lib/kubelet/pki/kubelet-client-current.pem", pem, 0o600)
+        else:
+            self.write(STANDALONE, "[Service]\n")
         if self.host.worker:
             files["pki/ca.crt"] = pki.ca.crt
         else:
@@ -275,11 +280,10 @@ class HostDisk:
                 self.write(f"/etc/kubernetes/manifests/{name}", text, 0o600)
         for path, content in files.items():
             self.write(f"/etc/kubernetes/{path}", content, 0o644 if path.endswith((".crt", ".pub")) else 0o600)
-        self.write("/var/lib/kubelet/pki/kubelet-client-current.pem", pem, 0o600)
 
     def bootstrap(self) -> None:
         """Let all etcd members of the new lab start at once; see `runtime.bootstrap_args`."""
-        members = ",".join(f"{h.name}=https://{h.ip}:2380" for h in self.everyone if not h.worker)
+        members = ",".join(f"{h.name}=https://{h.ip}:2380" for h in self.everyone if h.etcd and not h.worker)
         args = f"--initial-cluster={members} --initial-cluster-state=new"
         self.write(f"{GUEST}/etc/bootstrap-etcd", args)
 

@@ -33,7 +33,7 @@ def first_objects(lab: LabHandle) -> None:
     """Write a new cluster's objects through the API: namespaces, the Secret default/known, cluster roles, bindings."""
 
     def write() -> None:
-        with contextlib.closing(api_client(lab, lab.nodes[0], 10.0)) as client:
+        with contextlib.closing(api_client(lab, lab.api_hosts[0], 10.0)) as client:
             for path, body in base_objects():
                 status, answer = client.request("PUT", path, body)
                 if status >= 300:
@@ -100,7 +100,7 @@ def fill(lab: LabHandle, *, objects: int, mb: int) -> dict[str, int]:
     def work() -> dict[str, int]:
         ballast = max(0, mb - (db_size(lab, lab.nodes[0]) >> 20))
         run = f"{time.time_ns():x}"
-        entries = list(sample_objects(objects, [h.name for h in lab.hosts])) if objects else []
+        entries = list(sample_objects(objects, [h.name for h in lab.hosts if h.api])) if objects else []
         keys = [f"/registry/lab.runbook/ballast/{run}-{number:06d}".encode() for number in range(ballast)]
         put_all(lab, entries, keys)
         with contextlib.closing(etcd_of(lab, lab.nodes[0])) as etcd:

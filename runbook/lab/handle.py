@@ -74,7 +74,7 @@ class LabHandle:
 
     @property
     def kubeconfig(self) -> Path:
-        """The first node's admin.conf, for kubectl in the operator's network."""
+        """The first API server's admin.conf, for kubectl in the operator's network."""
         return self.layout.pki / "admin.conf"
 
     @property
@@ -91,12 +91,18 @@ class LabHandle:
     @property
     def hosts(self) -> tuple[Host, ...]:
         """All hosts, workers last."""
-        return make_hosts(self.spec["nodes"], self.spec["workers"], self.spec.get("names", ()))
+        spec = self.spec
+        return make_hosts(spec["nodes"], spec["workers"], spec.get("names", ()), spec.get("api_hosts", 0))
 
     @property
     def nodes(self) -> tuple[Host, ...]:
-        """The control-plane hosts."""
-        return tuple(h for h in self.hosts if not h.worker)
+        """The hosts of etcd's members."""
+        return tuple(h for h in self.hosts if h.etcd and not h.worker)
+
+    @property
+    def api_hosts(self) -> tuple[Host, ...]:
+        """The hosts of the API servers: the nodes, unless etcd is external."""
+        return tuple(h for h in self.hosts if h.api and not h.worker)
 
     def host(self, name: str) -> Host:
         """Return a host by name, alias or address."""

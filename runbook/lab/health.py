@@ -39,7 +39,7 @@ def wait_healthy(lab: LabHandle, timeout: float) -> None:
     limit = time.monotonic() + timeout
 
     def wait() -> None:
-        clients = {host: api_client(lab, host, 2.0) for host in lab.nodes}
+        clients = {host: api_client(lab, host, 2.0) for host in lab.api_hosts}
         try:
             until_ready(clients)
         finally:
@@ -75,7 +75,7 @@ def not_ready(lab: LabHandle, clients: dict[Host, Client]) -> list[str]:
             nodes = {item["metadata"]["name"]: ready_condition(item) for item in listed.get("items", [])}
         except OSError as error:
             found.append(f"{host.name}: API server does not answer ({error})")
-    return found or [f"node {h.name} is not Ready" for h in lab.hosts if nodes.get(h.name) != "True"]
+    return found or [f"node {h.name} is not Ready" for h in lab.hosts if h.api and nodes.get(h.name) != "True"]
 
 
 def status(lab: LabHandle) -> dict[str, Any]:
@@ -88,7 +88,9 @@ def status(lab: LabHandle) -> dict[str, Any]:
         with ThreadPoolExecutor(12) as pool:
             return list(pool.map(lambda host: host_status(lab, host), lab.hosts))
 
-    about = {key: spec[key] for key in ("nodes", "workers", "wal_dir", "user")}
+    about = {key: spec[key] for key in ("nodes", "workers", "wal_dir", "user")} | {
+        "api_hosts": spec.get("api_hosts", 0)
+    }
     paths = {
         "directory": lab.dir,
         "identity": lab.identity,

@@ -28,6 +28,8 @@ class Host:
     ip: str
     worker: bool = False
     port: str = ""  # set if the name is not the lab's own
+    etcd: bool = True  # of a control-plane host: whether it has a member
+    api: bool = True  # the same for an API server
 
     @property
     def link(self) -> str:
@@ -35,9 +37,13 @@ class Host:
         return self.port or self.name
 
 
-def make_hosts(nodes: int, workers: int, names: Sequence[str] = ()) -> tuple[Host, ...]:
-    """Return the control-plane nodes m1, m2 …, then the workers w1, w2 …; `names` renames all of them."""
-    control = [Host(f"m{i + 1}", f"cp{i + 1}", f"{NETWORK}.{10 + i}") for i in range(nodes)]
+def make_hosts(nodes: int, workers: int, names: Sequence[str] = (), api_hosts: int = 0) -> tuple[Host, ...]:
+    """Return the nodes m1, m2 …, the API hosts a1, a2 …, then the workers w1, w2 …; `names` renames all of them.
+
+    With API hosts, the nodes run only etcd.
+    """
+    control = [Host(f"m{i + 1}", f"cp{i + 1}", f"{NETWORK}.{10 + i}", api=not api_hosts) for i in range(nodes)]
+    control += [Host(f"a{i + 1}", f"api{i + 1}", f"{NETWORK}.{30 + i}", etcd=False) for i in range(api_hosts)]
     hosts = (*control, *(Host(f"w{i + 1}", f"worker{i + 1}", f"{NETWORK}.{50 + i}", True) for i in range(workers)))
     if not names:
         return hosts

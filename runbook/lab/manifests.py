@@ -20,12 +20,13 @@ Json = dict[str, Any]
 
 def manifests(host: Host, control_plane: Sequence[Host], wal_dir: str = "", etcd: str = "") -> dict[str, str]:
     """Return file name → content of /etc/kubernetes/manifests on this host; `etcd` is its version."""
-    return {
-        "etcd.yaml": _dump(_etcd(host, control_plane, wal_dir, etcd)),
-        "kube-apiserver.yaml": _dump(_api_server(host)),
-        "kube-controller-manager.yaml": _dump(_controller_manager()),
-        "kube-scheduler.yaml": _dump(_scheduler()),
-    }
+    members, pods = [one for one in control_plane if one.etcd], []
+    if host.etcd:
+        pods.append(_etcd(host, members, wal_dir, etcd))
+    if host.api:
+        servers = ["127.0.0.1"] if host.etcd else [member.ip for member in members]
+        pods += [_api_server(host, servers), _controller_manager(), _scheduler()]
+    return {f"{pod['metadata']['name']}.yaml": _dump(pod) for pod in pods}
 
 
 def _dump(pod: Json) -> str:
@@ -48,7 +49,8 @@ def _newer_flags(etcd: str) -> dict[str, str]:
 
 def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str) -> Json:
     # A manifest lists the members at the time of its join. After `kubeadm upgrade`, it lists only its own member.
-    known = control_plane[: control_plane.index(host) + 1]
+    # kubeadm's guide for external etcd lists all members everywhere, and has no listener on the loopback address.
+    known = control_plane[: control_plane.index(host) + 1] if host.api else control_plane
     flags = {
         "advertise-client-urls": f"https://{host.ip}:2379",
         "cert-file": f"{PKI}/etcd/server.crt",
@@ -57,9 +59,9 @@ def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str) ->
         **_newer_flags(etcd),
         "initial-advertise-peer-urls": f"https://{host.ip}:2380",
         "initial-cluster": ",".join(f"{h.name}=https://{h.ip}:2380" for h in known),
-        **({"initial-cluster-state": "existing"} if len(known) > 1 else {}),
+        **({"initial-cluster-state": "existing"} if len(known) > 1 and host.api else {}),
         "key-file": f"{PKI}/etcd/server.key",
-        "listen-client-urls": f"https://127.0.0.1:2379,https://{host.ip}:2379",
+        "listen-client-urls": "https://127.0.0.1:2379," * host.api + f"https://{host.ip}:2379",
         "listen-metrics-urls": "http://127.0.0.1:2381",
         "listen-peer-urls": f"https://{host.ip}:2380",
         "name": host.name,
@@ -90,7 +92,7 @@ def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str) ->
     )
 
 
-def _api_server(host: Host) -> Json:
+def _api_server(host: Host, servers: Sequence[str]) -> Json:
     flags = {
         "advertise-address": host.ip,
         "allow-privileged": "true",
@@ -101,7 +103,7 @@ def _api_server(host: Host) -> Json:
         "etcd-cafile": f"{PKI}/etcd/ca.crt",
         "etcd-certfile": f"{PKI}/apiserver-etcd-client.crt",
         "etcd-keyfile": f"{PKI}/apiserver-etcd-client.key",
-        "etcd-servers": "https://127.0.0.1:2379",
+        "etcd-servers": ",".join(f"https://{server}:2379" for server in servers),
         "kubelet-client-certificate": f"{PKI}/apiserver-kubelet-client.crt",
         "kubelet-client-key": f"{PKI}/apiserver-kubelet-client.key",
         "kubelet-preferred-address-types": "InternalIP,ExternalIP,Hostname",

@@ -136,6 +136,11 @@ class ClusterPki:
         files["admin.conf"] = self.kubeconfig(servers, "kubernetes-admin", ADMINS)
         files["controller-manager.conf"] = self.kubeconfig(servers, "system:kube-controller-manager")
         files["scheduler.conf"] = self.kubeconfig(servers, "system:kube-scheduler")
+        # With external etcd, each host gets only what kubeadm's guide copies to it.
+        if not host.api:
+            return {path: content for path, content in files.items() if path.startswith("pki/etcd/")}
+        if not host.etcd:
+            return {path: it for path, it in files.items() if path == "pki/etcd/ca.crt" or "/etcd/" not in path}
         return files
 
     def kubelet(self, host: Host, servers: Sequence[str]) -> tuple[bytes, bytes]:

@@ -27,6 +27,17 @@ def most_absent(
     ``way_out`` returns the commands for the nodes that are left.
     """
     known = [n.name for n in plan.members]
+    if apart := [n.name for n in plan.api_only if n.name in names]:
+        raise UsageError(
+            f"--without {apart[0]}: that host has an API server, which the run must be able to stop",
+            reference="node-needed",
+            true="nothing was changed",
+            means="that API server would use the restored etcd before its data is verified",
+            next=(
+                NextStep(f"boot {apart[0]}, then type the same command without that option"),
+                NextStep("if it is gone for good, and no run has begun: remove it from spec.controlPlane.hosts"),
+            ),
+        )
     unknown = [name for name in names if name not in known]
     if unknown:
         raise UsageError(

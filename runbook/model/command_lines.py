@@ -43,14 +43,16 @@ def on_survivors(plan: Plan, nodes: Sequence[Node]) -> tuple[NextStep, ...]:
         "--tools": str(plan.tools.upload or ""),
         "-o": SURVIVORS,
     }
-    hosts = [word for node in nodes for word in ("--host", _login(node)["--host"])]
+    hosts = [word for node in (*nodes, *plan.api_only) for word in ("--host", _login(node)["--host"])]
     write = command(("runbook", "init", *hosts), login | {"--host": ""})
     names = ", ".join(node.name for node in nodes)
     return (
         NextStep(write, f"restores {names} alone; the dead hosts must never start again with their old disks"),
         *_unnamed(plan.restore),
         NextStep(f"runbook run {SURVIVORS}"),
-        NextStep("kubeadm join --control-plane", "on each new control plane, once the restored cluster works"),
+        NextStep("etcdctl member add NAME --learner --peer-urls URL", "for each new member, once the cluster works")
+        if plan.api_only
+        else NextStep("kubeadm join --control-plane", "on each new control plane, once the restored cluster works"),
     )
 
 

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import hashlib
 import json
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any, Literal, Self
 from urllib.parse import urlsplit
 
 from runbook.model.repair import Repair
-from runbook.model.services import API_SERVER, COMPONENTS, ETCD, STATIC_POD
+from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD, STATIC_POD
 from runbook.model.webhook import Webhook
 
 Sudo = Literal["auto", "always", "never"]
@@ -117,6 +118,13 @@ class Node:
     def is_api_host(self) -> bool:
         """Whether an API server and its controllers run on the host."""
         return API_SERVER in self.services
+
+
+def with_services(members: Sequence[Node], api_hosts: Sequence[Node]) -> tuple[Node, ...]:
+    """Return all nodes of a plan. If the API servers have hosts of their own, the members' hosts run only etcd."""
+    if not api_hosts:
+        return tuple(members)
+    return (*(replace(n, services=(ETCD,)) for n in members), *(replace(n, services=CLIENTS) for n in api_hosts))
 
 
 @dataclass(frozen=True)
@@ -315,6 +323,17 @@ class Plan:
     def api_hosts(self) -> tuple[Node, ...]:
         """The hosts with an API server and its controllers."""
         return tuple(node for node in self.nodes if node.is_api_host)
+
+    @property
+    def api_only(self) -> tuple[Node, ...]:
+        """The hosts of ``spec.controlPlane.hosts``. There are none unless etcd is external."""
+        return tuple(node for node in self.nodes if not node.is_member)
+
+    def key_of(self, node: Node) -> str:
+        """Return where the plan file has a node, below ``spec``."""
+        if node.is_member:
+            return f"nodes[{self.members.index(node)}]"
+        return f"controlPlane.hosts[{self.api_only.index(node)}]"
 
     @property
     def restore(self) -> RestorePlan:

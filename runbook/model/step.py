@@ -354,6 +354,8 @@ class Step(ABC):
     ``{new}`` is the data that the steps put in place, ``{kept}`` the data from before. The text describes finished
     actions, never that something serves now: that is only known for the time of the host's last answer.
     """
+    after_alone: ClassVar[str] = ""
+    """The same for a host that has only etcd or only an API server, if ``after`` speaks of the other too."""
     after_undo: ClassVar[str] = ""
     """The state of a host once the step is undone there, if that is not the previous step's."""
     at: int = 0

@@ -30,6 +30,7 @@ from runbook.model.plan import (
     Verify,
     Worker,
     default_client_urls,
+    with_services,
 )
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.repair import Repair, Verb
@@ -80,7 +81,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     shared = Plan(
         name=data["metadata"]["name"],
         ticket=data["metadata"].get("ticket", ""),
-        nodes=tuple(built_node(node, ssh, paths, base) for node in spec["nodes"]),
+        nodes=_nodes(spec, base),
         workers=tuple(_worker(worker, ssh, paths, base) for worker in spec.get("workers", [])),
         tools=built_tools(spec.get("tools", {}), base),
         timeouts=Timeouts(**{k: parse_duration(v) for k, v in _fields(spec.get("timeouts", {})).items()}),
@@ -96,6 +97,12 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     return RestorePlan(
         **shared, snapshot=snapshot_of(spec["snapshot"], base), cluster=cluster, **_fields(spec.get("restore", {}))
     )
+
+
+def _nodes(spec: Values, base: Path) -> tuple[Node, ...]:
+    entries = (spec["nodes"], spec.get("controlPlane", {}).get("hosts", []))
+    ssh, paths = spec.get("ssh", {}), spec.get("paths", {})
+    return with_services(*([built_node(values, ssh, paths, base) for values in part] for part in entries))
 
 
 def _fields(values: Values) -> Values:
@@ -159,7 +166,7 @@ def _ssh(values: Values, base: Path) -> Ssh:
 
 def built_node(values: Values, ssh: Values, paths: Values, base: Path) -> Node:
     """Build one node. Its own settings override those for all nodes."""
-    peers = tuple(values["peerURLs"])
+    peers = tuple(values.get("peerURLs", ()))
     return Node(
         name=values["name"],
         host=values["host"],

@@ -30,7 +30,13 @@ def pinned_differences(old: Plan, new: Plan) -> list[str]:
     for field in before:
         place = _PLACES.get(field, f"spec.{_KEYS.get(field, field)}")
         found += _differences(before[field], after[field], place)
-    return list(dict.fromkeys(_common(found, len(old.nodes))))
+    found = _common(found, len(old.nodes))
+    for index, node in enumerate(old.nodes):
+        found = [place.replace(f"spec.nodes[{index}]", f"spec.{old.key_of(node)}") for place in found]
+    if len(old.api_only) != len(new.api_only):
+        found = [place for place in found if place != "spec.nodes" or len(old.members) != len(new.members)]
+        found.append("spec.controlPlane.hosts")
+    return list(dict.fromkeys(found))
 
 
 def _common(found: list[str], nodes: int) -> list[str]:

@@ -22,6 +22,7 @@ Complaint = tuple[Where, str]
 
 SPEC: Where = ("spec",)
 NODES: Where = ("spec", "nodes")
+API_HOSTS: Where = ("spec", "controlPlane", "hosts")
 LOCK = "/var/lib/etcd-runbook.lock"
 DIRECTORIES = ("manifests", "dataDir", "walDir", "workspace")
 FILES = ("etcdCA", "etcdCert", "etcdKey", "kubeconfig")
@@ -109,10 +110,16 @@ def _once(entries: Iterable[tuple[object, Where, str]], means: str) -> Iterator[
             first[key] = where
 
 
+def _control_plane(view: View) -> list[Where]:
+    """Return the entries of the nodes and of the API hosts."""
+    return [*view.entries(NODES), *view.entries(API_HOSTS)]
+
+
 def _names(view: View) -> Iterator[Complaint]:
     """Members need unique names, and so do checks."""
-    names = [(n, (*at, "name")) for at in view.entries(NODES) if isinstance(n := view.get((*at, "name")), str)]
-    yield from _once(((n, at, n) for n, at in names), "each member needs a unique name")
+    names = [(n, (*at, "name")) for at in _control_plane(view) if isinstance(n := view.get((*at, "name")), str)]
+    each = "host" if view.get(API_HOSTS) else "member"
+    yield from _once(((n, at, n) for n, at in names), f"each {each} needs a unique name")
     checks = (*SPEC, "verify", "checks")
     found = [(n, (*at, "name")) for at in view.entries(checks) if isinstance(n := view.get((*at, "name")), str)]
     yield from _once(((n, at, n) for n, at in found), "each check needs a unique name")
@@ -126,7 +133,7 @@ def _hosts(view: View) -> Iterator[Complaint]:
     """A host must not be two nodes, two workers, or both a node and a worker."""
     nodes: list[tuple[object, Where, str]] = []
     known: dict[str, Where] = {}
-    for at in view.entries(NODES):
+    for at in _control_plane(view):
         where = (*at, "host")
         name = view.get(where)
         port = view.get((*at, "ssh", "port"), view.get((*SPEC, "ssh", "port"), 22))
@@ -134,7 +141,7 @@ def _hosts(view: View) -> Iterator[Complaint]:
             nodes.append(((places.host_key(name), port), where, name))
             known.setdefault(places.host_key(name), where)
     yield from _once(nodes, "each node needs its own host")
-    for at in view.entries(NODES):
+    for at in _control_plane(view):
         if isinstance(name := view.get((*at, "name")), str):
             known.setdefault(name.lower(), (*at, "name"))
     workers = [
@@ -198,7 +205,7 @@ def _merged(view: View, own: Where) -> dict[str, tuple[str, Where, bool]]:
 def _paths(view: View) -> Iterator[Complaint]:
     """Directories that the run moves, fills or removes must not overlap with each other or with other paths."""
     yield from _placed(_path_faults(_merged(view, (*SPEC, "paths"))), view)
-    for at in view.entries(NODES):
+    for at in _control_plane(view):
         if view.given((*at, "paths")):
             yield from _placed(_path_faults(_merged(view, (*at, "paths"))), view)
 
@@ -276,6 +283,7 @@ def _mentions(view: View) -> Iterator[Complaint]:
             yield where, f"found the member {shown(node)}; {choice(node, [FRESHEST, *names])}"
     if source and not snapshot_part(source) and view.get(where := (*SPEC, "snapshot", "sha256"), ""):
         yield where, "a member's data has no fixed checksum; remove sha256"
+    names += [name for at in view.entries(API_HOSTS) if isinstance(name := view.get((*at, "name")), str)]
     for at in view.entries((*SPEC, "verify", "checks")):
         on = view.get((*at, "on"))
         if isinstance(on, str) and on not in (*names, "local", "all"):
@@ -349,7 +357,7 @@ def warnings(view: View) -> Iterator[Complaint]:
 def warn_sudo(view: View) -> Iterator[Complaint]:
     """Warn about a login without root access."""
     common: Where = (*SPEC, "ssh")
-    for at in view.entries(NODES):
+    for at in _control_plane(view):
         own: Where = (*at, "ssh")
         sudo = view.get((*own, "sudo"), view.get((*common, "sudo"), "auto"))
         user = view.get((*own, "user"), view.get((*common, "user"), "root"))

@@ -28,11 +28,12 @@ LOCAL_PATHS = ("identityFile", "knownHostsFile", "upload")
 def write_plan(run: Run, past: RunState, plan: Plan) -> None:
     """Write nothing if no control plane is missing, or the plan would be invalid. A plan that exists may be edited.
 
-    With ``new-directory``, the members have no common data directory that a newcomer could be given.
+    With ``new-directory``, the members have no common data directory that a newcomer could be given. With external
+    etcd, a missing control plane is no member.
     """
     found = (line.get("data") for line in (newest(past.lines) if aftercare.restored(past) else ()))
     outside = next((data[OUTSIDE] for data in found if isinstance(data, dict) and data.get(OUTSIDE)), None)
-    if not isinstance(outside, dict) or plan.restore.strategy != "swap" or run.growing_path.exists():
+    if not isinstance(outside, dict) or plan.moves or plan.api_only or run.growing_path.exists():
         return
     file, base = run.plan_path, past.header["plan_base"]
     if past.settings_base:

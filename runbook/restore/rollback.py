@@ -86,7 +86,7 @@ def rollback(
 
 def _check_source(past: RunState, back: GoBack, run: str) -> None:
     """Raise UsageError for a ``--from`` that cannot be followed."""
-    source, nodes = back.options.source, list(past.header.get("nodes", ()))
+    source, nodes = back.options.source, past.members
     if not source:
         return
     if source not in nodes:

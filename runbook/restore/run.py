@@ -127,6 +127,7 @@ def _begin(
         **builds.this_build(restore.plan, restore.procedure),
         "holder": bound.holder,
         "nodes": [n.name for n in plan.nodes],
+        **({"api_hosts": [n.name for n in plan.api_only]} if plan.api_only else {}),
         "workers": [w.name for w in plan.workers],
     }
     absent = bound.absent

@@ -119,6 +119,7 @@ MAY: Mapping[str, Kind] = {
     "code": _code,
     "saw": _by_host,
     "nodes": _names,
+    "api_hosts": _names,
     "workers": _names,
     "left_out": _names,
     "repair": is_journalled,

@@ -125,6 +125,16 @@ class RunState:
         return of_header(self.header)
 
     @property
+    def api_hosts(self) -> list[str]:
+        """The nodes with an API server, but no member. There are none unless etcd is external."""
+        return list(self.header.get("api_hosts", ()))
+
+    @property
+    def members(self) -> list[str]:
+        """The other nodes."""
+        return [name for name in self.header.get("nodes", ()) if name not in self.api_hosts]
+
+    @property
     def away(self) -> tuple[str, ...]:
         """The nodes that do not take part now: the absent ones, and those that a repair has never needed."""
         return (*self.header.get(LEFT_OUT, ()), *self.absent)

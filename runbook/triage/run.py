@@ -7,7 +7,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused
+from runbook.discovery import api_hosts
 from runbook.discovery.init import Request, ask_hosts, plan_from
+from runbook.discovery.output_file import NO_PLAN
 from runbook.planfile import load as planfile
 from runbook.triage import membership, restores
 from runbook.triage.by_hand import investigation
@@ -28,6 +30,14 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     if membership.lacks_nodes(seen):  # one slow answer is no fault
         seen, snapshot = ask_hosts(asked)
     refuse_locked(seen)
+    if api_hosts.is_external(seen):
+        raise Refused(
+            "etcd is external, and triage can only judge control planes with an etcd of their own",
+            reference="etcd-external",
+            true=NO_PLAN,
+            means="runbook can restore this cluster, but cannot say whether a restore is the best way out",
+            next=(NextStep(replace(asked, verb="init", out=None).typed(), "writes a plan for a restore"),),
+        )
     # A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others.
     made = plan_from(
         asked, [s for s in seen if s.member or s.silent] if any(s.member for s in seen) else seen, snapshot

@@ -207,7 +207,9 @@ class Desk:
     def etcdctl(self, host: str, *args: str) -> str:
         pki = "/etc/kubernetes/pki/etcd"
         flags = [f"--cacert={pki}/ca.crt", f"--cert={pki}/server.crt", f"--key={pki}/server.key", *PATIENT]
-        done = self.lab.exec(host, ["etcdctl", "--endpoints=https://127.0.0.1:2379", *flags, *args], check=True)
+        at = self.lab.host(host)
+        own = f"--endpoints=https://{'127.0.0.1' if at.api else at.ip}:2379"
+        done = self.lab.exec(host, ["etcdctl", own, *flags, *args], check=True)
         return done.stdout
 
     def put(self, key: str, value: str) -> None:

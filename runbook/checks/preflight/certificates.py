@@ -71,12 +71,12 @@ def _files(node: Node) -> tuple[_File, ...]:
     of_etcd = [_File(paths.etcd_cert, renewal(paths.etcd_cert), node.client_urls, vital=True)]
     if server != paths.etcd_cert:
         of_etcd.append(_File(server, renewal(server), node.client_urls, flag="cert-file", only_named=True))
-    return (
-        _File(paths.etcd_ca, vital=True),
-        *of_etcd,
+    of_etcd += [
         _File(f"{beside(node)}/peer.crt", "etcd-peer", node.peer_urls, flag="peer-cert-file"),
         _File(f"{beside(node)}/server.key", flag="key-file", only_named=True),
         _File(f"{beside(node)}/peer.key", flag="peer-key-file", only_named=True),
+    ]
+    of_api = (
         _File(f"{there}/ca.crt"),
         _File(f"{there}/apiserver.crt", "apiserver"),
         _File(f"{there}/apiserver-etcd-client.crt", "apiserver-etcd-client"),
@@ -85,6 +85,8 @@ def _files(node: Node) -> tuple[_File, ...]:
         _File(f"{there}/sa.key"),
         _File(paths.kubeconfig, "admin.conf"),
     )
+    etcd_ca = _File(paths.etcd_ca, vital=node.is_member)
+    return (etcd_ca, *(of_etcd if node.is_member else ()), *(of_api if node.is_api_host else ()))
 
 
 VITAL = (ETCD_CA, "ca.crt", "sa.pub", "sa.key")

@@ -179,7 +179,8 @@ class StepCommands(Check, id="StepCommands"):
                 saw = f"a command that runbook needs fails on this host: {'; '.join(bad)}"
                 yield self.blocks(node.name, saw, "fix the error on the host, then check again")
             else:
-                yield self.ok(node.name, "etcdctl and kubectl work")
+                works = "etcdctl works" if node.is_member else "kubectl works"
+                yield self.ok(node.name, works if plan.api_only else "etcdctl and kubectl work")
 
 
 def _etcdctl(own: Result, members: Result, *, lives: bool) -> Iterator[tuple[str, str]]:

@@ -1,4 +1,4 @@
-"""Check that this is a kubeadm control plane: static pods, with an etcd on each host."""
+"""Check that this is a kubeadm control plane: static pods, with etcd on the hosts that the plan names."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def refusal(text: str, api: ApiServerConfig | None = None, members: Collection[s
         return saw, "restore etcd manually, or with the tools that installed it"
     if "pod kube-apiserver" in lines and not _own_etcd(api, members):
         saw = "the host has an API server but no etcd.yaml, so the API server uses an external etcd"
-        return saw, "restore an external etcd on its own hosts, with its own tools"
+        return saw, "list etcd's hosts in spec.nodes, and this host in spec.controlPlane.hosts"
     return None  # another check reports a lost manifest
 
 
@@ -64,7 +64,7 @@ def _k3s_server(text: str) -> k3s_server.Server | None:
 
 
 class Distribution(Check, id="Distribution"):
-    """The hosts are kubeadm control planes with their own etcd."""
+    """The hosts are kubeadm control planes, with etcd as a static pod."""
 
     advice = "Use the restore command of the host's distribution."
 
@@ -76,7 +76,7 @@ class Distribution(Check, id="Distribution"):
         """Other distributions are named, with their own restore command."""
         members = {place for node in plan.nodes for place in places_of(node)}
         results = [
-            (node, result, refusal(result.out, config_of(plan, node, config).api, members))
+            (node, result, refusal(result.out, config_of(plan, node, config).api, members) if node.is_member else None)
             for node, (result, config) in heard(answers, plan.nodes)
         ]
         servers = [(node, it) for node, result, wrong in results if wrong and (it := _k3s_server(result.out))]

@@ -235,7 +235,8 @@ class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
         ]
         for who in strangers:
             ready = "Ready" if who.ready else f"not Ready: {who.why}"
-            do = f"add the node to spec.nodes; if its host no longer exists: kubectl delete node {quote(who.name)}"
+            key = "spec.controlPlane.hosts" if plan.api_only else "spec.nodes"
+            do = f"add the node to {key}; if its host no longer exists: kubectl delete node {quote(who.name)}"
             yield self.blocks("", f"the control-plane node {who.name} ({ready}) is not in the plan", do)
         if not strangers:
             count = sum(n.control_plane for n in known.values())

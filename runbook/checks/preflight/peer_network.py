@@ -7,7 +7,7 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from runbook.base.text import listed
-from runbook.checks.commands import is_member, is_node, script, ssh_command
+from runbook.checks.commands import is_api_host, is_member, script, ssh_command
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
@@ -137,7 +137,7 @@ class ApiAddress(Check, id="ApiAddress"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The API URLs of the kubelet and the administrator, and the static pods that may hold a virtual IP."""
-        return [api_address(n), read_config(n)] if is_node(n) else ()
+        return [api_address(n), read_config(n)] if is_api_host(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A virtual IP or load balancer is down during the outage, and some need the API in order to recover."""
@@ -148,7 +148,7 @@ class ApiAddress(Check, id="ApiAddress"):
             own |= {urlsplit(u).hostname or "" for u in (*node.peer_urls, *node.client_urls)}
         fronts: dict[str, list[str]] = {}
         read, holders = False, set[str]()
-        for node, (result, config) in heard(answers, plan.nodes):
+        for node, (result, config) in heard(answers, plan.api_hosts):
             services = config_of(plan, node, config).services
             holders |= {tool for tool in HOLDERS for name in services if tool in name}
             servers = result.out.split()

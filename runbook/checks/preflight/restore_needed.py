@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.commands import is_node
+from runbook.checks.commands import is_api_host, is_member
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import QUICK, members_listing, nodes_listing, own_status, statuses
@@ -32,18 +32,20 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The commands of other checks, which run only once."""
-        return [own_status(n), members_listing(n), nodes_listing(n), read_config(n)] if is_node(n) else ()
+        if not is_member(n):
+            return [nodes_listing(n), read_config(n)] if is_api_host(n) else ()
+        return [own_status(n), members_listing(n), *([nodes_listing(n)] if is_api_host(n) else []), read_config(n)]
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Ask an etcd that answers which Kubernetes cluster it holds."""
-        if not is_node(n) or not statuses(results[0]):
+        if not is_member(n) or not statuses(results[0]):
             return ()
-        api = config_of(n.plan, n.node, results[3]).api
+        api = config_of(n.plan, n.node, results[-1]).api
         return _questions(n, api.etcd_prefix if api else ETCD_PREFIX)
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """Only the API server's manifest has the prefix."""
-        return _questions(n, "$PREFIX") if is_node(n) else ()
+        return _questions(n, "$PREFIX") if is_member(n) else ()
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks."""
@@ -54,16 +56,20 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
 
         ``state`` in the data is ``healthy``, ``failing``, ``unknown``, or a result of ``identity.mismatch``.
         """
-        answered = list(heard(answers, plan.nodes))
-        held = {node.name: identity_keys.answered(results[4:]) for node, results in answered}
+        answered, apart = list(heard(answers, plan.members)), list(heard(answers, plan.api_only))
+        held = {node.name: identity_keys.answered(results[3 + node.is_api_host :]) for node, results in answered}
+        apis = (config_of(plan, node, config).api for node, (_, config) in apart)
+        if any(api and api.etcd_prefix != ETCD_PREFIX for api in apis):  # the members' hosts did not know it
+            held = dict.fromkeys(held)
         seen = answers[""][0]
         if foreign := list(self._foreign(plan, held, Content.from_json(seen.out) if seen.ok else None)):
             yield from foreign
             return
-        failing = [node.name for node in plan.nodes if node.name not in held]
+        works = {node.name for node, (nodes, _) in apart if nodes.ok}
         for node, (own, members, nodes, *_) in answered:
-            if not (any(status.leader for status in statuses(own)) and members.ok and nodes.ok):
-                failing.append(node.name)
+            if any(status.leader for status in statuses(own)) and members.ok and (nodes.ok or not node.is_api_host):
+                works.add(node.name)
+        failing = [node.name for node in plan.nodes if node.name not in works]
         errors = (error for _, (own, *_) in answered for status in statuses(own) for error in status.errors)
         if failing:
             yield self.ok("", f"etcd or the API server does not answer on {', '.join(failing)}", {"state": "failing"})
@@ -92,6 +98,7 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
 
     def _serving(self, plan: Plan, *, known: bool) -> Finding:
         saw = "etcd and the API server answer on every control-plane host"
+        saw = "all members and all API servers answer" if plan.api_only else saw
         saw = f"the cluster is healthy: {saw}" if known else f"{saw}, but etcd did not say which cluster it holds"
         saw += ". A restore discards all changes since the "
         saw += "restored revision" if plan.restore.snapshot.recovery else "snapshot"

@@ -26,7 +26,7 @@ ADDRESSES = shell("resolve_names", "apiservers.ADDRESSES")
 
 
 class ApiServerManifest(OnManifests, id="ApiServerManifest"):
-    """Each API server has the planned port and its host's etcd."""
+    """Each API server has the planned port and the planned etcd."""
 
     advice = "Correct the node's `apiServer` in the plan, or `kube-apiserver.yaml` on the host."
 
@@ -43,9 +43,9 @@ class ApiServerManifest(OnManifests, id="ApiServerManifest"):
         return [script(ADDRESSES, "$NAMES")] if is_node(n) else ()
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
-        """Block on another port than the plan's, and on an external etcd, which this procedure does not support."""
+        """Block on another port than the plan's, and on an etcd that the plan does not restore."""
         pod = _pod(found, "kube-apiserver")
-        if pod is None:
+        if pod is None or not node.is_api_host:
             return  # reported by the check of the four manifests
         correct = "correct this setting in kube-apiserver.yaml on the host"
         bad = [(saw, correct) for saw in _unknown(pod)] or list(_listening(node, pod, correct))
@@ -61,19 +61,20 @@ class ApiServerManifest(OnManifests, id="ApiServerManifest"):
         foreign = [url for url, addresses in at.items() if not addresses & (own | others)]
         shared = [url for url, addresses in at.items() if addresses & others and not addresses & own]
         if foreign:
-            saw = (
-                f"--etcd-servers names {listed(foreign)}, which is not an etcd member in the plan; runbook does not "
-                "support an external etcd"
-            )
-            do = "restore an external etcd with its own tools, or correct --etcd-servers in kube-apiserver.yaml"
-            yield self.blocks(node.name, saw, do)
-        elif shared:
+            saw = f"--etcd-servers names {listed(foreign)}, which is not an etcd member in the plan"
+            do = "add that member to spec.nodes, or correct --etcd-servers in kube-apiserver.yaml"
+            if node.is_member or not shared:
+                yield self.blocks(node.name, saw, do)
+            else:  # as after a restore on the survivors; the checks of the members block if that one runs
+                yield self.warns(node.name, saw, f"make sure that this etcd never starts again; {do}")
+        elif shared and node.is_member:
             saw = f"--etcd-servers names etcd members on other hosts: {listed(shared)}"
             do = "no action needed: runbook stops, restores and starts all members together"
             yield self.warns(node.name, saw, do)
         yield from self._elsewhere(node, pod)
-        if not foreign and not shared and not bad:
-            yield self.ok(node.name, f"the API server uses port {node.api_server.secure_port} and the etcd on its host")
+        if not (foreign or bad or (shared and node.is_member)):
+            etcd = "the etcd on its host" if node.is_member else "the members in the plan"
+            yield self.ok(node.name, f"the API server uses port {node.api_server.secure_port} and {etcd}")
 
     def _elsewhere(self, node: Node, pod: StaticPod) -> Iterator[Finding]:
         """Warn about objects outside ``/registry`` or in another etcd, which checks and steps do not see."""

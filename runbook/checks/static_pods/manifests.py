@@ -14,7 +14,7 @@ from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import host_config, pod_manifest
-from runbook.supervisors.static_pods.manifest_files import FOUR, File, not_running, read_all, readable
+from runbook.supervisors.static_pods.manifest_files import FOUR, File, not_running, of_node, read_all, readable
 
 EVERYWHERE = ("", "0.0.0.0", "::")  # noqa: S104 - only compared
 """Hosts in a listen URL that stand for all addresses."""
@@ -45,14 +45,15 @@ class OnManifests(Check):
 
 
 class Manifests(OnManifests, id="Manifests"):
-    """The four static pod manifests exist and are readable."""
+    """The static pod manifests exist and are readable."""
 
     advice = "Put kubeadm's manifests back, or correct `spec.paths.manifests`."
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
-        """Each of the four must run its program: the steps move these files away and back."""
+        """Each must run its program: the steps move these files away and back."""
         bad: dict[str, str] = {}
-        for name, program in FOUR.items():
+        own = of_node(node)
+        for name, program in own.items():
             file = found.get(name)
             if file is None:
                 bad[name] = f"{name} is missing"
@@ -61,17 +62,20 @@ class Manifests(OnManifests, id="Manifests"):
             elif file.pod.main.program != program:
                 bad[name] = f"{name} {not_running(file.pod, program)}"
         if bad:
-            other = [name for name in FOUR if (file := found.get(name)) and file.pod]
+            other = [name for name in own if (file := found.get(name)) and file.pod]
             look = ssh_command(node, "ls", "-la", node.paths.manifests)
             do = f"put kubeadm's manifests back, or correct spec.paths.manifests; to see the directory: {look}"
-            if len(other) == len(FOUR):  # all are present, but one starts its program in another way
+            if len(other) == len(own):  # all are present, but one starts its program in another way
                 name = next(iter(bad))
                 edit = ssh_command(node, "vi", f"{node.paths.manifests}/{name}")
                 do = f"change {name} so that it starts {FOUR[name]} directly, without a shell: {edit}"
+            elif other == ["etcd.yaml"] and node.is_api_host:
+                do += "; if etcd is external, list the API servers in spec.controlPlane.hosts"
             yield self.blocks(node.name, f"{node.paths.manifests}: {'; '.join(bad.values())}", do)
         else:
-            yield self.ok(node.name, f"all four manifests are in {node.paths.manifests}")
-            if plan.moves and found["etcd.yaml"].kind == "link":
+            which = "all four manifests" if own == FOUR else f"the host's manifests, {listed(own)},"
+            yield self.ok(node.name, f"{which} are in {node.paths.manifests}")
+            if plan.moves and node.is_member and found["etcd.yaml"].kind == "link":
                 saw = "etcd.yaml is a symbolic link; new-directory replaces it with an edited plain file"
                 yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
 
@@ -86,7 +90,7 @@ class OtherManifests(OnManifests, id="OtherManifests"):
         second: dict[str, str] = {}
         extra: dict[str, str] = {}
         for file in found.values():
-            if file.name in FOUR or file.kind == "directory":
+            if file.name in of_node(node) or file.kind == "directory":
                 continue
             if file.pod is None:
                 # The kubelet's parser may accept more than ours, so a file that mentions etcd counts as a second etcd.
@@ -101,6 +105,8 @@ class OtherManifests(OnManifests, id="OtherManifests"):
             name = next(iter(second))
             move = ssh_command(node, "mv", f"{node.paths.manifests}/{name}", "/root/")
             do = f"move this file to another directory: {move}"
+            if name in FOUR:
+                do = f"if etcd and the API server share their hosts, remove spec.controlPlane.hosts; otherwise {do}"
             yield self.blocks(node.name, saw, do)
         if extra:
             saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(extra.values())}"
@@ -118,7 +124,7 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
         file = found.get("etcd.yaml")
-        if file is None or file.pod is None or file.pod.main.program != "etcd":
+        if not node.is_member or file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
         if list(file.pod.settings) == ["config-file"]:
             return  # the file could not be read; reported by the check of etcd's flags

@@ -12,23 +12,22 @@ from runbook.checks.commands import is_api_host, is_member, is_node
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.node_names import places_of
 from runbook.checks.verify.workloads import LISTING
-from runbook.cluster import add_ons
+from runbook.cluster import add_ons, api_leases
 from runbook.cluster.clients import etcdctl, kubectl
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
-from runbook.model.network_address import host_key, url_address
+from runbook.model.network_address import host_key
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 
 KUBE_PROXY, CNI, GITOPS, OLD_ADDRESSES = "kube_proxy", "cni", "gitops", "old_addresses"
 """The keys of the finding's data. Each has a list of names, or is missing if the question had no answer."""
 _TITLES = {KUBE_PROXY: "kube-proxy", CNI: "network plugin", GITOPS: "GitOps", OLD_ADDRESSES: "other API servers"}
-MASTER_LEASES = "/registry/masterleases/"
 
 
 def list_addresses(n: Target) -> Command:
     """Return the question for the keys under which API servers have announced their addresses."""
-    return etcdctl(n, "get", "--prefix", "--keys-only", MASTER_LEASES)
+    return etcdctl(n, "get", "--prefix", "--keys-only", api_leases.PREFIX)
 
 
 class WorkByHand(Check, id="WorkByHand"):
@@ -56,8 +55,7 @@ class WorkByHand(Check, id="WorkByHand"):
                 found[GITOPS] = add_ons.gitops(deployments.out)
         for _, (*_, leases, _) in heard(answers, plan.members):
             if leases.ok:
-                addresses = (key.removeprefix(MASTER_LEASES) for key in leases.out.split())
-                found[OLD_ADDRESSES] = [one for one in addresses if url_address(one) and host_key(one) not in own]
+                found[OLD_ADDRESSES] = [a for a in api_leases.addresses(leases.out.split()) if host_key(a) not in own]
         if unknown := [title for key, title in _TITLES.items() if key not in found]:
             saw = f"could not look for: {listed(unknown)}"
             yield self.warns("", saw, "decide yourself whether the work by hand for these applies", found)

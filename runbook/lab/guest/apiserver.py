@@ -40,21 +40,28 @@ class ApiServer:
         self.flags = flags
         self.serving_since = time.monotonic()
         self.local = threading.local()
+        self.servers = flags["etcd-servers"].split(",")
+        self.server = self.servers[0]
         self.context = client_context(flags["etcd-cafile"], flags["etcd-certfile"], flags["etcd-keyfile"])
 
     @property
     def etcd(self) -> Etcd:
         """This thread's connection to etcd."""
-        if not hasattr(self.local, "etcd"):
-            self.local.etcd = Etcd(Client(self.flags["etcd-servers"].split(",")[0], self.context, timeout=5.0))
+        if getattr(self.local, "server", "") != self.server:
+            self.local.server = self.server
+            self.local.etcd = Etcd(Client(self.local.server, self.context, timeout=5.0))
         etcd: Etcd = self.local.etcd
         return etcd
 
     def etcd_answers(self) -> bool:
-        """Whether etcd answers the real API server's probe: a linearizable read of a key called health."""
+        """Whether etcd answers the real API server's probe: a linearizable read of a key called health.
+
+        If not, all threads turn to the next member in --etcd-servers.
+        """
         try:
             self.etcd.range(b"/registry/health", limit=1)
         except OSError:
+            self.server = self.servers[(self.servers.index(self.local.server) + 1) % len(self.servers)]
             return False
         return True
 

@@ -30,7 +30,7 @@ import yaml
 from runbook.lab.guest import kernel
 from runbook.lab.guest.node import NodeStatus
 from runbook.lab.guest.podwatch import SOURCE, AssignedPods, say
-from runbook.lab.guest.wire import READY, RUNNING, STATE, ask
+from runbook.lab.guest.wire import READY, RUNNING, STANDALONE, STATE, ask
 
 MANIFESTS = "/etc/kubernetes/manifests"
 RELIST = 20.0  # seconds; --file-check-frequency
@@ -108,6 +108,7 @@ class Kubelet:
         self.pods: dict[str, Json] = {}
         self.due = RELIST
         self.ready = False  # whether pods without a manifest may be stopped
+        self.standalone = os.path.exists(STANDALONE)
         self.status = NodeStatus(self.node, self.describe)
         self.assigned = AssignedPods(self.node)
 
@@ -125,7 +126,8 @@ class Kubelet:
     def sync(self) -> None:
         """Run one round."""
         self.due = RELIST
-        self.ready = self.assigned.listed  # before the pods are read: a list may arrive in between
+        # Before the pods are read: a list may arrive in between.
+        self.ready = self.standalone or self.assigned.listed
         self.pods = {**read_manifests(self.node), **self.assigned.pods}
         containers, sandboxes = self.look()
         self.stop_others(containers, sandboxes)
@@ -227,8 +229,9 @@ class Kubelet:
 
     def run(self) -> None:
         """Run forever."""
-        self.status.start()
-        self.assigned.start()
+        if not self.standalone:
+            self.status.start()
+            self.assigned.start()
         state, manifests = kernel.Watch(STATE), None
         while True:
             if manifests is None and os.path.isdir(MANIFESTS):

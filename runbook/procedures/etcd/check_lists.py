@@ -26,6 +26,7 @@ from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.checks.preflight.running_jobs import OtherJobs
 from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.preflight.unlisted_api_servers import ApiServersListed
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
@@ -69,6 +70,7 @@ PREFLIGHT = CheckList(
         SnapshotChoice(),
         Members(),
         ControlPlaneNodes(),
+        ApiServersListed(),
         Peers(),
         ApiAddress(),
         KubeletActive(),

@@ -213,7 +213,7 @@ def with_ssh(text: bytes, given: Mapping[str, str]) -> bytes:
         return text  # not a valid plan: its reader reports the errors
     plain = as_text(document)
     spec = plain["spec"]
-    for owner in (*spec["nodes"], *spec.get("workers", [])):
+    for owner in (*spec["nodes"], *spec.get("controlPlane", {}).get("hosts", []), *spec.get("workers", [])):
         if isinstance(owner, dict):
             for key in given:
                 owner.get("ssh", {}).pop(key, None)

@@ -103,8 +103,9 @@ def _plan(whole: RunOutline) -> dict[str, Any]:
                 "peer_urls": list(n.peer_urls),
                 "client_urls": list(n.client_urls),
             }
-            for n in plan.nodes
+            for n in plan.members
         ],
+        **({"api_hosts": [{"name": n.name, "host": n.host} for n in plan.api_only]} if plan.api_only else {}),
         "workers": [w.host for w in plan.workers],
     }
 

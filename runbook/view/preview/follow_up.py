@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed
-from runbook.checks.verify.work_by_hand import CNI, GITOPS, KUBE_PROXY, MASTER_LEASES, OLD_ADDRESSES, list_addresses
-from runbook.cluster import add_ons
+from runbook.checks.verify.work_by_hand import CNI, GITOPS, KUBE_PROXY, OLD_ADDRESSES, list_addresses
+from runbook.cluster import add_ons, api_leases
 from runbook.cluster.clients import etcdctl
 from runbook.model import data_places
 from runbook.model.plan import Plan
@@ -23,9 +23,16 @@ def follow_up(plan: Plan, bound: RunInputs, found: Found | None = None) -> list[
     """Return the work for what was found in the cluster. What nobody has looked for is listed with a condition."""
     if plan.repair:
         return []
-    n = Target(plan, bound, Target(plan, bound, plan.nodes[0]).present[0])
-    work = (item for part in (_data_directory, _network, _gitops, _addresses) for item in part(n, found or {}))
-    return [{"why": why, "on": n.name, "command": command, "when": when} for when, why, command in work]
+    member, api = (
+        Target(plan, bound, next(node for node in nodes if node.name not in bound.absent))
+        for nodes in (plan.members, plan.api_hosts)
+    )
+    parts = ((member, _data_directory), (api, _network), (api, _gitops), (member, _addresses))
+    return [
+        {"why": why, "on": n.name, "command": command, "when": when}
+        for n, part in parts
+        for when, why, command in part(n, found or {})
+    ]
 
 
 def sentence(todo: Mapping[str, str]) -> str:
@@ -51,7 +58,13 @@ def _data_directory(n: Target, _: Found) -> _Work:
     if (directory := data_places.after_swap(n)) != n.node.paths.data_dir:
         why = f"set etcd.local.dataDir to {directory}, or etcd will not start after `kubeadm upgrade`"
         why += "; update your plans too"
-        yield "", why, _kubectl(n, "-n", "kube-system", "edit", "configmap", "kubeadm-config")
+        if n.plan.api_only:
+            why = (
+                f"set etcd.local.dataDir to {directory} in the file from which kubeadm writes etcd.yaml on each member"
+            )
+            yield "", f"{why}, and update your plans; this command shows the directory", f"ls -ld {quote(directory)}"
+        else:
+            yield "", why, _kubectl(n, "-n", "kube-system", "edit", "configmap", "kubeadm-config")
 
 
 def _network(n: Target, found: Found) -> _Work:
@@ -84,5 +97,5 @@ def _addresses(n: Target, found: Found) -> _Work:
         why = f"delete the key of each old address with `etcdctl del KEY`, {dead}; this command lists the keys"
         yield "only if the address of an API server changed since the snapshot", why, _typed(list_addresses(n))
     for address in found.get(OLD_ADDRESSES, ()):
-        command = _typed(etcdctl(n, "del", f"{MASTER_LEASES}{address}"))
+        command = _typed(etcdctl(n, "del", f"{api_leases.PREFIX}{address}"))
         yield f"only if no API server runs at {address}", f"delete the key of that address, {dead}", command

@@ -79,12 +79,12 @@ def render(
 
 
 def _hosts(whole: RunOutline) -> list[str]:
-    rows = [(n.name, f"{n.ssh.user}@{n.host}", " ".join(n.peer_urls)) for n in whole.plan.nodes]
+    rows = [(n.name, f"{n.ssh.user}@{n.host}", " ".join(n.peer_urls) or "API server") for n in whole.plan.nodes]
     rows += [(w.name, f"{w.ssh.user}@{w.host}", "worker") for w in whole.plan.workers]
     absent = whole.bound.absent
     later = "" if whole.plan.repair else ": once back, type `runbook resume` to run the steps there"
     missing = [f"  without {', '.join(absent)}{later}"] if absent else []
-    new = listed(sorted({data_places.new_directory(Target(whole.plan, whole.bound, n)) for n in whole.plan.nodes}))
+    new = listed(sorted({data_places.new_directory(Target(whole.plan, whole.bound, n)) for n in whole.plan.members}))
     moves = [f"  the data moves to {new}; etcd.yaml is edited; a file blocks the old path"] if whole.plan.moves else []
     return [*columns([tuple(map(printable, row)) for row in rows], "  "), *missing, *moves]
 

@@ -326,7 +326,7 @@ class Tracker:
         said = str(line.get("said", ""))
         host = str(line.get("host", ""))
         self.lost[host] = at(line)
-        nodes = [n.name for n in self.plan.nodes] if self.plan else []
+        nodes = [n.name for n in self.plan.members] if self.plan else []
         few = host in nodes and not self.past.repairs and len({host, *self.past.absent}) <= (len(nodes) - 1) // 2
         again = (
             f"; to continue without this host, press Ctrl-C, then type: runbook resume --without {host}" if few else ""

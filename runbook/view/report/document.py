@@ -144,7 +144,7 @@ def remains(past: RunState, plan: Plan | None) -> list[str]:
     if not past.began(Effect.LOCKS):
         return []
     run = past.run
-    nodes = [Target(plan, RunInputs(run), node) for node in plan.nodes] if plan else []
+    nodes = [Target(plan, RunInputs(run), node) for node in plan.members] if plan else []
     places = sorted({d for n in nodes for d in (data_places.hidden(n), n.node.paths.wal_dir) if d})
     discarded, restored = ("new", "new") if plan and plan.moves else ("discarded", "restored")
     spaces = sorted({n.paths.workspace for n in plan.nodes}) if plan else []

@@ -5,8 +5,9 @@ import json
 import pytest
 from selectolax.lexbor import LexborHTMLParser
 
-from runbook.checks.verify.work_by_hand import MASTER_LEASES, WorkByHand
+from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.cluster import add_ons
+from runbook.cluster.api_leases import PREFIX as MASTER_LEASES
 from runbook.model.step import Result
 from runbook.runs.directory import all_runs
 from runbook.view.preview.follow_up import follow_up, sentence

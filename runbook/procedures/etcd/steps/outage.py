@@ -39,6 +39,7 @@ class StopApiServers(Step, id="StopApiServers"):
     phase, service = Phase.OUTAGE, API_SERVER
     effects = (Effect.BEGINS_OUTAGE,)
     after = "the controllers and the API server were stopped; etcd is unchanged and has the {kept} data"
+    after_alone = "the controllers and the API server were stopped"
     doing = "runbook was stopping the API server and the controllers"
     undoing = "runbook was starting the API server and the controllers with the {kept} data"
 
@@ -83,6 +84,7 @@ class StopEtcd(Step, id="StopEtcd"):
     phase, service = Phase.OUTAGE, ETCD
     effects = (Effect.STOPS_ETCD,)
     after = "the control plane was stopped; etcd's data directory has the {kept} data"
+    after_alone = "etcd was stopped; its data directory has the {kept} data"
     doing = "runbook was stopping etcd"
     undoing = "runbook was starting etcd with the {kept} data"
 
@@ -129,6 +131,7 @@ class SwapData(Step, id="SwapData"):
     after = (
         "the control plane was stopped; etcd's data directory has the {new} data; the {kept} data is kept next to it"
     )
+    after_alone = "etcd was stopped; its data directory has the {new} data; the {kept} data is kept next to it"
     doing = "runbook was swapping the data"
     undoing = "runbook was swapping the data back"
 
@@ -167,6 +170,7 @@ class StartEtcd(Step, id="StartEtcd"):
     effects = (Effect.STARTS_ETCD,)
     lasts = ("done",)
     after = "etcd was started with the {new} data and verified on all members; the API server is stopped"
+    after_alone = "etcd was started with the {new} data and verified on all members; the {kept} data is kept next to it"
     doing = "runbook was starting etcd with the {new} data"
     undoing = "runbook was stopping etcd"
 
@@ -213,6 +217,7 @@ class StartApiServers(Step, id="StartApiServers"):
     effects = (Effect.EXPOSES_DATA, Effect.ENDS_OUTAGE)
     lasts = ("done",)
     after = "etcd and the API server were started with the {new} data; the controllers are stopped"
+    after_alone = "the API server was started; the controllers are stopped"
     doing = "runbook was starting the API server"
     undoing = "runbook was stopping the API server"
 
@@ -254,6 +259,7 @@ class StartControllers(Step, id="StartControllers"):
     effects = (Effect.STARTS_CONTROLLERS,)
     lasts = ("done",)
     after = "the control plane was started with the {new} data"
+    after_alone = "the API server and the controllers were started"
     keeps = "the {kept} data is kept next to it"
     doing = "runbook was starting the controllers"
     undoing = "runbook was stopping the controllers"

@@ -1,0 +1,80 @@
+"""Check for API servers that use an external etcd, and that the plan does not name.
+
+The run cannot stop them. They would write to the restored members before the data is verified. Each API server keeps a
+key with its address in etcd, under a lease of 15 seconds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from runbook.base.text import listed
+from runbook.checks.commands import is_api_host, is_member
+from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.preflight import snapshot_content
+from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.preflight.node_names import places_of
+from runbook.cluster import api_leases
+from runbook.model.check import Answers, Check, heard
+from runbook.model.finding import Finding
+from runbook.model.network_address import host_key
+from runbook.model.plan import Plan
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.snapshots.format import inventory
+from runbook.snapshots.format.content import Content
+
+ADD = "add its host to spec.controlPlane.hosts"
+
+
+class ApiServersListed(Check, id="ApiServersListed"):
+    """Every API server that uses an external etcd is in the plan."""
+
+    advice = "Add the host to `spec.controlPlane.hosts`, or make sure that its API server never starts again."
+    skip_on_catch_up = True
+    slow, fetches = True, True
+
+    def applies(self, plan: Plan) -> bool:
+        """With stacked etcd, the checks of the members find such a host."""
+        return bool(plan.api_only)
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The addresses in each member's data, and those that the planned API servers advertise."""
+        if is_member(n):
+            return [own_status(n), api_leases.question(n)]
+        return [read_config(n)] if is_api_host(n) else ()
+
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+        """The snapshot's content, read once for all checks."""
+        return snapshot_content.look(plan)
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""
+        apis = [config_of(plan, node, config).api for node, (config,) in heard(answers, plan.api_only)]
+        own = {place for node in plan.api_only for place in places_of(node)}
+        own |= {host_key(api.flag("advertise-address")) for api in apis if api}
+
+        def strangers(addresses: Iterable[str]) -> list[str]:
+            return [one for one in dict.fromkeys(addresses) if host_key(one) not in own]
+
+        known = _in_snapshot(answers[""][0])
+        running: list[str] = []
+        for _, (status, keys) in heard(answers, plan.members):
+            serves = keys.ok and any(one.leader for one in statuses(status))
+            (running if serves else known).extend(api_leases.addresses(keys.out.split()))
+        if found := strangers(running):
+            do = f"{ADD}; if no API server runs there, delete the key {api_leases.PREFIX}{found[0]} in etcd"
+            yield self.blocks("", f"an API server at {listed(found)} uses this etcd, but is not in the plan", do)
+        elif found := strangers(known):
+            saw = f"an API server at {listed(found)} has used this etcd, and is not in the plan"
+            yield self.warns("", saw, f"{ADD}, or make sure that it does not run, and never starts again")
+        elif running or known:
+            yield self.ok("", "all API servers that etcd or the snapshot names are in the plan")
+        else:
+            saw = "neither etcd nor the snapshot names any API server"
+            yield self.warns("", saw, "check manually that every API server of this etcd is in the plan")
+
+
+def _in_snapshot(seen: Result) -> list[str]:
+    keys = (key for key, _ in inventory.unpack(Content.from_json(seen.out).inventory if seen.ok else ()))
+    prefix = api_leases.PREFIX.encode()
+    return api_leases.addresses(key.decode(errors="replace") for key in keys if key.startswith(prefix))

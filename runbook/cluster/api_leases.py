@@ -1,0 +1,21 @@
+"""The keys under which API servers announce their addresses in etcd."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from runbook.cluster.clients import etcdctl
+from runbook.model.network_address import url_address
+from runbook.model.step import Command, Target
+
+PREFIX = "/registry/masterleases/"
+
+
+def question(n: Target) -> Command:
+    """Return the question for these keys. It needs no quorum, and none of a run's tools."""
+    return etcdctl(n, "get", "--prefix", "--keys-only", "--consistency=s", PREFIX, timeout=5, early=True)
+
+
+def addresses(keys: Iterable[str]) -> list[str]:
+    """Return the IP addresses in these keys."""
+    return [one for key in keys if url_address(one := key.removeprefix(PREFIX))]

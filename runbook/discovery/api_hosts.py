@@ -1,0 +1,113 @@
+"""With an external etcd: find the hosts of the API servers, and name those that are missing. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+
+from runbook.base.errors import NextStep, Refused
+from runbook.base.text import listed
+from runbook.discovery.draft import Draft, StoredNodes, kube_nodes
+from runbook.discovery.observations import HostSurvey, host_of
+from runbook.discovery.output_file import NO_PLAN
+from runbook.model.network_address import host_key
+from runbook.model.plan import Node
+
+Again = Callable[[Sequence[str]], str]
+"""Returns the same command with these further hosts."""
+
+
+def among(seen: Sequence[HostSurvey]) -> list[HostSurvey]:
+    """Return the hosts whose API server uses an external etcd.
+
+    An API server may list other control planes. That is no external etcd, even if its own host has lost its etcd.yaml.
+    """
+    ours = {name for s in seen if s.api for name in s.called}
+    return [s for s in seen if s.api_only and not ours & {host_of(url) for url in s.foreign}]
+
+
+def is_external(seen: Sequence[HostSurvey]) -> bool:
+    """Return True if any host that answered shows an external etcd."""
+    return bool(among(seen)) or any(s.etcd_only for s in seen)
+
+
+def known(seen: Sequence[HostSurvey], stored: StoredNodes) -> dict[str, set[str]]:
+    """Return each API server that the cluster names, by its Node or else its address, with all that it is called."""
+    live = [node for node in kube_nodes(seen) if node.control_plane]
+    nodes = live or [node for found in stored.found.values() for node in found if node.control_plane]
+    found = {node.name: {node.name, *map(host_key, node.addresses)} for node in nodes}
+    for address in (host_key(address) for s in seen for address in s.api_addresses):
+        if not any(address in places for places in found.values()):
+            found[address] = {address}
+    return found
+
+
+def _address(name: str, places: set[str]) -> str:
+    return min(places - {name}, default=name)
+
+
+def refuse_half(seen: Sequence[HostSurvey], stored: StoredNodes, again: Again, *, restores: bool) -> None:
+    """Raise Refused unless the hosts are those of etcd and, for a restore, of at least one API server too."""
+    apis, members = among(seen), [s for s in seen if s.member]
+    servers = "; ".join(f"{s.word}: kube-apiserver has --etcd-servers={','.join(s.etcd_servers)}" for s in apis)
+    said = f"etcd is external, not a static pod on the control planes: {servers}"
+    if stacked := [s.word for s in members if s.api]:
+        said = said if apis else f"etcd is external on {listed(s.word for s in members if s.etcd_only)}"
+        means = f"etcd and the API server share a host on {listed(stacked)}; runbook cannot restore a mix of both"
+        step = NextStep(
+            "etcdutl snapshot restore --help", "restore etcd on its own hosts, with all API servers stopped"
+        )
+    elif not members:
+        typed = {name for s in seen for name in s.called}
+        hosts = [host for host in dict.fromkeys(host_of(url) for s in apis for url in s.foreign) if host not in typed]
+        means = "a plan needs the hosts of etcd too, and none of them has answered"
+        step = NextStep(again(hosts), "with the hosts of etcd" if hosts else "once one of etcd's hosts answers")
+    elif restores and not apis:
+        typed = {name for s in seen for name in s.called}
+        hosts = [_address(name, places) for name, places in known(seen, stored).items() if not places & typed]
+        said = f"etcd is external: there is no API server on {listed(s.word for s in members)}"
+        means = "a restore must stop every API server that uses this etcd, and none of their hosts has answered"
+        step = NextStep(again(hosts or ["HOST"]), "with the hosts of all API servers")
+    else:
+        return
+    raise Refused(said, reference="etcd-external", true=NO_PLAN, means=means, next=(step,))
+
+
+def add(
+    draft: Draft, seen: Sequence[HostSurvey], resolved: Mapping[str, Iterable[str]], stored: StoredNodes
+) -> list[HostSurvey]:
+    """Add the API hosts, also silent ones that the cluster knows. Return the surveys of all other hosts."""
+    left, rest = known(seen, stored), []
+    for s in seen:
+        called = {*s.called, *resolved.get(s.word, ()), host_key(s.api.flag("advertise-address")) if s.api else ""}
+        names = [name for name, places in left.items() if places & called]
+        if s not in among(seen) and not (s.silent and names):
+            rest.append(s)
+            continue
+        name = next(iter(names), s.hostname.lower() or s.word)
+        left = {other: places for other, places in left.items() if other not in names}
+        node = Node(name, s.place.host, (), (), s.place.ssh, s.paths, s.api_server)
+        draft.api_hosts.append(node)
+        if s.silent:
+            must = "a restore must stop its API server: start the host, or remove this entry if it is gone for good"
+            draft.warn(f"node {name}", f"{name} ({s.word}) did not answer: {s.silent}; {must}")
+        elif "kubeconfig" not in s.looked.words:
+            draft.warn("kubeconfig", "no admin.conf was found that root can read, but a restore needs one", name)
+    for name, places in left.items():
+        draft.missing.append(place := _address(name, places))
+        add = f"run init again with --host {place} too, unless it is gone for good"
+        draft.warn("api hosts", f"the API server {name} uses this etcd, but is not given with --host: {add}")
+    return rest
+
+
+def share_paths(draft: Draft) -> None:
+    """Each kind of host knows only its own paths. Give both the other's, so that the plan states them once."""
+    if not draft.api_hosts:
+        return
+    kubeconfig = draft.api_hosts[0].paths.kubeconfig
+    draft.paths = replace(draft.paths, kubeconfig=kubeconfig)
+    draft.nodes = [replace(n, paths=replace(n.paths, kubeconfig=kubeconfig)) for n in draft.nodes]
+    draft.api_hosts = [
+        replace(n, paths=replace(draft.paths, manifests=n.paths.manifests, kubeconfig=n.paths.kubeconfig))
+        for n in draft.api_hosts
+    ]
