@@ -16,7 +16,7 @@ from runbook.lab.errors import LabError, LabUsageError, Missing
 from runbook.lab.fill import first_objects
 from runbook.lab.handle import LabHandle, require_root_on_linux
 from runbook.lab.health import wait_healthy
-from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, SHARED, Host
+from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, SHARED, Host, counts
 from runbook.lab.pki import ClusterPki
 from runbook.lab.process import script
 
@@ -53,9 +53,7 @@ def build(
             hold(lab, lock, disk, hosts)
             spec: dict[str, object] = {
                 "name": lab.name,
-                "nodes": sum(host.etcd and not host.worker for host in hosts),
-                "api_hosts": sum(not host.etcd for host in hosts),
-                "workers": sum(host.worker for host in hosts),
+                **counts(hosts),
                 "names": [host.name for host in hosts if host.port],
                 "wal_dir": wal_dir,
                 "user": user,

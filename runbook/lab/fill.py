@@ -100,7 +100,7 @@ def fill(lab: LabHandle, *, objects: int, mb: int) -> dict[str, int]:
     def work() -> dict[str, int]:
         ballast = max(0, mb - (db_size(lab, lab.nodes[0]) >> 20))
         run = f"{time.time_ns():x}"
-        entries = list(sample_objects(objects, [h.name for h in lab.hosts if h.api])) if objects else []
+        entries = list(sample_objects(objects, [h.name for h in lab.kube_nodes])) if objects else []
         keys = [f"/registry/lab.runbook/ballast/{run}-{number:06d}".encode() for number in range(ballast)]
         put_all(lab, entries, keys)
         with contextlib.closing(etcd_of(lab, lab.nodes[0])) as etcd:

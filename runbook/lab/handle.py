@@ -104,6 +104,11 @@ class LabHandle:
         """The hosts of the API servers: the nodes, unless etcd is external."""
         return tuple(h for h in self.hosts if h.api and not h.worker)
 
+    @property
+    def kube_nodes(self) -> tuple[Host, ...]:
+        """The hosts that Kubernetes knows as Nodes: all but those of an external etcd."""
+        return tuple(h for h in self.hosts if h.api)
+
     def host(self, name: str) -> Host:
         """Return a host by name, alias or address."""
         for host in self.hosts:

@@ -75,7 +75,7 @@ def not_ready(lab: LabHandle, clients: dict[Host, Client]) -> list[str]:
             nodes = {item["metadata"]["name"]: ready_condition(item) for item in listed.get("items", [])}
         except OSError as error:
             found.append(f"{host.name}: API server does not answer ({error})")
-    return found or [f"node {h.name} is not Ready" for h in lab.hosts if h.api and nodes.get(h.name) != "True"]
+    return found or [f"node {h.name} is not Ready" for h in lab.kube_nodes if nodes.get(h.name) != "True"]
 
 
 def status(lab: LabHandle) -> dict[str, Any]:

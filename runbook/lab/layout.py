@@ -50,6 +50,12 @@ def make_hosts(nodes: int, workers: int, names: Sequence[str] = (), api_hosts: i
     return tuple(replace(h, name=name, alias=name, port=h.name) for h, name in zip(hosts, names, strict=True))
 
 
+def counts(hosts: Sequence[Host]) -> dict[str, int]:
+    """Return the numbers from which `make_hosts` makes these hosts, by their keys in a lab's parameters."""
+    workers, api_hosts = sum(host.worker for host in hosts), sum(not host.etcd for host in hosts)
+    return {"nodes": len(hosts) - workers - api_hosts, "workers": workers, "api_hosts": api_hosts}
+
+
 def chosen_name(name: str | None) -> str:
     """Return the lab's name: the option, else RUNBOOK_LAB, else the default. Raises ValueError."""
     chosen = name or os.environ.get("RUNBOOK_LAB") or DEFAULT_NAME

@@ -15,7 +15,7 @@ from tests.real.lab import NAME, check_machine, down
 from tests.real.releases import DEFAULT
 from tests.targets import REAL
 
-FILES = ("recoveries.py", "repairs.py", "schedules.py", "stock_hosts.py", "scenarios.py")
+FILES = ("recoveries.py", "repairs.py", "schedules.py", "stock_hosts.py", "scenarios.py", "layouts.py")
 SCENARIOS = [str(Path(__file__).with_name(name)) for name in FILES]
 
 
@@ -33,6 +33,8 @@ def main(argv: list[str]) -> int:
         each.add_argument("--kubernetes", choices=versions(), default=DEFAULT, help="default: %(default)s")
         if verb != "apiserver":
             each.add_argument("--etcd", choices=["3.6", "3.5"], help="default: what that kubeadm installs")
+        if verb == "up":
+            each.add_argument("--api-hosts", type=int, default=0, help="external etcd, with so many API servers")
         if verb == "run":
             each.add_argument("--junit", metavar="FILE", help="also write the results there, as JUnit XML")
             each.add_argument("scenario", nargs="*", help="such as plain, or rest; default: all")
@@ -45,7 +47,7 @@ def main(argv: list[str]) -> int:
         elif chosen.verb == "apiserver":
             print(apiserver(chosen.kubernetes))
         elif chosen.verb == "up":
-            up(kubernetes=chosen.kubernetes, etcd=chosen.etcd)
+            up(api_hosts=chosen.api_hosts, kubernetes=chosen.kubernetes, etcd=chosen.etcd)
         elif chosen.verb == "down":
             print(f"the real cluster {'is gone' if down() else 'was not up'}")
         else:

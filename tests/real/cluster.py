@@ -19,7 +19,8 @@ import yaml
 from runbook.lab import Lab, toolchain
 from runbook.lab.build import write_private
 from runbook.lab.errors import LabError
-from runbook.lab.layout import GUEST, OPERATOR_IP, Host
+from runbook.lab.layout import GUEST, OPERATOR_IP, Host, make_hosts
+from tests.real import external_etcd
 from tests.real.api import Api, is_ready
 from tests.real.building import COMPONENTS, PAUSE_IMAGE, Parts, ensure, etcd_image
 from tests.real.lab import boot, check_machine, start_beside, wait
@@ -35,36 +36,40 @@ LONGEST = 900.0
 """Seconds for one kubeadm command; it takes 10 to 40 where nothing else runs."""
 
 
-def up(*, nodes: int = 3, workers: int = 1, kubernetes: str = DEFAULT, etcd: str = "") -> Lab:
+def up(*, nodes: int = 3, workers: int = 1, api_hosts: int = 0, kubernetes: str = DEFAULT, etcd: str = "") -> Lab:
     """Build what is missing, boot the hosts, and make a cluster of them. Raises Missing or LabError."""
     check_machine()
     parts = ensure(kubernetes, etcd)
     tools = toolchain.ensure("3.6" if parts.etcd_version.startswith("3.6.") else "")
     with said("the hosts boot"):
-        lab = boot(parts, tools, nodes=nodes, workers=workers)
-    start_beside(lab, "tests.real.balancer", "6443", *(h.ip for h in lab.nodes))
+        lab = boot(parts, tools, make_hosts(nodes, workers, api_hosts=api_hosts))
+    start_beside(lab, "tests.real.balancer", "6443", *(h.ip for h in lab.api_hosts))
     with said("containerd has the images"), ThreadPoolExecutor(2) as pool:
         list(pool.map(lambda host: load_images(lab, host), lab.hosts))
     key, token = secrets.token_hex(32), f"{secrets.token_hex(3)}.{secrets.token_hex(8)}"
-    first, *others = lab.nodes
+    first, *others = lab.api_hosts
+    config = first_config(parts, first, token, key)
+    if api_hosts:
+        with said("the external etcd serves"):
+            config[1]["etcd"] = external_etcd.set_up(lab, config[1], kubeadm)
     with said(f"kubeadm init on {first.name}"):
-        kubeadm(lab, first, "init", first_config(parts, first, token, key), "--upload-certs")
-    operator_files(lab, first)
+        kubeadm(lab, first, "init", config, "--upload-certs")
+    operator_files(lab)
     for host in others:
         with said(f"kubeadm join on {host.name}"):
             kubeadm(lab, host, "join", join_config(host, token, key))
             # Older kubeadm does not wait for the new API server, which would refuse the next host's token.
             wait(f"the API server on {host.name} is ready", functools.partial(is_serving, lab, host), 180)
-    for host in lab.hosts[len(lab.nodes) :]:
+    for host in (host for host in lab.hosts if host.worker):
         with said(f"kubeadm join on {host.name}"):
             kubeadm(lab, host, "join", join_config(host, token, ""))
     with said("all nodes are Ready"):
         wait("all nodes are Ready", lambda: not not_ready(lab), 180)
-        wait("kube-proxy runs on each node", lambda: proxies(lab) == len(lab.hosts), 180)
+        wait("kube-proxy runs on each node", lambda: proxies(lab) == len(lab.kube_nodes), 180)
     return lab
 
 
-def operator_files(lab: Lab, host: Host) -> None:
+def operator_files(lab: Lab) -> None:
     """What the operator needs to talk to etcd and the API servers himself, where every lab has it."""
     pki, etcd = "/etc/kubernetes/pki", "/etc/kubernetes/pki/etcd"
     places = {
@@ -75,6 +80,7 @@ def operator_files(lab: Lab, host: Host) -> None:
         "etcd-client.key": f"{etcd}/healthcheck-client.key",
     }
     for name, place in places.items():
+        host = lab.nodes[0] if place.startswith(etcd) else lab.api_hosts[0]
         write_private(lab.layout.pki / name, lab.exec(host.name, ["cat", place], check=True).stdout.encode())
     user = yaml.safe_load(lab.kubeconfig.read_text())["users"][0]["user"]
     for kind, name in (("certificate", "admin.crt"), ("key", "admin.key")):
@@ -115,7 +121,7 @@ def kubeadm(lab: Lab, host: Host, verb: str, config: Sequence[dict[str, Any]], *
     api = "kubeadm.k8s.io/v1beta4" if minor >= 31 else "kubeadm.k8s.io/v1beta3"
     text = yaml.safe_dump_all({"apiVersion": api, **part} for part in config)
     lab.exec(host.name, ["sh", "-c", "umask 077; cat > /root/kubeadm.yaml"], text, check=True)
-    argv = ["kubeadm", verb, "--config", "/root/kubeadm.yaml", *flags]
+    argv = ["kubeadm", *verb.split(), "--config", "/root/kubeadm.yaml", *flags]
     try:
         done = lab.exec(host.name, argv, timeout=LONGEST)
     except subprocess.TimeoutExpired:
@@ -203,4 +209,4 @@ def not_ready(lab: Lab) -> str:
         ready = {node["metadata"]["name"] for node in Api(lab).items("/api/v1/nodes") if is_ready(node)}
     except LabError as error:
         return str(error)
-    return ", ".join(host.name for host in lab.hosts if host.name not in ready)
+    return ", ".join(host.name for host in lab.kube_nodes if host.name not in ready)

@@ -95,7 +95,7 @@ class RealDesk(Keeper):
     def era(self) -> str:
         """`kept` as the snapshot has it, `lost` as it became afterwards; read from each server, which must agree."""
         path = "/api/v1/namespaces/default/configmaps/era"
-        eras = {Api(self.lab, host).get(path)["data"]["value"] for host in self.lab.nodes}
+        eras = {Api(self.lab, host).get(path)["data"]["value"] for host in self.lab.api_hosts}
         assert len(eras) == 1, eras
         return str(eras.pop())
 
@@ -112,7 +112,7 @@ class RealDesk(Keeper):
 
     def hosts(self) -> list[str | Path]:
         """The options that name all control-plane hosts, and the login."""
-        hosts = [word for host in self.lab.nodes for word in ("--host", f"root@{host.ip}")]
+        hosts = [word for host in self.lab.hosts if not host.worker for word in ("--host", f"root@{host.ip}")]
         return [*hosts, "--identity-file", self.lab.identity, "--known-hosts-file", self.lab.known_hosts]
 
     def recommended(self, way: str, *options: str | Path) -> dict[str, Any]:
@@ -175,14 +175,14 @@ class RealDesk(Keeper):
     def judge(self, after: str) -> None:
         """Everything that a cluster has to do, and watches that go on from what was seen before the last outage."""
         self.figures |= {f"{after}: {what}": seconds for what, seconds in judge(self.lab, self.over).items()}
-        with no_compacted_loop(self.lab), ThreadPoolExecutor(len(self.lab.nodes)) as pool:
-            wrong = pool.map(lambda host: watch_from(self.lab, host, self.seen), self.lab.nodes)
+        with no_compacted_loop(self.lab), ThreadPoolExecutor(len(self.lab.api_hosts)) as pool:
+            wrong = pool.map(lambda host: watch_from(self.lab, host, self.seen), self.lab.api_hosts)
             assert not any(said := list(wrong)), said
 
     def left(self) -> dict[str, str]:
         """By host, what there is of runbook on its disk, and the manifests."""
         text = f"ls -dA {RUN}* /var/lib/etcd/.* /var/lib/etcd/* 2> /dev/null; sha256sum /etc/kubernetes/manifests/*"
-        return {h.name: self.lab.exec(h.name, ["sh", "-c", text]).stdout for h in self.lab.nodes}
+        return {h.name: self.lab.exec(h.name, ["sh", "-c", text]).stdout for h in self.lab.hosts if not h.worker}
 
 
 def config(name: str, value: str) -> dict[str, Any]:

@@ -67,7 +67,7 @@ def eventually(what: str, wrong: Callable[[], str], within: float = WITHIN, ever
 
 def servers_not_ready(lab: Lab) -> str:
     """The API servers that do not answer that they are ready, each by its own address."""
-    answers = {host.name: Api(lab, host).kubectl("get", "--raw", "/readyz") for host in lab.nodes}
+    answers = {host.name: Api(lab, host).kubectl("get", "--raw", "/readyz") for host in lab.api_hosts}
     return ", ".join(f"{name}: {answer}" for name, answer in answers.items() if answer != "ok")
 
 
@@ -76,7 +76,7 @@ def silent_nodes(lab: Lab, api: Api, since: datetime.datetime) -> str:
     nodes = {node["metadata"]["name"]: node for node in api.items("/api/v1/nodes")}
     leases = {lease["metadata"]["name"]: lease for lease in api.items(leases_of("kube-node-lease"))}
     wrong = []
-    for host in lab.hosts:
+    for host in lab.kube_nodes:
         if host.name not in nodes or not is_ready(nodes[host.name]):
             wrong.append(f"{host.name} is not Ready")
         elif host.name not in leases or renewed(leases[host.name]) < since:
@@ -108,7 +108,7 @@ def renewed(lease: Json) -> datetime.datetime:
 
 def new_pods(lab: Lab, api: Api, within: float = WITHIN) -> tuple[float, float]:
     """Start a pod on each node and delete it again; seconds for both, seen in the API and on the hosts."""
-    names = {host.name: unique(f"new-{host.name}") for host in lab.hosts}
+    names = {host.name: unique(f"new-{host.name}") for host in lab.kube_nodes}
     api.apply(*(pod(name, node) for node, name in names.items()))
 
     def not_running() -> str:
@@ -140,7 +140,7 @@ def new_service(lab: Lab, api: Api, within: float = WITHIN) -> float:
     def unanswered() -> str:
         address = api.get(f"/api/v1/namespaces/default/services/{name}")["spec"]["clusterIP"]
         ask = ["timeout", "1", "bash", "-c", 'cat < "/dev/tcp/$0/80"', address]
-        return ", ".join(host.name for host in lab.hosts if lab.exec(host.name, ask).stdout != name)
+        return ", ".join(host.name for host in lab.kube_nodes if lab.exec(host.name, ask).stdout != name)
 
     try:
         return eventually("a new Service answers on each node", unanswered, within)
@@ -161,7 +161,7 @@ def wrong_replicas(lab: Lab, api: Api) -> str:
 
 def differing_pods(lab: Lab, api: Api) -> str:
     """Pods that run on a host and are not in the API as that pod of that host, and the other way round."""
-    wanted: dict[str, dict[str, str]] = {host.name: {} for host in lab.hosts}
+    wanted: dict[str, dict[str, str]] = {host.name: {} for host in lab.kube_nodes}
     for each in api.items("/api/v1/pods"):
         if each["status"].get("phase") in ("Succeeded", "Failed"):  # of a Job; it must not run any more
             continue
@@ -169,7 +169,7 @@ def differing_pods(lab: Lab, api: Api) -> str:
         uid = meta.get("annotations", {}).get(STATIC, meta["uid"])  # a static pod has its uid from its manifest
         wanted.setdefault(each["spec"].get("nodeName", "no node"), {})[uid] = f"{meta['namespace']}/{meta['name']}"
     wrong = []
-    for host in lab.hosts:
+    for host in lab.kube_nodes:
         there, known = host_pods(lab, host), wanted[host.name]
         wrong += [
             f"{there[uid]} runs on {host.name}, and the API does not know it" for uid in there.keys() - known.keys()
@@ -181,7 +181,7 @@ def differing_pods(lab: Lab, api: Api) -> str:
 def compactions(lab: Lab) -> dict[str, int]:
     """By host, how often the control plane has logged that a revision is compacted."""
     count = "cat /var/log/pods/kube-system_kube-*/*/*.log | grep -c 'required revision has been compacted'"
-    return {host.name: int(lab.exec(host.name, ["sh", "-c", count]).stdout) for host in lab.nodes}
+    return {host.name: int(lab.exec(host.name, ["sh", "-c", count]).stdout) for host in lab.api_hosts}
 
 
 @contextlib.contextmanager
@@ -198,7 +198,7 @@ def watches_end(lab: Lab) -> Iterator[None]:
     """Open a watch on each API server. Fail if one is still open after the block."""
     with contextlib.ExitStack() as stack:
         watches = {}
-        for host in lab.nodes:
+        for host in lab.api_hosts:
             argv = [*Api(lab, host).argv, "--request-timeout=0", "get", "--raw", "/api/v1/namespaces?watch=1"]
             watch = stack.enter_context(lab.popen_operator(argv, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
             stack.callback(watch.kill)

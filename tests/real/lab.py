@@ -19,7 +19,7 @@ from runbook.lab import Lab
 from runbook.lab.build import BRIDGE, hold, ssh_config, write_private
 from runbook.lab.disk import HostDisk, hosts_file, known_hosts_file
 from runbook.lab.errors import LabError, LabUsageError, Missing
-from runbook.lab.layout import GUEST, Host, make_hosts
+from runbook.lab.layout import GUEST, Host, counts
 from runbook.lab.toolchain import Toolchain
 from tests.real.building import Parts
 from tests.real.disks import pod_subnet, remove_cgroups, write_base, write_host
@@ -47,10 +47,9 @@ def check_machine() -> None:
         raise Missing(f"the real cluster needs cgroups, and this machine has none for {', '.join(sorted(lacking))}")
 
 
-def boot(parts: Parts, tools: Toolchain, *, nodes: int, workers: int) -> Lab:
+def boot(parts: Parts, tools: Toolchain, hosts: tuple[Host, ...]) -> Lab:
     """Boot the hosts; on failure, nothing is left."""
     lab = Lab(NAME)
-    hosts = make_hosts(nodes, workers)
     with lab.locked() as lock:
         if lab.is_up:
             raise LabUsageError("the real cluster is up already: `python -m tests.real down` takes it away")
@@ -60,7 +59,7 @@ def boot(parts: Parts, tools: Toolchain, *, nodes: int, workers: int) -> Lab:
             for folder in (lab.dir / "hosts", lab.layout.pki):
                 folder.mkdir()
             hold(lab, lock, DISK, hosts)
-            _furnish(lab, parts, tools, nodes, workers)
+            _furnish(lab, parts, tools, hosts)
             lab._net(BRIDGE)
             _route_pods(lab, hosts)
             lab.boot_all(hosts)
@@ -77,8 +76,7 @@ def _route_pods(lab: Lab, hosts: tuple[Host, ...]) -> None:
     lab.exec("operator", ["sh", "-ec", "\n".join(["echo 1 > /proc/sys/net/ipv4/ip_forward", *routes])], check=True)
 
 
-def _furnish(lab: Lab, parts: Parts, tools: Toolchain, nodes: int, workers: int) -> None:
-    hosts = make_hosts(nodes, workers)
+def _furnish(lab: Lab, parts: Parts, tools: Toolchain, hosts: tuple[Host, ...]) -> None:
     inside = f"/proc/{lab.holder()}/root"  # the disks are mounted in the holder's mount namespace alone
     private, public = new_key("runbook-lab")
     keys = {host: new_key(f"root@{host.name}") for host in hosts}
@@ -93,7 +91,7 @@ def _furnish(lab: Lab, parts: Parts, tools: Toolchain, nodes: int, workers: int)
     write_private(lab.dir / "hosts/names", hosts_file(hosts).encode())
     (lab.dir / "hosts/names").chmod(0o644)
     write_private(lab.ssh_config, ssh_config(lab, hosts).encode())
-    spec = {"name": lab.name, "nodes": nodes, "workers": workers, "user": USER, "disk": DISK, "binds": binds}
+    spec = {"name": lab.name, **counts(hosts), "user": USER, "disk": DISK, "binds": binds}
     spec |= {"etcd": parts.etcd_version, "kubernetes": parts.version}
     spec |= {"ip_program": str(tools.programs["ip"]), "extra_env": tools.extra_env()}
     write_private(lab.layout.spec, json.dumps(spec, indent=2).encode())

@@ -69,7 +69,7 @@ class Writer:
                 each["metadata"]["name"]: Write.of(each)
                 for each in Api(self.lab, host).items(f"{self.path}?labelSelector=writer%3D{self.name}")
             }
-            for host in self.lab.nodes
+            for host in self.lab.api_hosts
         )
         assert all(other == first for other in others), "the API servers differ"
         assert first.keys() <= self.acknowledged.keys() | self.unanswered

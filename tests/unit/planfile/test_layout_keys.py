@@ -32,11 +32,30 @@ def test_other_layouts_are_refused_all_at_once(plan: str) -> None:
     other += "  controlPlane: {runsAs: systemd, hosts: [{name: api1, host: 10.0.1.30}]}\n"
     with pytest.raises(PlanErrors) as caught:
         digest(plan + other)
-    assert len(caught.value.problems) == 3
+    assert len(caught.value.problems) == 2 + (plan == REPAIR)
     golden(*caught.value.problems)
 
 
 def test_a_static_pod_has_no_unit() -> None:
     with pytest.raises(PlanErrors) as caught:
         digest(RESTORE + "  etcd: {unit: etcd.service}\n")
+    golden(*caught.value.problems)
+
+
+def test_with_api_hosts_the_nodes_run_only_etcd() -> None:
+    text = RESTORE + "  controlPlane: {hosts: [{name: a1, host: 10.0.1.30, apiServer: {securePort: 8443}}]}\n"
+    plan, _ = planfile.read(text.encode(), Path("plan.yaml"))
+    assert [node.name for node in plan.members] == ["m1", "m2", "m3"]
+    assert [(node.name, node.api_server.secure_port) for node in plan.api_hosts] == [("a1", 8443)]
+    other, _ = planfile.read(text.replace("8443", "6443").encode(), Path("plan.yaml"))
+    assert planfile.pinned_differences(plan, other) == ["spec.controlPlane.hosts[0].apiServer.securePort"]
+
+
+def test_an_api_host_has_a_name_and_a_host_of_its_own() -> None:
+    host = planfile.read(RESTORE.encode(), Path("plan.yaml"))[0].nodes[1].host
+    with pytest.raises(PlanErrors) as caught:
+        digest(
+            RESTORE + f"  controlPlane: {{hosts: [{{name: m1, host: a}}, {{name: a2, host: {host}}}, {{name: a3}}]}}\n"
+        )
+    assert len(caught.value.problems) == 3
     golden(*caught.value.problems)

@@ -1,0 +1,43 @@
+"""Scenarios on other layouts than kubeadm's stacked etcd."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from tests.faults.kit import begins
+from tests.real.desk import RealDesk
+from tests.real.judge import watches_end
+from tests.real.writer import Writer
+
+pytestmark = pytest.mark.real
+
+
+@pytest.mark.external_etcd
+def test_external_etcd(desk: RealDesk) -> None:
+    """A restore that is killed and resumed, then its rollback. No host has etcd's tools, and none are uploaded."""
+    before = desk.left()
+    with Writer(desk.lab) as early:
+        early.wait_for(5)
+    desk.take_snapshot()
+    with Writer(desk.lab) as late:
+        late.wait_for(5)
+    login = desk.hosts()[-4:]
+    one = ("--host", f"root@{desk.lab.nodes[1].ip}", *login, "--snapshot", desk.snapshot, "-o", desk.plan)
+    (command,) = json.loads(desk.runbook("init", *one, "--output=json", code=3).stdout)["next"]
+    assert all(host.ip in command for host in desk.lab.api_hosts)
+    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan)
+    assert "WARNING" not in desk.plan.read_text()
+    assert set(desk.warnings()) - {"EtcdVersion"} == {"ApiAddress", "WhatIsLost", "RestoreNeeded"}
+    with watches_end(desk.lab), desk.outage("run"):
+        desk.kill_at(("run", desk.plan, "--yes"), begins("SwapData"))
+        desk.runbook("resume")
+    desk.judge("run")
+    assert (desk.era(), early.stored(), late.stored()) == ("kept", early.acknowledged, {})
+    with desk.outage("rollback"):
+        desk.runbook("rollback", "--discard-writes")
+    desk.judge("rollback")
+    assert (desk.era(), early.stored(), late.stored()) == ("lost", early.acknowledged, late.acknowledged)
+    desk.runbook("finish", "--yes")
+    assert desk.left() == before

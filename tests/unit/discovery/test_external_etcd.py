@@ -1,0 +1,48 @@
+"""``init`` on the hosts of an external etcd, when some of them are dead or not named."""
+
+from __future__ import annotations
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.model.services import CLIENTS, ETCD
+from tests.support.discovered_hosts import IPS, Machine, drafted, edited, written
+from tests.support.golden import golden
+
+SERVERS = "--etcd-servers=" + ",".join(f"https://{ip}:2379" for ip in IPS.values())
+
+
+def member(name: str, **more) -> Machine:
+    machine = Machine(name, words={"kubeconfig": "-", "standalone": "yes"}, etcd=False, api=False, **more)
+    machine.files = {"etcd.yaml": machine.files["etcd.yaml"]}
+    return machine
+
+
+def api_host() -> Machine:
+    files = edited("m1", "kube-apiserver.yaml", ("--etcd-servers=https://127.0.0.1:2379", SERVERS))
+    del files["etcd.yaml"]
+    return Machine("a1", files=files, api=False)
+
+
+def test_a_dead_cluster_with_a_silent_member_gets_a_plan() -> None:
+    _, plan = written([member("m1"), member("m2"), member("m3", up=False), api_host()])
+    assert {n.name: n.services for n in plan.nodes} == {"m1": (ETCD,), "m2": (ETCD,), "m3": (ETCD,), "a1": CLIENTS}
+
+
+@pytest.mark.parametrize("given", ["api", "members", "api and a dead member"])
+def test_one_kind_of_host_is_not_enough(given: str) -> None:
+    machines = {
+        "api": [api_host()],
+        "members": [member("m1"), member("m2")],
+        "api and a dead member": [api_host(), member("m1", up=False)],
+    }
+    with pytest.raises(Refused) as caught:
+        drafted(machines[given])
+    assert caught.value.reference == "etcd-external"
+    golden(caught.value.message, caught.value.means, *caught.value.next)
+
+
+def test_an_etcd_under_systemd_is_named_as_that() -> None:
+    with pytest.raises(Refused) as caught:
+        drafted([api_host(), Machine("m1", files={"README": ""}, more=["service etcd active"])])
+    assert caught.value.reference == "distribution-unsupported"
