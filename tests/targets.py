@@ -42,6 +42,7 @@ SECOND: Named = {
     "lab/test_diagnose": ("half_dead",),
     "lab/test_drill": ("the_api_reads_all",),
     "lab/test_drill_sockets": (ALL,),
+    "lab/test_external_etcd": ("another_machine", "an_api_server_outside"),
     "lab/test_hosts_act": ("a_lost_connection", "a_host_that_crashes", "a_new_engine", "secrets_reach", "actions_run"),
     "lab/test_hosts_connect": ("an_unknown_host", "a_changed_key", "sudo_", "a_refused_login", "through_a_jump"),
     "lab/test_hosts_upload": ("small_ones", "a_mismatch", "a_full_disk"),

@@ -193,7 +193,7 @@ def _cluster(plan: Plan | None) -> dict[str, Any]:
     """Return the facts that helpers ask for first. The flags are the plan's; each host's restore.txt has those used."""
     if plan is None:
         return {}
-    count = len(plan.nodes)
+    count = len(plan.members)
     topology = {"topology": "single node" if count == 1 else f"HA, {count} members"}
     if not isinstance(plan, RestorePlan):
         return topology

@@ -27,8 +27,15 @@ def among(seen: Sequence[HostSurvey]) -> list[HostSurvey]:
 
 
 def is_external(seen: Sequence[HostSurvey]) -> bool:
-    """Return True if any host that answered shows an external etcd."""
-    return bool(among(seen)) or any(s.etcd_only for s in seen)
+    """Return True if the hosts show an external etcd. A control plane without its files may look like one."""
+    alone = any(s.etcd_only and "etcd.yaml" in s.looked.files for s in seen)
+    return bool(among(seen)) or (alone and not any(s.member and s.api for s in seen))
+
+
+def _without_manifest(seen: Sequence[HostSurvey], stored: StoredNodes) -> list[HostSurvey]:
+    """Return the hosts that answered, and that the cluster knows as an API server's, but which have none."""
+    places = {place for called in known(seen, stored).values() for place in called}
+    return [s for s in seen if not (s.silent or s.member or s.api) and places & s.called]
 
 
 def known(seen: Sequence[HostSurvey], stored: StoredNodes) -> dict[str, set[str]]:
@@ -51,8 +58,7 @@ def refuse_half(seen: Sequence[HostSurvey], stored: StoredNodes, again: Again, *
     apis, members = among(seen), [s for s in seen if s.member]
     servers = "; ".join(f"{s.word}: kube-apiserver has --etcd-servers={','.join(s.etcd_servers)}" for s in apis)
     said = f"etcd is external, not a static pod on the control planes: {servers}"
-    if stacked := [s.word for s in members if s.api]:
-        said = said if apis else f"etcd is external on {listed(s.word for s in members if s.etcd_only)}"
+    if stacked := [f"{s.word} ({s.looked.words.get('stray', 'etcd.yaml')})" for s in members if s.api]:
         means = f"etcd and the API server share a host on {listed(stacked)}; runbook cannot restore a mix of both"
         step = NextStep(
             "etcdutl snapshot restore --help", "restore etcd on its own hosts, with all API servers stopped"
@@ -62,7 +68,7 @@ def refuse_half(seen: Sequence[HostSurvey], stored: StoredNodes, again: Again, *
         hosts = [host for host in dict.fromkeys(host_of(url) for s in apis for url in s.foreign) if host not in typed]
         means = "a plan needs the hosts of etcd too, and none of them has answered"
         step = NextStep(again(hosts), "with the hosts of etcd" if hosts else "once one of etcd's hosts answers")
-    elif restores and not apis:
+    elif restores and not (apis or _without_manifest(seen, stored)):
         typed = {name for s in seen for name in s.called}
         hosts = [_address(name, places) for name, places in known(seen, stored).items() if not places & typed]
         said = f"etcd is external: there is no API server on {listed(s.word for s in members)}"
@@ -77,11 +83,11 @@ def add(
     draft: Draft, seen: Sequence[HostSurvey], resolved: Mapping[str, Iterable[str]], stored: StoredNodes
 ) -> list[HostSurvey]:
     """Add the API hosts, also silent ones that the cluster knows. Return the surveys of all other hosts."""
-    left, rest = known(seen, stored), []
+    left, lost, rest = known(seen, stored), _without_manifest(seen, stored), []
     for s in seen:
         called = {*s.called, *resolved.get(s.word, ()), host_key(s.api.flag("advertise-address")) if s.api else ""}
         names = [name for name, places in left.items() if places & called]
-        if s not in among(seen) and not (s.silent and names):
+        if s not in (*among(seen), *lost) and not (s.silent and names):
             rest.append(s)
             continue
         name = next(iter(names), s.hostname.lower() or s.word)
@@ -91,6 +97,10 @@ def add(
         if s.silent:
             must = "a restore must stop its API server: start the host, or remove this entry if it is gone for good"
             draft.warn(f"node {name}", f"{name} ({s.word}) did not answer: {s.silent}; {must}")
+        elif s in lost:
+            draft.warn(
+                "manifests", f"{s.paths.manifests} has no kube-apiserver.yaml: move the manifests back first", name
+            )
         elif "kubeconfig" not in s.looked.words:
             draft.warn("kubeconfig", "no admin.conf was found that root can read, but a restore needs one", name)
     for name, places in left.items():
@@ -98,6 +108,17 @@ def add(
         add = f"run init again with --host {place} too, unless it is gone for good"
         draft.warn("api hosts", f"the API server {name} uses this etcd, but is not given with --host: {add}")
     return rest
+
+
+def name_other_members(draft: Draft, seen: Sequence[HostSurvey]) -> None:
+    """Warn of etcd servers that only an API server names."""
+    named = {host_of(url) for node in draft.nodes for url in node.client_urls} | set(draft.missing)
+    named |= {name for s in seen for name in s.called}
+    for host in dict.fromkeys(host_of(url) for s in among(seen) for url in s.foreign):
+        if host not in named:
+            draft.missing.append(host)
+            add = f"run init again with --host {host} too, unless it is gone for good"
+            draft.warn("nodes", f"--etcd-servers names {host}, which is not given with --host: {add}")
 
 
 def share_paths(draft: Draft) -> None:

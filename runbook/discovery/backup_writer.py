@@ -53,5 +53,6 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
 
 def _head(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime, name: str) -> Iterator[str]:
     yield from plan_writer.origin(BACKUP, "Takes snapshots of etcd", seen, version, at)
-    yield from ("", f"  runbook snapshot save {name}", f"  runbook snapshot schedule {name}", "")
+    timer = " --systemd" * any(s.etcd_only for s in seen)
+    yield from ("", f"  runbook snapshot save {name}", f"  runbook snapshot schedule {name}{timer}", "")
     yield from (f"WARNING: {text}" for text in draft.warnings)

@@ -55,7 +55,7 @@ for tool in etcdctl etcdutl kubectl; do
 done
 # After `kubeadm reset`, no volume of an old manifest has a file: neither data nor certificates.
 left_over() {
-  volumes=$(sed -n 's|^ *path: *\(/.*\)|\1|p' "$1")
+  volumes=$(sed -n 's|^ *path: *["'"'"']*\(/[^"'"'"'#[:space:]]*\).*|\1|p' "$1" | grep -Ev '^/(livez|readyz|health)')
   [ -n "$volumes" ] && [ -z "$(printf '%s\n' "$volumes" | while IFS= read -r volume; do
     LC_ALL=C find -H "$volume" ! -type d 2>&1 | grep -v 'No such file' | head -n 1
   done)" ]

@@ -78,6 +78,14 @@ class Named:
                 means="after host://, write the member's name, or the host as given with --host",
                 next=tuple(NextStep(again(url), f"if it is on {s.name or s.word}") for s, url in urls),
             )
+        if there.api_only:
+            raise UsageError(
+                f"--snapshot host://{self.node}{self.path}: {self.node} has no etcd member",
+                reference="snapshot-node-unknown",
+                true="no host is changed, and no plan was written",
+                means="a plan can take its snapshot from a member's host, but not from an API server's",
+                next=(NextStep(again("FILE"), "after you have copied the snapshot to this machine"),),
+            )
         name = there.name or self.node
         self._lies_there(there, name, seen, again)
         self._is_one(there, name, again)

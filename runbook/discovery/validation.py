@@ -47,7 +47,10 @@ def judge(
     if api_hosts.is_external(seen):
         apis = api_hosts.among(seen)
         others = [s for s in seen if s not in apis]
-        if not any(s.member for s in seen) and any(not s.silent and (s.holder or _others(s)) for s in others):
+        bare = [s for s in others if not (s.silent or s.member)]
+        if any(s.holder for s in bare):
+            _nothing(bare, ())
+        if not any(s.member for s in seen) and any(map(_others, bare)):
             _refuse(others)
         api_hosts.refuse_half(seen, stored, again, restores=restores)
         others = api_hosts.add(made, seen, resolved or {}, stored) if restores else others
@@ -59,6 +62,7 @@ def judge(
     mind_clones(made, seen)
     drafting.add_nodes(made, others, resolved or {})
     drafting.common(made, seen)
+    api_hosts.name_other_members(made, seen)
     api_hosts.share_paths(made)
     drafting.add_workers(made, seen, given, known or {}, stored)
     settings.owner(made, seen)

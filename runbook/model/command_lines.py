@@ -46,7 +46,9 @@ def on_survivors(plan: Plan, nodes: Sequence[Node]) -> tuple[NextStep, ...]:
     hosts = [word for node in (*nodes, *plan.api_only) for word in ("--host", _login(node)["--host"])]
     write = command(("runbook", "init", *hosts), login | {"--host": ""})
     names = ", ".join(node.name for node in nodes)
+    unlist = NextStep(f"on each API server's host, leave only {names} in --etcd-servers of kube-apiserver.yaml")
     return (
+        *([unlist] if plan.api_only else []),
         NextStep(write, f"restores {names} alone; the dead hosts must never start again with their old disks"),
         *_unnamed(plan.restore),
         NextStep(f"runbook run {SURVIVORS}"),

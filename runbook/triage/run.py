@@ -30,7 +30,7 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     if membership.lacks_nodes(seen):  # one slow answer is no fault
         seen, snapshot = ask_hosts(asked)
     refuse_locked(seen)
-    if api_hosts.is_external(seen):
+    if api_hosts.is_external(seen) and not any(s.member and s.api for s in seen):
         raise Refused(
             "etcd is external, and triage can only judge control planes with an etcd of their own",
             reference="etcd-external",

@@ -81,14 +81,13 @@ def test_init_names_all_other_hosts_from_any_one(desk: Responder, first: str) ->
 def test_the_plan_of_init_restores_and_is_rolled_back(desk: Responder) -> None:
     init(desk, "m1", "m2", "m3", "a1", "a2")
     assert "WARNING" not in desk.plan.read_text()
-    print(desk.runbook("preview", "--check", desk.plan).stdout)
     desk.kill_at(("run", desk.plan, "--yes"), at("SwapData"))
     assert [on(desk, host, "crictl ps -q") for host in ("a1", "a2")] == ["", ""]
     desk.runbook("resume")
     assert_serves(desk, "snapshot")
     assert json.loads(desk.etcdctl("m1", "get", "era", "-w", "json"))["header"]["revision"] > BUMP
     for words in (("report",), ("report", "--output=html"), ("status",), ("diagnose", "-o", desk.home / "d.tar.gz")):
-        print(desk.runbook(*words).stdout[:2500])
+        desk.runbook(*words)
     desk.runbook("rollback", "--discard-writes")
     assert_serves(desk, "later")
     finish(desk)
@@ -98,6 +97,9 @@ def test_an_api_server_outside_the_plan_is_found(desk: Responder) -> None:
     desk.write_plan(controlPlane={"hosts": API_HOSTS[:1]})
     desk.runbook("run", desk.plan, "--yes", code=3)
     assert desk.blocker("ApiServersListed", "10.0.1.31")
+    desk.write_plan(controlPlane={"hosts": API_HOSTS}, nodes=yaml.safe_load(desk.plan.read_text())["spec"]["nodes"][:1])
+    desk.runbook("run", desk.plan, "--yes", code=3)
+    assert desk.blocker("ApiServerManifest", "10.0.1.11")
     desk.write_plan()
     desk.runbook("run", desk.plan, "--yes", code=3)
     assert desk.blocker("Manifests", "kube-apiserver.yaml")
@@ -113,6 +115,19 @@ def test_another_machine_takes_over_and_rolls_back(desk: Responder, tmp_path_fac
     other.runbook("rollback")
     assert_serves(desk, "later")
     finish(other)
+
+
+def test_an_api_host_gets_crictl_and_its_kubelet_is_started(desk: Responder) -> None:
+    (tools := desk.home / "tools").mkdir()
+    (tools / "crictl").write_text('#!/bin/sh\nexec /opt/runbook-lab/bin/crictl "$@"\n')
+    (tools / "crictl").chmod(0o755)
+    on(desk, "a2", "mv /usr/local/bin/crictl /root; systemctl stop kubelet")
+    more = {"tools": {"upload": str(tools)}, "restore": {"startKubelet": True}}
+    desk.write_plan(controlPlane={"hosts": API_HOSTS}, **more)
+    desk.runbook("run", desk.plan, "--yes")
+    assert_serves(desk, "snapshot")
+    finish(desk)
+    on(desk, "a2", "mv /root/crictl /usr/local/bin")
 
 
 def test_a_backup_needs_only_the_members(desk: Responder) -> None:

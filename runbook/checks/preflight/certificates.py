@@ -25,6 +25,7 @@ from runbook.cluster.host_config import MemberConfig
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
+from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, RunInputs, Target
 
 SOON = timedelta(days=30)
@@ -209,6 +210,8 @@ class Certificates(OnFiles, id="Certificates"):
             if file.renew
             else "replace the CA; kubeadm does not renew CAs"
         )
+        if "etcd" in file.renew and node.services != COMPONENTS:
+            renew = f"copy etcd's ca.key next to its ca.crt on this host if it is not there, then: {renew}"
         if cert.not_after <= now:
             yield self.blocks(node.name, f"{file.path} expired on {cert.not_after:%F %T} UTC", renew)
         elif cert.not_before > now:

@@ -62,7 +62,7 @@ class PeerPorts(Check, id="PeerPorts"):
         or no permission.
         """
         asked = list(heard(answers, plan.members))
-        said = {node.name: _rows(reach) for node, (reach, _) in asked}
+        said = {node.name: tried_ports(reach) for node, (reach, _) in asked}
         open_ = {pair for rows in said.values() for pair, words in rows.items() if words[0] == "0"}
         open_ |= {pair for node, (_, status) in asked if statuses(status) for pair in _peers(node)}
         for node, (result, _) in asked:
@@ -90,7 +90,7 @@ class PeerPorts(Check, id="PeerPorts"):
                 )
 
 
-def _rows(reach: Result) -> dict[tuple[str, str], list[str]]:
+def tried_ports(reach: Result) -> dict[tuple[str, str], list[str]]:
     """Parse the output of ``REACH``, by host and port."""
     rows = [words for line in reach.out.splitlines() if len(words := line.split(" ", 3)) > 2]
     return {(words[1], words[2]): words for words in rows}

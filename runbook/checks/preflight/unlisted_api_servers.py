@@ -24,6 +24,7 @@ from runbook.snapshots.format import inventory
 from runbook.snapshots.format.content import Content
 
 ADD = "add its host to spec.controlPlane.hosts"
+STOP = "move its kube-apiserver.yaml out of the manifests directory until this rollback has ended"
 
 
 class ApiServersListed(Check, id="ApiServersListed"):
@@ -44,8 +45,8 @@ class ApiServersListed(Check, id="ApiServersListed"):
         return [read_config(n)] if is_api_host(n) else ()
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
-        """The snapshot's content, read once for all checks."""
-        return snapshot_content.look(plan)
+        """The snapshot's content, read once for all checks. A rollback does not need the file."""
+        return () if bound.back.number else snapshot_content.look(plan)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""
@@ -56,21 +57,22 @@ class ApiServersListed(Check, id="ApiServersListed"):
         def strangers(addresses: Iterable[str]) -> list[str]:
             return [one for one in dict.fromkeys(addresses) if host_key(one) not in own]
 
-        known = _in_snapshot(answers[""][0])
+        known = [address for seen in answers[""][:1] for address in _in_snapshot(seen)]
         running: list[str] = []
         for _, (status, keys) in heard(answers, plan.members):
             serves = keys.ok and any(one.leader for one in statuses(status))
             (running if serves else known).extend(api_leases.addresses(keys.out.split()))
+        add = STOP if bound.back.number else ADD
         if found := strangers(running):
-            do = f"{ADD}; if no API server runs there, delete the key {api_leases.PREFIX}{found[0]} in etcd"
+            do = f"{add}; if no API server runs there, delete the key {api_leases.PREFIX}{found[0]} in etcd"
             yield self.blocks("", f"an API server at {listed(found)} uses this etcd, but is not in the plan", do)
         elif found := strangers(known):
             saw = f"an API server at {listed(found)} has used this etcd, and is not in the plan"
-            yield self.warns("", saw, f"{ADD}, or make sure that it does not run, and never starts again")
-        elif running or known:
-            yield self.ok("", "all API servers that etcd or the snapshot names are in the plan")
+            yield self.warns("", saw, f"{add}, or make sure that it does not run, and never starts again")
+        elif running:
+            yield self.ok("", "all API servers that use this etcd are in the plan")
         else:
-            saw = "neither etcd nor the snapshot names any API server"
+            saw = "no etcd that serves names an API server, so runbook cannot tell whether the plan has all of them"
             yield self.warns("", saw, "check manually that every API server of this etcd is in the plan")
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed
 from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.preflight.peer_network import CONNECT_TIMEOUT, REACH, tried_ports
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods.manifests import OnManifests
 from runbook.model.finding import Finding
@@ -31,16 +32,22 @@ class ApiServerManifest(OnManifests, id="ApiServerManifest"):
     advice = "Correct the node's `apiServer` in the plan, or `kube-apiserver.yaml` on the host."
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
-        """Resolve the names in ``--etcd-servers``: the plan may know these members by address."""
+        """Resolve the names in ``--etcd-servers``: the plan may know these members by address.
+
+        On a host without a member, also try their ports. No other check reads that host's list.
+        """
         found = readable(results[0]) or {}
         pod = _pod(found, "kube-apiserver")
         at = [host_and_port(url, CLIENT_PORT) for url in pod.urls("etcd-servers")] if pod else []
         names = dict.fromkeys(a[0] for a in at if a and a[0] not in LOCAL and not url_address(a[0]))
-        return [script(ADDRESSES, *names)] if names else ()
+        knocks = [] if n.node.is_member else [word for a in at if a for word in (a[0], str(a[1]))]
+        return [*([script(ADDRESSES, *names)] if names else []), *([_knock(*knocks)] if knocks else [])]
 
     def may_follow(self, n: Target) -> Sequence[Command]:
-        """Return the same command for names that only the manifest has."""
-        return [script(ADDRESSES, "$NAMES")] if is_node(n) else ()
+        """Return the same commands for names that only the manifest has."""
+        if not is_node(n):
+            return ()
+        return [script(ADDRESSES, "$NAMES"), *([] if n.node.is_member else [_knock("$HOST", "$PORT")])]
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Block on another port than the plan's, and on an etcd that the plan does not restore."""
@@ -63,10 +70,13 @@ class ApiServerManifest(OnManifests, id="ApiServerManifest"):
         if foreign:
             saw = f"--etcd-servers names {listed(foreign)}, which is not an etcd member in the plan"
             do = "add that member to spec.nodes, or correct --etcd-servers in kube-apiserver.yaml"
-            if node.is_member or not shared:
+            if node.is_member or not shared or not all(_closed(url, more[-1]) for url in foreign):
                 yield self.blocks(node.name, saw, do)
-            else:  # as after a restore on the survivors; the checks of the members block if that one runs
-                yield self.warns(node.name, saw, f"make sure that this etcd never starts again; {do}")
+            else:  # as in a restore on the survivors
+                do = (
+                    "remove it from --etcd-servers before the run: if it starts again, the API server uses two clusters"
+                )
+                yield self.warns(node.name, f"{saw}, and does not answer", do)
         elif shared and node.is_member:
             saw = f"--etcd-servers names etcd members on other hosts: {listed(shared)}"
             do = "no action needed: runbook stops, restores and starts all members together"
@@ -88,6 +98,17 @@ class ApiServerManifest(OnManifests, id="ApiServerManifest"):
             saw = f"--etcd-servers-overrides is {overrides}: runbook does not restore the objects in that other etcd"
             do = f"if you need these objects, restore the other etcd separately; to see the setting: {look}"
             yield self.warns(node.name, saw, do)
+
+
+def _knock(*words: str) -> Command:
+    return script(REACH, str(CONNECT_TIMEOUT), *words)
+
+
+def _closed(url: str, knocked: Result) -> bool:
+    """Return True only if the host has tried that port, without success."""
+    at = host_and_port(url, CLIENT_PORT)
+    words = tried_ports(knocked).get((at[0], str(at[1]))) if at else None
+    return words is not None and words[0] != "0"
 
 
 def _pod(found: Mapping[str, File], program: str) -> StaticPod | None:

@@ -122,5 +122,5 @@ VERIFY = CheckList(
 )
 """On the restored cluster."""
 
-RETURN = CheckList("return", (Reachable(), Members(), Peers(), Encryption(), DiskSpace(), Quota()))
+RETURN = CheckList("return", (Reachable(), Members(), Peers(), ApiServersListed(), Encryption(), DiskSpace(), Quota()))
 """Before a rollback that restores."""

@@ -112,8 +112,9 @@ def stage_tools(n: Target) -> list[Action]:
     actions: list[Action] = [
         Upload(f"{tools.directory(n)}/{name}", sums[name], source=f"{source}/{name}", mode=0o700)
         for name in tools.uploaded(n.plan, n.bound)
+        if n.node.is_member or name not in tools.ETCD_TOOLS
     ]
-    actions += [tools.with_crictl(n, command) for command in tools.gather(n)]
+    actions += [tools.with_crictl(n, command) for command in tools.gather(n) if n.node.is_member]
     return [make_dir(n, "tools"), *actions] if actions else []
 
 

@@ -46,3 +46,12 @@ def test_an_etcd_under_systemd_is_named_as_that() -> None:
     with pytest.raises(Refused) as caught:
         drafted([api_host(), Machine("m1", files={"README": ""}, more=["service etcd active"])])
     assert caught.value.reference == "distribution-unsupported"
+
+
+def test_a_control_plane_that_has_lost_its_files_is_no_external_etcd() -> None:
+    _, plan = written([member("m1"), Machine("m2"), Machine("m3")])
+    assert not plan.api_only
+
+
+def test_a_member_that_only_the_api_server_names_is_asked_for() -> None:
+    assert drafted([member("m1"), api_host()]).missing == [IPS["m2"], IPS["m3"]]

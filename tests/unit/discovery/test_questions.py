@@ -119,7 +119,7 @@ def test_the_clusters_name_without_its_key(host: Path) -> None:
 def test_manifests_that_somebody_put_aside_and_signs_of_others(host: Path) -> None:
     assert look(host).stray is None
     (host / "tmp/saved").mkdir()
-    (host / "tmp/saved/etcd.yaml").write_text(ETCD.replace("path: /", f"path: {host}/"))
+    (host / "tmp/saved/etcd.yaml").write_text(re.sub("path: (/.*)", rf'path: "{host}\1"', ETCD))
     (host / "var/lib/etcd").mkdir()
     assert look(host).stray is None, "left over from before a `kubeadm reset`"
     (host / "var/lib/etcd/db").touch()

@@ -228,7 +228,8 @@ class StartApiServers(Step, id="StartApiServers"):
         return _proven(n)
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [supervisor(n).start(API_SERVER)]
+        wake = [supervisor(n).wake()] if n.plan.restore.start_kubelet and not n.runs(ETCD) else []
+        return [supervisor(n).start(API_SERVER), *wake]
 
     def done(self, n: Target) -> Probe:
         up = (

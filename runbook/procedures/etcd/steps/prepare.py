@@ -73,7 +73,9 @@ class SaveManifests(Step, id="SaveManifests"):
     after = "the manifests were saved; the old cluster is unchanged"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [Upload(in_run(n, "plan.yaml"), n.plan.text_sha256, content=n.plan.text), supervisor(n).save_config()]
+        crictl = [] if n.runs(ETCD) else host.stage_tools(n)  # a member gets its tools with the snapshot
+        plan = Upload(in_run(n, "plan.yaml"), n.plan.text_sha256, content=n.plan.text)
+        return [*crictl, plan, supervisor(n).save_config()]
 
     def done(self, n: Target) -> Probe:
         return supervisor(n).enabled(*COMPONENTS) & host.same_file(n, "plan.yaml", n.plan.text_sha256)
