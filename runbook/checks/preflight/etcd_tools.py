@@ -85,7 +85,7 @@ def lacks(
         todo.append("or put crictl into a directory on this machine, and set spec.tools.upload to that directory")
     if etcd:
         todo.append(f"etcd's image does not provide {listed(etcd)}: {_upload(version, machine)}")
-    return Lack(tuple(map(printable, (*gone, *etcd))), "; ".join(todo)) if todo else None
+    return Lack(tuple(printable(name[:200]) for name in (*gone, *etcd)), "; ".join(todo)) if todo else None
 
 
 def _upload(version: Version | None, machine: str) -> str:
