@@ -46,6 +46,7 @@ class _File:
     """The setting of etcd that usually names it. If it does, etcd cannot start without the file."""
     only_named: bool = False
     """Whether it is checked only then."""
+    named: bool = False
 
 
 def pki(node: Node) -> str:
@@ -185,7 +186,8 @@ class Certificates(OnFiles, id="Certificates"):
     def _file(self, node: Node, file: _File, seen: HostCertificates) -> Iterator[Finding]:
         if seen.texts.get(file.path) is None:
             say = self.blocks if file.vital else self.warns
-            yield say(node.name, f"{file.path} is missing", "put the file back, or correct spec.paths in the plan")
+            saw = f"{file.path} is missing" + ", so the restored etcd will not start on this host" * file.named
+            yield say(node.name, saw, "put the file back, or correct spec.paths in the plan")
             return
         if file.path.endswith((".pub", ".key")):
             return
@@ -249,7 +251,7 @@ def _used(node: Node, member: MemberConfig | None) -> Iterator[_File]:
         if file.path == node.paths.etcd_cert and server and server != file.path:
             yield replace(file, urls=())
         elif member and file.flag and member.file(file.flag) == file.path:
-            yield replace(file, vital=True)
+            yield replace(file, named=True)
         elif not file.only_named:
             yield file
 

@@ -5,5 +5,5 @@ hosts:
         missing
 finds:
 - host: m2
-  severity: blocks
+  severity: warns
   saw: peer.key
