@@ -32,6 +32,8 @@ ENDPOINT = f"{OPERATOR_IP}:6443"
 IGNORED = ["Mem", "NumCPU", "Swap", "SystemVerification"]
 # Older kubeadm also asks for these programs on the host. kube-proxy's image has what it needs.
 IGNORED += ["FileExisting-conntrack", "FileExisting-iptables"]
+# Debian's etcd is older than kubeadm wants an external one to be.
+IGNORED += ["ExternalEtcdVersion"]
 LONGEST = 900.0
 """Seconds for one kubeadm command; it takes 10 to 40 where nothing else runs."""
 

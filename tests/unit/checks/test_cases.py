@@ -26,6 +26,7 @@ SCALE = [Severity.OK, Severity.WARNS, Severity.BLOCKS, Severity.HELD]
 ELSEWHERE = {
     "snapshot-content",
     "encryption",
+    "api-servers-listed",
     "still-reachable",
     "own-checks",
     "held-back",

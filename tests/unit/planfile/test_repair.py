@@ -58,7 +58,8 @@ def test_the_repairs_are_pinned() -> None:
 def test_the_other_keys_are_those_of_a_restore() -> None:
     own, theirs = (dict(one["$defs"]) for one in (schema(REPAIR), schema()))
     del own["repair"]
-    assert own == {name: part for name, part in theirs.items() if name not in ("snapshot", "cluster", "worker")}
+    of_restore = ("snapshot", "cluster", "worker", "apiHost")
+    assert own == {name: part for name, part in theirs.items() if name not in of_restore}
 
 
 def test_a_repair_has_no_snapshot() -> None:

@@ -53,7 +53,7 @@ def test_a_check_asks_etcd_only_on_a_member_and_the_api_only_on_its_host() -> No
         for n, tool in ((TARGETS[0], "kubectl"), (TARGETS[3], "etcdctl"))
         if any(word.endswith(tool) for command in (*check.asks(n), *check.may_follow(n)) for word in command.words())
     }
-    assert wrong == {"RestoreNeeded"}  # docs/dev/architecture.md lists it
+    assert not wrong
 
 
 @pytest.mark.parametrize("entries", ["", "restart: m1; renewCertificates: m1; replace: m2", "remove: m3"])

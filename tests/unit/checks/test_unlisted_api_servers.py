@@ -1,0 +1,38 @@
+"""Which addresses of API servers block a restore of an external etcd, and which only warn."""
+
+from __future__ import annotations
+
+import pytest
+
+from runbook.checks.preflight.unlisted_api_servers import ApiServersListed
+from runbook.cluster.api_leases import PREFIX
+from runbook.model.step import Result, RunInputs
+from runbook.snapshots.format import inventory
+from runbook.snapshots.format.content import Content
+from tests.fake.sessions import plan
+from tests.support.healthy_cluster import PLAN, status_json
+
+OURS, OTHER = "10.0.1.30", "10.0.1.99"
+
+
+@pytest.mark.parametrize(
+    ("etcd", "in_etcd", "in_snapshot", "severity", "named"),
+    [
+        ("serves", [OURS], [OURS], "ok", False),
+        ("serves", [OURS, OTHER], [OURS], "blocks", True),
+        ("serves", [OURS], [OTHER], "warns", True),
+        ("has no leader", [OTHER], [OURS], "warns", True),
+        ("is down", [], [OURS, OTHER], "warns", True),
+        ("is down", [], [OURS], "warns", False),
+    ],
+)
+def test_an_address_outside_the_plan(etcd: str, in_etcd: list, in_snapshot: list, severity: str, named: bool) -> None:
+    status = status_json(PLAN, ("m1",), 9).replace('"leader"', '"leader"' if etcd == "serves" else '"nobody"')
+    member = (Result(0, status), Result(0, "".join(f"{PREFIX}{address}\n\n" for address in in_etcd)))
+    keys = inventory.pack([bytes(8) + f"{PREFIX}{address}".encode() for address in in_snapshot])
+    answers = {
+        "m1": (Result(1), Result(1)) if etcd == "is down" else member,
+        "": (Result(0, Content(9, 0, 1, {}, inventory=(keys,)).json()),),
+    }
+    (found,) = ApiServersListed().judge(plan(apis=1), RunInputs("r"), answers)
+    assert (found.severity, OTHER in found.saw) == (severity, named)
