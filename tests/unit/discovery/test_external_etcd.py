@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from runbook.base.errors import Refused
@@ -10,11 +12,12 @@ from tests.support.discovered_hosts import IPS, Machine, drafted, edited, writte
 from tests.support.golden import golden
 
 SERVERS = "--etcd-servers=" + ",".join(f"https://{ip}:2379" for ip in IPS.values())
+EVERYONE = "--initial-cluster=" + ",".join(f"{name}=https://{ip}:2380" for name, ip in IPS.items())
 
 
 def member(name: str, **more) -> Machine:
     machine = Machine(name, words={"kubeconfig": "-", "standalone": "yes"}, etcd=False, api=False, **more)
-    machine.files = {"etcd.yaml": machine.files["etcd.yaml"]}
+    machine.files = {"etcd.yaml": re.sub("--initial-cluster=.*", EVERYONE, machine.files["etcd.yaml"])}
     return machine
 
 
@@ -54,4 +57,6 @@ def test_a_control_plane_that_has_lost_its_files_is_no_external_etcd() -> None:
 
 
 def test_a_member_that_only_the_api_server_names_is_asked_for() -> None:
-    assert drafted([member("m1"), api_host()]).missing == [IPS["m2"], IPS["m3"]]
+    alone = member("m1")
+    alone.files = {"etcd.yaml": Machine("m1").files["etcd.yaml"]}
+    assert drafted([alone, api_host()]).missing == [IPS["m2"], IPS["m3"]]
