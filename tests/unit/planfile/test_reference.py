@@ -39,6 +39,7 @@ SPECS: dict[str, dict[str, Any]] = {
     },
     BACKUP: {"store": {"url": "s3://bucket/prod"}, "nodes": NODES},
 }
+API_HOST = "spec.controlPlane.hosts[]"
 DESCRIBED = {"spec.nodes[].clientURLs": ["https://10.0.1.10:2379"], "spec.follow": {}}
 """Defaults that follow from other keys, for the node above."""
 
@@ -69,10 +70,12 @@ def test_every_key_is_there_once(kind: str) -> None:
     assert all(key.meaning and key.form for key in keys(kind))
 
 
-def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None) -> object:
-    """The plan as the program has it, with one more key."""
+def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None, within: str = "") -> object:
+    """The plan as the program has it, with one more key. It has an API host if that key, or ``within``, needs one."""
     plan: Any = {"apiVersion": "runbook/v1", "kind": kind, "metadata": {"name": "prod"}, "spec": SPECS[kind]}
     plan = yaml.safe_load(yaml.safe_dump(plan))
+    if API_HOST in (within or key):
+        plan["spec"]["controlPlane"] = {"hosts": [{"name": "a1", "host": "api1"}]}
     if key:
         at = plan
         *parents, last = key.replace("[]", ".0").split(".")
@@ -95,7 +98,10 @@ def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None) -> ob
 @pytest.mark.slow
 def test_the_defaults_are_those_of_the_program(kind: str, tmp_path: Path) -> None:
     """A plan that sets a key to its default is the same plan as one without the key."""
-    without = loaded(tmp_path, kind)
+    plain = loaded(tmp_path, kind)
+
+    def without(key: Key) -> object:
+        return loaded(tmp_path, kind, within=key.path) if API_HOST in key.path else plain
 
     def default(key: Key) -> object:
         return DESCRIBED[key.path] if key.path in DESCRIBED else key.part["default"]
@@ -109,6 +115,6 @@ def test_the_defaults_are_those_of_the_program(kind: str, tmp_path: Path) -> Non
     if kind == FLEET:  # a cluster inherits its defaults
         optional = [key for key in optional if not key.path.startswith(("spec.clusters[]", "spec.store.url"))]
     assert len(optional) > 25
-    wrong = [key.path for key in optional if loaded(tmp_path, kind, key.path, default(key)) != without]
+    wrong = [key.path for key in optional if loaded(tmp_path, kind, key.path, default(key)) != without(key)]
     # These have content in the plan above, which an empty default would replace.
     assert set(wrong) <= {"spec.verify", "spec.workers", "spec.notify"}
