@@ -33,7 +33,6 @@ from runbook.snapshots.sidecar import NoSidecar, Sidecar
 from runbook.supervisors.static_pods import container_logs, crictl, manifest_files, pod_manifest
 from tests.examples import examples
 from tests.fake.sessions import plan
-from tests.patience import patient
 from tests.support.check_lists import all_checks
 from tests.support.golden_errors import raises_golden
 from tests.support.healthy_cluster import framed, sample
@@ -52,7 +51,7 @@ def cheaply(work: Callable[[], Any], seconds: float = 2.0, mb: float = 200.0) ->
     try:
         return work()
     finally:
-        assert time.process_time() - began < patient(seconds)
+        assert time.process_time() - began < seconds
         tracemalloc.start()
         try:
             work()
