@@ -10,8 +10,9 @@ from collections.abc import Iterable, Sequence
 
 from runbook.base import untrusted
 from runbook.cluster import kubernetes
+from runbook.cluster.host_config import ApiServerConfig
 from runbook.model.network_address import host_and_port, host_key
-from runbook.model.plan import Node
+from runbook.model.plan import Node, Plan
 from runbook.model.services import KUBE_SYSTEM
 from runbook.model.step import Result
 from runbook.supervisors.static_pods import crictl
@@ -21,6 +22,12 @@ def places_of(node: Node) -> set[str]:
     """Return every host name and address of a node in the plan, normalized for comparison."""
     urls = (host_and_port(url, 0) for url in (*node.peer_urls, *node.client_urls))
     return {host_key(host) for host in (node.host, *(a[0] for a in urls if a)) if host}
+
+
+def api_places(plan: Plan, apis: Iterable[ApiServerConfig | None]) -> set[str]:
+    """Return every name and address of the plan's API servers, including those that they advertise."""
+    advertised = {host_key(api.flag("advertise-address")) for api in apis if api}
+    return advertised.union(*map(places_of, plan.api_hosts))
 
 
 def is_at(node: Node, addresses: Iterable[str]) -> bool:

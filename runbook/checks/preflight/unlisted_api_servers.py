@@ -13,7 +13,7 @@ from runbook.checks.commands import is_api_host, is_member
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import own_status, statuses
-from runbook.checks.preflight.node_names import places_of
+from runbook.checks.preflight.node_names import api_places
 from runbook.cluster import api_leases
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
@@ -51,8 +51,7 @@ class ApiServersListed(Check, id="ApiServersListed"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""
         apis = [config_of(plan, node, config).api for node, (config,) in heard(answers, plan.api_only)]
-        own = {place for node in plan.api_only for place in places_of(node)}
-        own |= {host_key(api.flag("advertise-address")) for api in apis if api}
+        own = api_places(plan, apis)
 
         def strangers(addresses: Iterable[str]) -> list[str]:
             return [one for one in dict.fromkeys(addresses) if host_key(one) not in own]

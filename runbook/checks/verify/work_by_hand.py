@@ -10,7 +10,7 @@ from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.commands import is_api_host, is_member, is_node
 from runbook.checks.host_configs import config_of, read_config
-from runbook.checks.preflight.node_names import places_of
+from runbook.checks.preflight.node_names import api_places
 from runbook.checks.verify.workloads import LISTING
 from runbook.cluster import add_ons, api_leases
 from runbook.cluster.clients import etcdctl, kubectl
@@ -45,8 +45,7 @@ class WorkByHand(Check, id="WorkByHand"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One host's answer to a question is enough. Without any, the work is listed with its condition."""
         apis = (config_of(plan, node, results[-1]).api for node, results in heard(answers, plan.api_hosts))
-        own = {place for node in plan.api_hosts for place in places_of(node)}
-        own |= {host_key(api.flag("advertise-address")) for api in apis if api}
+        own = api_places(plan, apis)
         found: dict[str, list[str]] = {}
         for _, (daemon_sets, deployments, *_) in heard(answers, plan.api_hosts):
             with contextlib.suppress(ParseError):
