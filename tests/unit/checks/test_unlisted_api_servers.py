@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from runbook.checks.preflight.unlisted_api_servers import ApiServersListed
+from runbook.checks.preflight.unlisted_api_servers import STOP, ApiServersListed
 from runbook.cluster.api_leases import PREFIX
+from runbook.model.generation import OLD, Generation
 from runbook.model.step import Result, RunInputs
+from runbook.procedures.etcd.check_lists import RETURN
 from runbook.snapshots.format import inventory
 from runbook.snapshots.format.content import Content
 from tests.fake.sessions import plan
@@ -36,3 +38,11 @@ def test_an_address_outside_the_plan(etcd: str, in_etcd: list, in_snapshot: list
     }
     (found,) = ApiServersListed().judge(plan(apis=1), RunInputs("r"), answers)
     assert (found.severity, OTHER in found.saw) == (severity, named)
+
+
+def test_an_api_server_that_has_joined_since_the_restore_blocks_the_rollback() -> None:
+    (check,) = (one for one in RETURN if isinstance(one, ApiServersListed))
+    whole, bound = plan(apis=1), RunInputs("r", back=Generation(1, OLD))
+    member = (Result(0, status_json(PLAN, ("m1",), 9)), Result(0, f"{PREFIX}{OURS}\n\n{PREFIX}{OTHER}\n"))
+    (found,) = check.judge(whole, bound, {"m1": member, "": tuple(check.look(whole, bound))})
+    assert (found.severity, OTHER in found.saw, STOP in found.do) == ("blocks", True, True)
