@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import ipaddress
 from urllib.parse import urlsplit
 
@@ -9,6 +10,7 @@ LOOPBACK_NAMES = ("localhost", "localhost.localdomain", "localhost4", "localhost
 """Loopback names in /etc/hosts on Debian and Red Hat."""
 
 
+@functools.lru_cache(maxsize=16)  # one URL's host is parsed several times in a row
 def url_address(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
     """Return the IP address, or None for a host name."""
     try:
@@ -47,8 +49,12 @@ def host_and_port(url: str, usual: int) -> Address | None:
 
 
 def loops_back(url: str) -> bool:
-    """Return True if the URL points every host to itself: a loopback, missing or unspecified address (0.0.0.0)."""
+    """Return True if the URL points every host to itself."""
     address = host_and_port(url, 0)
-    host = address[0] if address else ""
+    return is_own(address[0] if address else "")
+
+
+def is_own(host: str) -> bool:
+    """Return True if each host means itself by this name: a loopback, missing or unspecified address (0.0.0.0)."""
     ip = url_address(host)
     return not host or is_loopback(host) or (ip is not None and ip.is_unspecified)

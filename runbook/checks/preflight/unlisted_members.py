@@ -24,7 +24,7 @@ from runbook.cluster.host_config import HostConfig
 from runbook.model import data_places
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
-from runbook.model.network_address import Address, host_and_port, loops_back
+from runbook.model.network_address import Address, host_and_port, is_own, loops_back
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 
@@ -58,8 +58,7 @@ class Known:
 
     def peers(self) -> list[Address]:
         """Return the addresses at which peers on other hosts reach the member, as written."""
-        urls = [url for url in self.peer_urls if not loops_back(url)]
-        return [a for url in urls if (a := host_and_port(url, USUAL_PEER_PORT))]
+        return [a for url in self.peer_urls if (a := host_and_port(url, USUAL_PEER_PORT)) and not is_own(a[0])]
 
     @property
     def unread(self) -> list[str]:

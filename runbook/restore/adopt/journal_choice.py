@@ -250,15 +250,15 @@ def _accepted(useful: Mapping[str, HostCopy], known: Mapping[str, HostCopy]) -> 
     return {word: frozenset(names) for word, names in found.items()}
 
 
-def _has(held: HostCopy, word: Word) -> bool:
-    """Return True if this engine wrote a part of the journal."""
-    epoch, owner = word
-    return word in engines(held.lines) if owner else any(line["epoch"] == epoch for line in held.lines)
+def _writers(held: HostCopy) -> set[Word]:
+    """Return the engines that wrote a part of the journal. One without an owner stands for its whole epoch."""
+    return {*engines(held.lines), *((int(line["epoch"]), "") for line in held.lines)}
 
 
 def _rank(held: HostCopy, accepted: Accepted, useful: Mapping[str, HostCopy]) -> tuple[int, ...]:
     """Sort key: lineage, length, no damage, number of copies that agree, and hosts before this machine."""
-    own = {word: len(names) for word, names in accepted.items() if _has(held, word)}
+    writers = _writers(held)
+    own = {word: len(names) for word, names in accepted.items() if word in writers}
     majority = len(held.lines[0].get("nodes") or useful) // 2 + 1
     widely = max((epoch for (epoch, _), count in own.items() if count >= majority), default=0)
     newest, by = max(((epoch, count) for (epoch, _), count in own.items()), default=(0, 0))
@@ -297,11 +297,12 @@ def _untrue(found: Mapping[str, HostCopy], useful: Mapping[str, HostCopy]) -> li
 
 def _newer(best: HostCopy, accepted: Accepted, found: Mapping[str, HostCopy]) -> list[str]:
     """Report newer engines that hosts accepted but that the chosen journal does not know."""
-    own = max((epoch for epoch, owner in accepted if _has(best, (epoch, owner))), default=0)
+    own = max((epoch for epoch, _ in _writers(best).intersection(accepted)), default=0)
+    anywhere = {word for h in found.values() for word in _writers(h)}
     said = []
     for word, names in sorted(accepted.items(), reverse=True)[:MOST]:
-        if word[0] > own and not _has(best, word):
-            lost = not any(_has(h, word) for h in found.values())
+        if word[0] > own:
+            lost = word not in anywhere
             why = "that process's journal is lost" if lost else "most of the run's hosts never accepted that process"
             by = f"{', '.join(sorted(names))}: a newer runbook process (epoch {word[0]}) has used the run"
             said.append(f"{by}; {why}, so only the commands recorded on the hosts show what it did")
