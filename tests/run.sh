@@ -37,7 +37,8 @@ case $target in
     part slow session -n 2 --dist worksteal -m "not lab"
     ;;
 esac
-part lab session -n 4 --dist loadfile -m lab
+# By default, the files with one long story would start last, and leave a core idle.
+part lab session -n 4 --dist loadfile --no-loadscope-reorder -m lab
 if [ "$target" = test-long ]; then
   part real make --no-print-directory real
   part real-1.31 make --no-print-directory real KUBERNETES=1.31.4 \

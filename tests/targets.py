@@ -2,6 +2,7 @@
 
 Every test has exactly one. A fast test belongs to `make test`, a slow one to `make test-more`. A lab is expensive, so a
 test on a lab belongs to `make test-long` unless it is named here. So does a test with the marker ``long`` or ``sweep``.
+The choice is such that CI fits into its 45 minutes on slow cores too.
 """
 
 from __future__ import annotations
@@ -37,29 +38,20 @@ SECOND: Named = {
     "broken/test_lost_members": (ALL,),
     "compat/test_one_killed_run": ("a_killed_run_of_the_last_release",),
     "lab/test_every_command": (ALL,),
-    "lab/test_checks_lab": ("all_are_silent", "one_fault_a_host", "a_living_member", "what_would_be_lost", "encrypted"),
-    "lab/test_checks_lab_around": ("a_dead_cluster_refuses", "hosts_without_etcdctl", "objects_that_the_snapshot"),
-    "lab/test_diagnose": ("half_dead",),
+    "lab/test_checks_lab": ("all_are_silent", "one_fault_a_host", "a_living_member", "encrypted"),
     "lab/test_drill": ("the_api_reads_all",),
     "lab/test_drill_sockets": (ALL,),
-    "lab/test_external_etcd": ("another_machine", "an_api_server_outside"),
+    "lab/test_external_etcd": ("another_machine",),
     "lab/test_hosts_act": ("a_lost_connection", "a_host_that_crashes", "a_new_engine", "secrets_reach", "actions_run"),
     "lab/test_hosts_connect": ("an_unknown_host", "a_changed_key", "sudo_", "a_refused_login", "through_a_jump"),
     "lab/test_hosts_upload": ("small_ones", "a_mismatch", "a_full_disk"),
-    "lab/test_init": ("what_it_writes", "a_dead_lab"),
-    "lab/test_loss": ("a_write_in_the_last_moment",),
     "lab/test_new_directory": ("restore_and_finish",),
     "lab/test_procedure": (ALL,),
-    "lab/test_procedure_hosts": ("data_never_moves", "a_wal_directory", "the_leader_stops_last"),
-    "lab/test_proof": (ALL,),
-    "lab/test_refusals": ("a_damaged_snapshot_on_a_host", "another_run_holds", "a_terminal_is_asked", "nobody_to"),
-    "lab/test_repair": ("a_member_is_replaced", "certificates_are_renewed", "an_alarm_is_cleared"),
-    "lab/test_restore": ("as_a_user_with_sudo", "a_host_that_restarts"),
-    "lab/test_restore_from_store": ("the_latest_one",),
+    "lab/test_procedure_hosts": ("data_never_moves",),
+    "lab/test_refusals": ("another_run_holds", "a_terminal_is_asked", "nobody_to"),
     "lab/test_schedule_alerts": (ALL,),
-    "lab/test_snapshot_save": ("it_is_taken", "a_host_that_is_away", "without_a_quorum", "a_restore_that_is_under"),
+    "lab/test_snapshot_save": ("it_is_taken", "a_restore_that_is_under"),
     "lab/test_snapshot_schedule": ("by_hand_from_etcd",),
-    "lab/test_snapshot_stores": ("saved_listed_and_restored[s3",),
     "lab/test_source": (ALL,),
     "lab/test_ssh_configurations": (ALL,),
     "lab/test_ssh_transports": (ALL,),
@@ -68,6 +60,22 @@ SECOND: Named = {
     "unit/snapshots/test_etcd_files": (ALL,),
 }
 """The lab tests of `make test-more`, beside the rows of the faults that have the marker ``sample``."""
+
+SAMPLED: Named = {
+    "stores/test_vanishing": ("who_", "the_server_vanishes"),
+    "unit/engine/test_absent_nodes": ("half_way_and_", "the_engine_dies_while"),
+    "unit/engine/test_sweep": ("the_sweep_notices", "a_rollback_that_restores", "the_engine_may_die_anywhere_in_fin"),
+    "unit/engine/test_sweep_new_directory": ("a_sample_of_accidents", "an_absent_node_catches_up"),
+    "unit/guidance/test_next_steps": ("what_it_means_is_true_wherever",),
+    "unit/procedures/test_fake_shell": ("the_fake_does_what",),
+    "unit/procedures/test_manual": ("from_wherever_a_swap",),
+    "unit/restore/test_forgeries": ("a_hostile_host_gains", "evidence_of_one_host", "and_nothing_with_one"),
+    "unit/restore/test_hostile_hosts": ("a_plan_that_is_none",),
+    "unit/runs/test_host_records": ("a_run_whose_journal_lost",),
+    "unit/view/test_preview_digest": ("the_digest_changes_with_the_plan", "the_digest_changes_with_every_script"),
+}
+"""Slow tests with costly cases. `make test-more` has the first of every ``STRIDE`` cases, and `test-long` the rest."""
+STRIDE = 5
 
 SKIPS = ("no file system can be mounted here", "no immutable files on this file system", "something traces already")
 """As root on Linux, a target fails a test that is skipped for another reason: the target installs what it needs."""
@@ -87,10 +95,12 @@ def target_of(item: pytest.Item) -> str:
         return TEST
     if (_names(SECOND, item) and "long" not in marks) or "sample" in marks:
         return MORE
-    parameters = getattr(getattr(item, "callspec", None), "params", {}).values()
+    case = getattr(item, "callspec", None)
+    parameters = case.params.values() if case else ()
     # CI builds only the newest series of etcd, and has the oldest from Debian.
     needs_a_build = "slow" in marks and any(isinstance(one, str) and one == "3.6" for one in parameters)
-    if marks & {"lab", "long", "sweep"} or needs_a_build:
+    left_out = case and _names(SAMPLED, item) and max(case.indices.values()) % STRIDE != 0
+    if marks & {"lab", "long", "sweep"} or needs_a_build or left_out:
         return LONG
     return MORE if marks & {"slow", "stores"} else TEST
 
@@ -111,7 +121,7 @@ def _unknown_names(items: list[pytest.Item]) -> list[str]:
     by_file: dict[str, list[pytest.Item]] = {}
     for item in items:
         by_file.setdefault(_file(item), []).append(item)
-    named = [(file, start) for table in (FIRST, SECOND) for file, starts in table.items() for start in starts]
+    named = [(file, start) for table in (FIRST, SECOND, SAMPLED) for file, starts in table.items() for start in starts]
     return [f"{file}: {start}" for file, start in named if not any(_begins(i, start) for i in by_file.get(file, ()))]
 
 

@@ -26,6 +26,8 @@ PACKAGES = {
     "etcdctl": "go.etcd.io/etcd/etcdctl/v3",
     "etcdutl": "go.etcd.io/etcd/etcdutl/v3",
 }
+NO_DEBUGGING = ("-gcflags", "all=-dwarf=false")
+"""The linker drops the debugging data, so the compiler need not spend time on them."""
 LONGEST = 1800
 """Maximum seconds for one program; it takes a minute on two cores."""
 
@@ -74,7 +76,7 @@ def ensure(cache: Path, series: str) -> dict[str, Path]:
 
 def _build(go: Path, module: Path, package: str, target: Path) -> None:
     env = {**os.environ, "CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-mod=readonly -trimpath -buildvcs=false"}
-    argv = [str(go), "build", "-ldflags", "-s -w", "-o", str(target), package]
+    argv = [str(go), "build", *NO_DEBUGGING, "-ldflags", "-s -w", "-o", str(target), package]
     try:
         done = subprocess.run(argv, cwd=module, env=env, capture_output=True, text=True, timeout=LONGEST, check=False)
     except subprocess.TimeoutExpired:

@@ -238,7 +238,6 @@ def test_an_alarm_in_the_snapshot(row: Row) -> None:
     row.restored()
 
 
-@pytest.mark.sample
 def test_authentication_in_the_snapshot(row: Row) -> None:
     """Authentication is enabled | in the snapshot."""
     root = ("--user", "root:pw")
@@ -314,7 +313,6 @@ def test_the_old_data_is_lost(row: Row, what: str) -> None:
     row.restored()
 
 
-@pytest.mark.sample
 def test_the_old_directory_was_removed(row: Row) -> None:
     """The kept old data was removed by hand | on one host, before a rollback."""
 

@@ -71,7 +71,6 @@ def test_killed_in_a_rollback(row: Row, point: str) -> None:
     row.rolled_back()
 
 
-@pytest.mark.sample
 def test_two_engines(row: Row) -> None:
     """A second engine is started on the run | in the outage."""
 
@@ -143,7 +142,6 @@ def test_rolled_back_while_a_restore_still_runs(row: Row) -> None:
         assert row.sh(node.name, "ls -A /var/lib/etcd").split() == ["member"]
 
 
-@pytest.mark.sample
 def test_a_rollback_that_restores_is_cut_off(row: Row) -> None:
     """A rollback is killed (SIGKILL) after clients saw the restored cluster | in the swap; then back again."""
     row.runbook(*typed(row))

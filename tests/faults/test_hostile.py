@@ -82,7 +82,7 @@ FORGED: list[Callable[[Row, str], None]] = [
 
 @pytest.mark.parametrize(
     "forge",
-    [pytest.param(f, marks=pytest.mark.sample) if f is complete_and_finishing else f for f in FORGED],
+    FORGED,
     ids=lambda f: f.__name__,
 )
 def test_hostile_copies(row: Row, forge: Callable[[Row, str], None]) -> None:

@@ -142,7 +142,6 @@ def test_a_container_outlives_its_manifest(row: Row) -> None:
     row.restored()
 
 
-@pytest.mark.sample
 def test_a_listener_is_left_on_6443(row: Row) -> None:
     """Something else listens on 6443 | on one host, once its API server is gone."""
     process = row.lab.popen("m2", ["/usr/bin/python3", "-c", LISTENER])
@@ -179,7 +178,6 @@ def test_a_static_pod_does_not_come_back(row: Row) -> None:
 # --- going back ---
 
 
-@pytest.mark.sample
 def test_what_is_discarded_is_saved(row: Row) -> None:
     """Writes of the restored cluster are discarded | by a rollback after the end."""
     row.runbook("run", row.plan, "--yes")
@@ -200,7 +198,6 @@ def test_what_is_discarded_is_saved(row: Row) -> None:
     assert row.lab.exec("m1", ["test", "-e", kept]).returncode == 1
 
 
-@pytest.mark.sample
 def test_the_card_for_going_back_by_hand(row: Row) -> None:
     """The kept old data cannot be moved | on one host, in a rollback."""
     row.kill_at(("run", row.plan, "--yes"), reaches("StartEtcd", "ACTING"))

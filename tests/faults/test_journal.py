@@ -24,7 +24,6 @@ def journal(row: Row) -> Path:
     return path
 
 
-@pytest.mark.sample
 def test_the_last_line_is_torn(row: Row) -> None:
     """The last line of the journal is torn | after a crash in the outage."""
     row.kill_when(typed(row), begins("StopEtcd"))
@@ -85,7 +84,6 @@ def test_the_disk_is_full(row: Row) -> None:
     row.restored()
 
 
-@pytest.mark.sample
 def test_the_plan_is_edited(row: Row) -> None:
     """The run's copy of the plan is edited | between run and resume."""
     row.kill_when(typed(row), reaches("SwapData", "ACTING"))

@@ -37,7 +37,6 @@ def halts(row: Row, said: str, *names: str) -> None:
     assert row.status()["state"] == "halted"
 
 
-@pytest.mark.sample
 def test_a_link_is_down_between_two_steps(row: Row) -> None:
     """The cable of one host is pulled | between two steps of the outage."""
     done = row.during(typed(row), reaches("StopApiServers", "DONE"), lambda: row.lab.unplug("m2"), code=4)
@@ -151,7 +150,6 @@ def test_sshd_takes_one_login_at_a_time(row: Row) -> None:
     row.restored()
 
 
-@pytest.mark.sample
 def test_sudo_asks_for_a_password_half_way(row: Row) -> None:
     """Sudo wants a password all at once, on one host, whose connection breaks | in the outage."""
     back = "[ ! -e /root/sudoers.lab ] || mv /root/sudoers.lab /etc/sudoers.d/lab"

@@ -24,9 +24,7 @@ OUTPUTS = {
 }
 
 
-@pytest.mark.parametrize(
-    "output", [pytest.param(o, marks=pytest.mark.sample) if o.startswith("JSON") else o for o in OUTPUTS]
-)
+@pytest.mark.parametrize("output", OUTPUTS)
 def test_nobody_reads_the_output(row: Row, output: str) -> None:
     """Nobody reads the output: full pipes of 4 KiB, Ctrl-S on the terminal | from the first line to the last."""
     more, stdout, stderr = OUTPUTS[output]

@@ -19,7 +19,7 @@ API_SERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
         "StageSnapshot",
         "StopApiServers",
         "StopEtcd",
-        pytest.param("SwapData", marks=pytest.mark.sample),
+        "SwapData",
         "StartApiServers",
     ],
 )
@@ -63,7 +63,7 @@ def test_the_old_engine_wakes_up(row: Row) -> None:
     row.outcome = second.outcome
 
 
-@pytest.mark.parametrize("how", ["resume", pytest.param("rollback", marks=pytest.mark.sample)])
+@pytest.mark.parametrize("how", ["resume", "rollback"])
 def test_the_old_engine_wakes_up_when_all_is_over(row: Row, how: str) -> None:
     """The old engine wakes up after another machine has ended the run | nothing of it is left on the hosts."""
     row.kill_at(("run", row.plan, "--yes"), reaches("StopEtcd", "ACTING"))

@@ -165,7 +165,7 @@ def _build(name: str, package: str, folder: Path) -> None:
     beside = folder / f"{name}.new"
     env = {**os.environ, "CGO_ENABLED": "0", "GOWORK": "off", "GOFLAGS": "-mod=readonly -trimpath -buildvcs=false"}
     env["GOGC"] = "400"  # the compiler takes more memory and less time
-    argv = [str(on_path("go")), "build", "-ldflags", flags, "-o", str(beside), package]
+    argv = [str(on_path("go")), "build", *etcdbuild.NO_DEBUGGING, "-ldflags", flags, "-o", str(beside), package]
     print(f"real: building {name} from its Go modules", file=sys.stderr, flush=True)
     begun = time.monotonic()
     try:

@@ -110,6 +110,7 @@ def test_who_reads_from_a_server_that_vanished_is_told_so(
     assert 1 <= len(lines) <= 4
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("own", ["s3"], indirect=True)
 def test_the_word_is_on_standard_error_and_the_document_stays_one(own: Site) -> None:
     place = own.place()
@@ -192,6 +193,7 @@ def test_a_link_that_is_lost_in_an_upload(aws: Site, soon: None) -> None:
     assert aws.open().entries() == []
 
 
+@pytest.mark.long
 def test_it_is_written_over_while_it_is_read(bucket: Site) -> None:
     """The second half of another file is never given for its own."""
     store = bucket.open()
@@ -270,6 +272,7 @@ def test_ctrl_c_leaves_nothing(bucket: Site, size: int) -> None:
     assert bucket.left() == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("own", ["s3"], indirect=True)
 def test_ctrl_c_is_heard_while_the_server_says_nothing(own: Site) -> None:
     place = own.place()

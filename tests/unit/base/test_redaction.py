@@ -428,6 +428,7 @@ def own_texts() -> Iterator[tuple[str, str]]:
                 yield where, node.value
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_own_words_are_never_masked() -> None:
     """Advice that is masked is no advice. Of a text that fails here: word it otherwise, or add it to ``OWN``."""

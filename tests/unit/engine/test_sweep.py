@@ -61,10 +61,12 @@ def test_hosts_may_lose_power_or_fall_silent(wal: bool) -> None:
     all_end_well(itertools.chain(*(singles(193, (kind,), wal=wal, start=23 * i) for i, kind in enumerate(OTHERS))))
 
 
+@pytest.mark.long
 def test_one_node_is_the_same_procedure() -> None:
     all_end_well(itertools.chain(singles(17, ("engine",), nodes=1), singles(61, OTHERS, nodes=1, wal=True)))
 
 
+@pytest.mark.long
 def test_a_dead_cluster_is_the_same_procedure() -> None:
     """Etcd and the API servers in a crash loop: nothing runs, and the next container may start at any moment."""
     all_end_well(itertools.chain(singles(41, ("engine",), broken=True), singles(191, OTHERS, broken=True)))

@@ -208,6 +208,7 @@ def test_a_run_that_stopped_nothing_asks_nothing(at: int) -> None:
     assert not [line for line in life.lines if line["event"] == "serving"]
 
 
+@pytest.mark.long
 def test_where_removing_has_begun_a_host_is_not_asked_for_what_is_gone() -> None:
     """Cut off anywhere in the removal, one more `finish` ends it."""
     life = complete()

@@ -237,6 +237,7 @@ def skeleton(node: LexborNode | None) -> list[tuple[str | None, dict[str, str | 
     return [(inner.tag, inner.attributes) for inner in node.traverse(include_text=False)]
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @settings(max_examples=examples(400), deadline=None)
 @given(st.lists(st.one_of(st.sampled_from(SOME), st.text(max_size=9)), max_size=5).map("".join))
