@@ -200,7 +200,8 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
         found.why, found.do = expired
     else:
         _etcd(found, status, health, client_access.verdicts(tls))
-    if lack := etcd_tools.lacks(inventory[:2], uploads):
+    unknown = ("crictl", "kubectl") if target.plan.runs_as.etcd_unit else ()  # the host may have no API server
+    if lack := etcd_tools.lacks(inventory[:2], (*uploads, *unknown)):
         found.warns.append(str(lack))
     return found
 
@@ -229,13 +230,16 @@ def _certificates(found: _Heard, result: Result) -> tuple[str, str]:
             found.fingerprints[path.removeprefix(f"{certificates.pki(node)}/")] = read.fingerprint
         vital = path in (node.paths.etcd_ca, node.paths.etcd_cert)
         if vital and read.not_after <= seen.now:
-            return f"{path} expired on {read.not_after:%F %T} UTC", _renewal(node, path)
+            return f"{path} expired on {read.not_after:%F %T} UTC", _renewal(found.target, path)
         if vital and (days := (read.not_after - seen.now).days) < 30:
-            found.warns.append(f"{path} expires in {plural(days, 'day')}; to renew it: {_renewal(node, path)}")
+            found.warns.append(f"{path} expires in {plural(days, 'day')}; to renew it: {_renewal(found.target, path)}")
     return "", ""
 
 
-def _renewal(node: Node, path: str) -> str:
+def _renewal(n: Target, path: str) -> str:
+    node = n.node
+    if n.plan.runs_as.etcd_unit:
+        return "issue the certificate again, with the tool that installed the cluster"
     if path == node.paths.etcd_ca:
         return "kubeadm does not renew a CA: replace it by hand"
     restart = f"mv {node.paths.manifests}/etcd.yaml /root/ && sleep 30 && mv /root/etcd.yaml {node.paths.manifests}/"
@@ -248,6 +252,8 @@ def _renewal(node: Node, path: str) -> str:
 
 def _etcd(found: _Heard, status: Result, health: Result, tried: Sequence[client_access.Tried]) -> None:
     look = ssh_command(found.target.node, "crictl", "ps", "-a", "--name", "etcd")
+    if unit := found.target.plan.runs_as.etcd_unit:
+        look = ssh_command(found.target.node, "systemctl", "status", unit)
     try:
         found.status = next(iter(etcd.endpoint_status(status.out)), None) if status.out.strip() else None
     except untrusted.ParseError as error:

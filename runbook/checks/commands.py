@@ -28,6 +28,11 @@ def is_node(n: Target) -> bool:
     return isinstance(n.place, Node)
 
 
+def has_pods(n: Target) -> bool:
+    """Return True for a control-plane host with a static pod."""
+    return isinstance(n.place, Node) and bool(n.plan.pods(n.place))
+
+
 def is_member(n: Target) -> bool:
     """Return True for a host with etcd."""
     return n.runs(ETCD)

@@ -123,7 +123,7 @@ def etcdctl_words(n: Target, timeout: float) -> tuple[str, ...]:
 def _flags(n: Target, dial: float, command: float) -> tuple[str, ...]:
     paths = n.node.paths
     return (
-        *(f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}", f"--key={paths.etcd_key}"),
+        *(f"--cacert={paths.etcd_ca}", f"--cert={paths.etcd_cert}", f"--key={paths.etcd_key}") * n.node.has_tls,
         *(f"--dial-timeout={_go(dial)}", f"--command-timeout={_go(command)}"),
     )
 

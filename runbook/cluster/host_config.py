@@ -55,6 +55,10 @@ class ServiceConfig:
     image: str = ""
     version: str = ""
     """As far as the configuration shows it, such as ``3.5.16-0``."""
+    unit: str = ""
+    """The name of its unit, if systemd runs it."""
+    unclear: tuple[str, ...] = ()
+    """Settings that could not be read, or that the service refuses."""
 
     @property
     def file_name(self) -> str:
@@ -87,8 +91,6 @@ class MemberConfig(ServiceConfig):
     forces_new_cluster: bool = False
     dangers: tuple[str, ...] = ()
     """Settings that discard or hide data at every start."""
-    unclear: tuple[str, ...] = ()
-    """Settings that could not be read, or that etcd refuses."""
 
     @property
     def name(self) -> str:

@@ -42,12 +42,14 @@ class Topic:
 
 def topics(n: Target) -> tuple[Topic, ...]:
     """Return all questions to one host; the first shows whether it answers at all."""
+    pods = n.plan.pods(n.place) if isinstance(n.place, Node) else ()
     return (
         *_host(n),
         *(_node(n) if isinstance(n.place, Node) else ()),
         *_runtime(),
-        *([_log(n, "etcd-log", ETCD)] if n.runs(ETCD) else ()),
-        *([_log(n, "apiserver-log", API_SERVER)] if n.runs(API_SERVER) else ()),
+        *([_log(n, "etcd-log", ETCD)] if ETCD in pods else ()),
+        *([_log(n, "apiserver-log", API_SERVER)] if API_SERVER in pods else ()),
+        *(_units(n) if isinstance(n.place, Node) else ()),
         *(_cluster(n) if n.runs(ETCD) else ()),
         *([_kubernetes(n)] if n.runs(API_SERVER) else ()),
     )
@@ -119,6 +121,20 @@ def _node(n: Target) -> Sequence[Topic]:
             *certificates,
         ),
     )
+
+
+def _units(n: Target) -> Sequence[Topic]:
+    """The state and the log of each unit."""
+    topics = []
+    for unit in map(n.plan.runs_as.unit_of, n.plan.units(n.node)):
+        name = unit.removesuffix(".service")
+        state = ("systemctl", "status", "--no-pager", "--lines=0", unit)
+        log = ("journalctl", "-u", unit, "-n", "20000", "--no-pager", "-o", "short-iso")
+        topics += [
+            _topic(f"unit-{name}", f"the state of {unit}", " ".join(state), scripts.ONE, *state),
+            _topic(f"unit-{name}-log", f"the log of {unit}", " ".join(log), scripts.ONE, *log, each=LONG, cap=LOG),
+        ]
+    return topics
 
 
 def _runtime() -> Sequence[Topic]:

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 from runbook.base.errors import NextStep, Refused
 from runbook.base.text import listed
-from runbook.discovery.draft import Draft, StoredNodes, kube_nodes
+from runbook.discovery.draft import Draft, Source, StoredNodes, kube_nodes, members_of
 from runbook.discovery.observations import HostSurvey, host_of
 from runbook.discovery.output_file import NO_PLAN
 from runbook.model.network_address import host_key
-from runbook.model.plan import Node
+from runbook.model.plan import ApiServer, Node
 
 Again = Callable[[Sequence[str]], str]
 """Returns the same command with these further hosts."""
@@ -22,20 +22,21 @@ def among(seen: Sequence[HostSurvey]) -> list[HostSurvey]:
 
     An API server may list other control planes. That is no external etcd, even if its own host has lost its etcd.yaml.
     """
-    ours = {name for s in seen if s.api for name in s.called}
+    ours = {name for s in seen if s.api and not s.runs_as.etcd_unit for name in s.called}
     return [s for s in seen if s.api_only and not ours & {host_of(url) for url in s.foreign}]
 
 
 def is_external(seen: Sequence[HostSurvey]) -> bool:
     """Return True if the hosts show an external etcd. A control plane without its files may look like one."""
     alone = any(s.etcd_only and "etcd.yaml" in s.looked.files for s in seen)
-    return bool(among(seen)) or (alone and not any(s.member and s.api for s in seen))
+    apart = any(s.etcd_only and s.runs_as.etcd_unit for s in seen)
+    return bool(among(seen)) or apart or (alone and not any(s.member and s.api for s in seen))
 
 
 def _without_manifest(seen: Sequence[HostSurvey], stored: StoredNodes) -> list[HostSurvey]:
     """Return the hosts that answered, and that the cluster knows as an API server's, but which have none."""
     places = {place for called in known(seen, stored).values() for place in called}
-    return [s for s in seen if not (s.silent or s.member or s.api) and places & s.called]
+    return [s for s in seen if not (s.silent or s.api or (s.member and not s.runs_as.etcd_unit)) and places & s.called]
 
 
 def known(seen: Sequence[HostSurvey], stored: StoredNodes) -> dict[str, set[str]]:
@@ -58,7 +59,8 @@ def refuse_half(seen: Sequence[HostSurvey], stored: StoredNodes, again: Again, *
     apis, members = among(seen), [s for s in seen if s.member]
     servers = "; ".join(f"{s.word}: kube-apiserver has --etcd-servers={','.join(s.etcd_servers)}" for s in apis)
     said = f"etcd is external, not a static pod on the control planes: {servers}"
-    if stacked := [f"{s.word} ({s.looked.words.get('stray', 'etcd.yaml')})" for s in members if s.api]:
+    both = [s for s in members if s.api]
+    if stacked := [f"{s.word} ({s.looked.words.get('stray', 'etcd.yaml')})" for s in both if not s.runs_as.etcd_unit]:
         means = f"etcd and the API server share a host on {listed(stacked)}; runbook cannot restore a mix of both"
         step = NextStep(
             "etcdutl snapshot restore --help", "restore etcd on its own hosts, with all API servers stopped"
@@ -68,7 +70,7 @@ def refuse_half(seen: Sequence[HostSurvey], stored: StoredNodes, again: Again, *
         hosts = [host for host in dict.fromkeys(host_of(url) for s in apis for url in s.foreign) if host not in typed]
         means = "a plan needs the hosts of etcd too, and none of them has answered"
         step = NextStep(again(hosts), "with the hosts of etcd" if hosts else "once one of etcd's hosts answers")
-    elif restores and not (apis or _without_manifest(seen, stored)):
+    elif restores and not (apis or both or _without_manifest(seen, stored)):
         typed = {name for s in seen for name in s.called}
         hosts = [_address(name, places) for name, places in known(seen, stored).items() if not places & typed]
         said = f"etcd is external: there is no API server on {listed(s.word for s in members)}"
@@ -84,17 +86,24 @@ def add(
 ) -> list[HostSurvey]:
     """Add the API hosts, also silent ones that the cluster knows. Return the surveys of all other hosts."""
     left, lost, rest = known(seen, stored), _without_manifest(seen, stored), []
+    units = [s for s in seen if s.runs_as.etcd_unit]
+    members = {host_of(url) for one in members_of(units, Source()) for url in (*one.peer_urls, *one.client_urls)}
     for s in seen:
         called = {*s.called, *resolved.get(s.word, ()), host_key(s.api.flag("advertise-address")) if s.api else ""}
         names = [name for name, places in left.items() if places & called]
-        if s not in (*among(seen), *lost) and not (s.silent and names):
+        beside = bool(s.runs_as.etcd_unit or (s.silent and called & members))
+        if beside:
             rest.append(s)
+        if s not in (*among(seen), *lost) and not (s.silent and names) and not (beside and s.api):
+            rest += [s] * (not beside)
             continue
         name = next(iter(names), s.hostname.lower() or s.word)
         left = {other: places for other, places in left.items() if other not in names}
         node = Node(name, s.place.host, (), (), s.place.ssh, s.paths, s.api_server)
         draft.api_hosts.append(node)
-        if s.silent:
+        if s.silent and beside:
+            pass  # it is reported as a member, and a run can leave it out
+        elif s.silent:
             must = "a restore must stop its API server: start the host, or remove this entry if it is gone for good"
             draft.warn(f"node {name}", f"{name} ({s.word}) did not answer: {s.silent}; {must}")
         elif s in lost:
@@ -127,7 +136,9 @@ def share_paths(draft: Draft) -> None:
         return
     kubeconfig = draft.api_hosts[0].paths.kubeconfig
     draft.paths = replace(draft.paths, kubeconfig=kubeconfig)
-    draft.nodes = [replace(n, paths=replace(n.paths, kubeconfig=kubeconfig)) for n in draft.nodes]
+    draft.nodes = [
+        replace(n, paths=replace(n.paths, kubeconfig=kubeconfig), api_server=ApiServer()) for n in draft.nodes
+    ]
     draft.api_hosts = [
         replace(n, paths=replace(draft.paths, manifests=n.paths.manifests, kubeconfig=n.paths.kubeconfig))
         for n in draft.api_hosts

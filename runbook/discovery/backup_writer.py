@@ -38,6 +38,7 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
         },
         "nodes": plan_writer.nodes(draft, seen),
         "ssh": plan_writer.ssh(draft),
+        **({"etcd": plan_writer.etcd(draft)} if draft.runs_as.etcd_unit else {}),
         "tools": plan_writer.tools(draft),
         "paths": plan_writer.paths(draft),
     }
@@ -53,6 +54,6 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
 
 def _head(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime, name: str) -> Iterator[str]:
     yield from plan_writer.origin(BACKUP, "Takes snapshots of etcd", seen, version, at)
-    timer = " --systemd" * any(s.etcd_only for s in seen)
+    timer = " --systemd" * any(s.etcd_only or s.runs_as.etcd_unit for s in seen)
     yield from ("", f"  runbook snapshot save {name}", f"  runbook snapshot schedule {name}{timer}", "")
     yield from (f"WARNING: {text}" for text in draft.warnings)

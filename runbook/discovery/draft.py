@@ -16,7 +16,8 @@ from runbook.cluster import kubernetes
 from runbook.cluster.member_database import Written
 from runbook.discovery.observations import HostSurvey, host_of
 from runbook.model.network_address import is_loopback, url_address
-from runbook.model.plan import ApiServer, Node, Paths, Ssh, Worker, default_client_urls
+from runbook.model.plan import ApiServer, Node, Paths, RunsAs, Ssh, Worker, default_client_urls
+from runbook.model.services import SYSTEMD
 from runbook.planfile.locations import etcd_url
 from runbook.planfile.locations import host as host_fault
 from runbook.view.preview.quoting import grouped
@@ -59,6 +60,7 @@ class Draft:
     workers: list[Worker] = field(default_factory=list)
     ssh: Ssh = field(default_factory=Ssh)
     paths: Paths = field(default_factory=Paths)
+    runs_as: RunsAs = field(default_factory=RunsAs)
     name: str = "restore"
     owner: str = "keep"
     start_kubelet: bool = False
@@ -163,8 +165,9 @@ def _remembered(seen: Sequence[HostSurvey], source: Source) -> Iterator[Known]:
     for w in source.members:
         yield Known(w.name, w.peer_urls, w.client_urls, "known from the snapshot")
     for s in seen:
+        file = s.runs_as.etcd_unit or "etcd.yaml"
         for name, urls in s.initial_cluster.items():
-            yield Known(name, urls, (), f"known from {s.name}'s etcd.yaml, as of the time when {s.name} joined")
+            yield Known(name, urls, (), f"known from {s.name}'s {file}, as of the time when {s.name} joined")
 
 
 def kube_nodes(seen: Sequence[HostSurvey]) -> list[kubernetes.KubeNode]:
@@ -208,6 +211,7 @@ def add_nodes(draft: Draft, seen: Sequence[HostSurvey], resolved: Mapping[str, I
         _stranger(draft, m)
     names = {n.name for n in draft.nodes}
     hosts = {host_of(u) for n in draft.nodes for u in n.peer_urls} | {n.host for n in draft.nodes}
+    hosts |= {name for s in seen if s.runs_as.etcd_unit for name in s.called}
     missing = {m.name for m in left}
     for node in kube_nodes(seen):
         if node.control_plane and not {node.name, *node.addresses} & (names | hosts | missing):
@@ -352,7 +356,9 @@ def common(draft: Draft, seen: Sequence[HostSurvey]) -> None:
     ]
     for s in heard.values():
         words = s.looked.words
-        if "config" not in words:
+        if s.runs_as.control_plane == SYSTEMD:
+            pass  # the host needs no static pods
+        elif "config" not in words:
             draft.note("manifests", "kubeadm's default, because the kubelet's config.yaml is not readable", s.name)
         elif "no-static-pods" in words:
             draft.warn(
@@ -360,7 +366,7 @@ def common(draft: Draft, seen: Sequence[HostSurvey]) -> None:
                 f"{words['no-static-pods']} has no staticPodPath, so the kubelet runs no static pods",
                 s.name,
             )
-        if "etcd.yaml" not in s.looked.files:
+        if "etcd.yaml" not in s.looked.files and not s.runs_as.etcd_unit:
             _put_aside(draft, s)
         if not (words.get("kubeconfig") or s.etcd_only):
             draft.warn(

@@ -24,8 +24,9 @@ from runbook.discovery.client_certificate import Choice
 from runbook.discovery.questions import Backup, HostFiles, Stat
 from runbook.model import host_lock
 from runbook.model.network_address import host_key
-from runbook.model.plan import ApiServer, Node, Paths, Plan, Tools
+from runbook.model.plan import ApiServer, Node, Paths, Plan, RunsAs, Tools
 from runbook.model.sequels import ask_whole
+from runbook.model.services import COMPONENTS, ETCD, STATIC_POD, SYSTEMD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.snapshots.format import file_kind
@@ -128,7 +129,15 @@ class HostSurvey:
     def etcd_only(self) -> bool:
         """Whether it is the host of an external etcd: it has a member, and no trace of a control plane."""
         words = self.looked.words
-        return bool(self.member) and not self.api and "standalone" in words and "kubeconfig" not in words
+        alone = self.runs_as.etcd_unit or ("standalone" in words and "kubeconfig" not in words)
+        return bool(self.member and alone) and not self.api
+
+    @property
+    def runs_as(self) -> RunsAs:
+        """The supervisors of its services. Without an API server, a host needs no static pods beside a unit."""
+        unit = self.member.unit if self.member else ""
+        pods = not self.api.unit if self.api else not unit
+        return RunsAs(SYSTEMD if unit else STATIC_POD, STATIC_POD if pods else SYSTEMD, unit)
 
     @property
     def api_only(self) -> bool:
@@ -250,13 +259,14 @@ def target(seen: HostSurvey, count: int) -> Target:
     urls = seen.client_urls or ("https://127.0.0.1:2379",)
     node = replace(seen.place, paths=seen.paths, client_urls=urls, peer_urls=(), api_server=seen.api_server)
     own = Tools(seen.tool("etcdctl") or "etcdctl", seen.tool("etcdutl") or "etcdutl")
-    return Target(Plan("init", (node,) * count, tools=own), RunInputs(run="init"), node)
+    node = replace(node, services=(ETCD,) if seen.etcd_only and seen.runs_as.etcd_unit else COMPONENTS)
+    return Target(Plan("init", (node,) * count, tools=own, runs_as=seen.runs_as), RunInputs(run="init"), node)
 
 
 def round_two(seen: HostSurvey, n: Target) -> list[Command]:
     """Return the second round's questions."""
     more = [*client_certificate.questions(n, _candidates(seen)), *etcd_tools.inventory(n)]
-    return asks.second(n, bool(seen.looked.words.get("kubeconfig")), more)
+    return asks.second(n, bool(seen.looked.words.get("kubeconfig")) and not seen.etcd_only, more)
 
 
 def _candidates(seen: HostSurvey) -> list[client_certificate.Pair]:
@@ -270,7 +280,7 @@ def second(seen: HostSurvey, results: Sequence[Result]) -> HostSurvey:
         return replace(seen, etcd_said=printable(disk.tail(1)), api_said=printable(disk.tail(1)))
     seen = _with_status(seen, status)
     client = client_certificate.choose(_candidates(seen), seen.paths.etcd_ca, seen.member, tls, files)
-    client = Choice() if seen.statuses else client
+    client = Choice() if seen.statuses or "".join(seen.client_urls[:1]).startswith("http://") else client
     seen = replace(seen, disk=asks.stats(asks.disk_paths(seen.paths), disk), client=client)
     seen = replace(seen, inventory=(missing, options, where))
     return _with_nodes(seen, api)
@@ -322,7 +332,7 @@ def round_three(
         n, mine = targets[s.word], found.setdefault(s.word, {})
         if s.statuses:
             mine |= asks.members(n)
-            if s.etcd_only:
+            if s.etcd_only or s.runs_as.etcd_unit:
                 mine["api addresses"] = api_leases.question(n)
             if "secrets" not in once:
                 once.add("secrets")

@@ -13,7 +13,6 @@ from runbook.discovery.observations import NO_TOOL, HostSurvey
 from runbook.discovery.settings import etcd_version
 from runbook.model.durations import format_duration
 from runbook.model.plan import ApiServer, Node, Worker
-from runbook.model.services import STATIC_POD
 from runbook.model.snapshot_url import is_reference
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.schema import RESTORE, path_of
@@ -43,8 +42,8 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
             "their kubelets are restarted after the restore" if draft.workers else "",
         ),
         "ssh": ssh(draft),
-        "etcd": {"runsAs": STATIC_POD},
-        "controlPlane": {"runsAs": STATIC_POD, **_api_hosts(draft, seen)},
+        "etcd": etcd(draft),
+        "controlPlane": {"runsAs": draft.runs_as.control_plane, **_api_hosts(draft, seen)},
         "tools": tools(draft),
         "paths": paths(draft),
         "restore": {
@@ -80,6 +79,12 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
 def nodes(draft: Draft, seen: Sequence[HostSurvey]) -> Noted:
     """Return ``spec.nodes``."""
     return Noted([_node(draft, node, seen) for node in draft.nodes], draft.notes("nodes"))
+
+
+def etcd(draft: Draft) -> Noted:
+    """Return ``spec.etcd``."""
+    unit = draft.runs_as.etcd_unit
+    return Noted({"runsAs": draft.runs_as.etcd, **({"unit": unit} if unit else {})}, draft.notes("etcd"))
 
 
 def _api_hosts(draft: Draft, seen: Sequence[HostSurvey]) -> dict[str, Noted]:
@@ -145,7 +150,7 @@ def _said(s: HostSurvey) -> str:
     tag = s.member.version or "no tag"
     how = "could not be asked" if s.etcd_said == NO_TOOL else "does not answer"
     etcd = f"etcd {etcd_version(s)} answers" if s.statuses else f"etcd {how} ({s.etcd_said})"
-    return f"{s.name}; {etcd}, image {tag}" + ("" if s.etcd_only else f"; {api}")
+    return f"{s.name}; {etcd}, {s.member.unit or f'image {tag}'}" + ("" if s.etcd_only else f"; {api}")
 
 
 def _snapshot(source: Source, seen: Sequence[HostSurvey], notes: Sequence[str]) -> dict[str, Any]:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from runbook.base.shell import load
@@ -17,11 +17,15 @@ from runbook.checks.commands import script
 from runbook.checks.preflight import host_locks
 from runbook.cluster import clients, distributions, etcd, k3s_server, tools
 from runbook.cluster.host_config import HostConfig
+from runbook.discovery import units
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK
 from runbook.snapshots.format import file_kind
+from runbook.supervisors.mixed import in_turn, of_pods
 from runbook.supervisors.static_pods import host_config, manifest_files, pod_manifest
+from runbook.supervisors.systemd.unit import Unit
+from runbook.supervisors.systemd.unit import units as parsed_units
 
 QUICK = 5.0
 """Seconds for one question: a running member or API server answers at once, and a dead one must not delay the rest."""
@@ -57,7 +61,11 @@ def first() -> list[Command]:
 
 
 def _elsewhere(result: Result) -> Command | None:
-    return manifest_files.read_elsewhere(replace(result, out=result.out.partition(MANIFESTS)[2]))
+    head, _, tail = result.out.partition(MANIFESTS)
+    pods = manifest_files.read_elsewhere(replace(result, out=tail))
+    if "\nunits yes\n" not in head:
+        return pods
+    return in_turn(units.question(), pods) if pods else units.question()
 
 
 @dataclass(frozen=True)
@@ -69,6 +77,8 @@ class HostFiles:
     files: Mapping[str, manifest_files.File]
     unread: str = ""
     """Why the manifests directory could not be read."""
+    units: Mapping[str, Unit] = field(default_factory=dict)
+    """Without an etcd.yaml, the units that may start etcd or the API server."""
 
     @property
     def pairs(self) -> dict[str, str]:
@@ -79,7 +89,9 @@ class HostFiles:
     @cached_property
     def config(self) -> HostConfig:
         """The settings of the host's etcd and API server."""
-        return host_config.of_files(self.files, self.words.get("manifests", Paths().manifests), self.stray)
+        pods = host_config.of_files(self.files, self.words.get("manifests", Paths().manifests), self.stray)
+        with_units = units.added(pods, self.units)
+        return with_units if with_units.member or not pods.member else pods
 
     @property
     def stray(self) -> pod_manifest.StaticPod | None:
@@ -101,10 +113,11 @@ def looked(result: Result) -> HostFiles | None:
         return None
     unread = "" if result.ok else printable(result.tail(1)) or f"exit code {result.code}"
     try:
-        files = manifest_files.files(tail) if result.ok else {}
+        files = manifest_files.files(of_pods(replace(result, out=tail)).out) if result.ok else {}
     except ParseError as error:
         files, unread = {}, printable(error)
-    return HostFiles({w: v[0] for w, v in many.items()}, {w: tuple(v) for w, v in many.items()}, files, unread)
+    words = {w: v[0] for w, v in many.items()}
+    return HostFiles(words, {w: tuple(v) for w, v in many.items()}, files, unread, parsed_units(tail))
 
 
 @dataclass(frozen=True)

@@ -33,7 +33,7 @@ if [ -r "$conf" ]; then
 fi
 case $path in /*) of_rke2 "$path" || dir=${path%/} ;; esac
 say manifests "$dir"
-for f in /etc/kubernetes/admin.conf /etc/kubernetes/super-admin.conf /root/.kube/config; do
+for f in /etc/kubernetes/admin.conf /etc/kubernetes/super-admin.conf /root/.kube/config /root/admin.kubeconfig; do
   [ -r "$f" ] || continue
   say kubeconfig "$f"
   say cluster "$(sed -n '/^clusters:/,/^[a-z]/s/^[ -]*name: *//p' "$f" | head -n 1)"
@@ -46,7 +46,7 @@ for tool in etcdctl etcdutl kubectl; do
   if [ -n "$at" ]; then
     at=$tool
   else
-    for d in /usr/local/bin /opt/bin /opt/etcd /opt/etcd/bin; do
+    for d in /usr/local/bin /opt/bin /opt/etcd /opt/etcd/bin /opt/kube/bin; do
       if [ -z "$at" ] && [ -x "$d/$tool" ]; then at=$d/$tool; fi
     done
   fi
@@ -77,6 +77,11 @@ if [ ! -e "$dir/etcd.yaml" ]; then
     printf 'stray-text %s\n' "$(head -c 1048576 -- "$f" | base64 -w 0)"
     break
   done
+  # Only systemd itself can say what its units are. The next question does that.
+  if [ -d /run/systemd/system ]; then
+    say units yes
+    [ -e "$dir" ] || { echo '== manifests'; exit 0; }
+  fi
 fi
 echo '== manifests'
 set -- "$dir"

@@ -29,15 +29,21 @@ def owner(draft: Draft, seen: Sequence[HostSurvey]) -> None:
     disk = {s.name: s.disk.get(s.paths.data_dir) for s in seen if s.member}
     for name, (user, group) in asked.items():
         on = disk[name]
+        if user == 0 and draft.runs_as.etcd_unit:
+            continue  # Kubespray's recovery gives the data to another user, and root can use it
         if on and user is not None and (user, group if group is not None else on.gid) != (on.uid, on.gid):
-            says = f"runAsUser {user}" + (f", runAsGroup {group}" if group is not None else "")
-            text = f"etcd.yaml has {says}, but the data directory belongs to {on.owner} ({on.uid}:{on.gid})"
+            says = f"etcd.yaml has runAsUser {user}" + (f", runAsGroup {group}" if group is not None else "")
+            says = f"{unit} runs etcd as user {user}" if (unit := draft.runs_as.etcd_unit) else says
+            text = f"{says}, but the data directory belongs to {on.owner} ({on.uid}:{on.gid})"
             draft.warn("owner", f"{text}; with `keep`, the restored data gets the same owner as the old data", name)
     pairs = {pair for pair in asked.values() if pair[0] is not None}
     if len(pairs) == 1 and len(asked) == sum(u is not None for u, _ in asked.values()) and None in disk.values():
         user, group = pairs.pop()
         draft.owner = f"{user}:{group if group is not None else user}"
-        draft.note("owner", "from the manifests, because a data directory is missing")
+        draft.note(
+            "owner",
+            f"from the {'units' if draft.runs_as.etcd_unit else 'manifests'}, because a data directory is missing",
+        )
         return
     owners = listed(dict.fromkeys(f"{d.owner} {d.mode}" for d in disk.values() if d))
     draft.note("owner", f"owner of the old data: {owners or 'unknown, because no host reported its data directory'}")

@@ -9,7 +9,7 @@ from runbook.base.text import listed
 from runbook.checks import k3s_restore
 from runbook.checks.commands import ssh_command
 from runbook.cluster import distributions, k3s_server
-from runbook.discovery import api_hosts, settings
+from runbook.discovery import api_hosts, settings, units
 from runbook.discovery import draft as drafting
 from runbook.discovery.draft import UNLISTED, Draft, Source, StoredNodes, no_control_plane
 from runbook.discovery.duplicate_hosts import mind_clones
@@ -19,6 +19,8 @@ from runbook.guidance.foreign_lock import MEANS
 from runbook.model.command_lines import adoption
 from runbook.model.host_lock import described
 from runbook.model.network_address import loops_back
+from runbook.model.plan import RunsAs
+from runbook.model.services import STATIC_POD, SYSTEMD
 from runbook.planfile.formats import plan_name
 from runbook.planfile.locations import etcd_url
 from runbook.supervisors.static_pods.manifest_files import not_running
@@ -50,6 +52,7 @@ def judge(
         bare = [s for s in others if not (s.silent or s.member)]
         if any(s.holder for s in bare):
             _nothing(bare, ())
+        _unusable_units([s for s in seen if not s.silent])
         if not any(s.member for s in seen) and any(map(_others, bare)):
             _refuse(others)
         api_hosts.refuse_half(seen, stored, again, restores=restores)
@@ -59,6 +62,7 @@ def judge(
     for s in seen:
         if s.holder:
             made.warn("top", f"another run has locked {s.word}: {described(s.holder)}; {MEANS}")
+    _supervisors(made, seen)
     mind_clones(made, seen)
     drafting.add_nodes(made, others, resolved or {})
     drafting.common(made, seen)
@@ -76,6 +80,28 @@ def judge(
     return made
 
 
+def _supervisors(made: Draft, seen: Sequence[HostSurvey]) -> None:
+    """Set the supervisors, and name any other etcd beside a member. Raises Refused if the hosts differ."""
+    etcds = {s.word: s.member.unit for s in seen if s.member}
+    apis = {s.word: s.api.unit for s in seen if s.api}
+    unit, as_units = next(iter(etcds.values())), any(apis.values())
+    if len(set(etcds.values())) > 1 or len(set(apis.values())) > 1 or (as_units and not unit):
+        found = (("etcd", etcds), ("the API server", apis))
+        ways = [(word, f"{what} is {own or 'a static pod'}") for what, each in found for word, own in each.items()]
+        raise Refused(
+            "the hosts run their services in different ways: "
+            + "; ".join(f"{listed(words)}: {way}" for words, way in grouped(ways)),
+            reference="layout-mixed",
+            true=NO_PLAN,
+            means="a plan has one way for etcd and one for the API servers, which are units only if etcd is",
+            next=("check that all hosts belong to one cluster, and that none has lost a manifest",),
+        )
+    made.runs_as = RunsAs(SYSTEMD if unit else STATIC_POD, SYSTEMD if as_units else STATIC_POD, unit)
+    for s in (s for s in seen if s.runs_as.etcd_unit):
+        for other in (one for one in units.members(s.looked.units) if one.unit != unit):
+            made.note("etcd", f"{other.unit} is another etcd, such as one for events; runbook leaves it alone", s.name)
+
+
 def _refuse(seen: Sequence[HostSurvey]) -> None:
     heard = [s for s in seen if not s.silent]
     if not heard:
@@ -88,6 +114,7 @@ def _refuse(seen: Sequence[HostSurvey]) -> None:
             next=tuple(ssh_command(s.place, "true") for s in seen[:1]),
         )
     _unreadable(heard)
+    _unusable_units(heard)
     headless = [s for s in heard if s.api and not s.member]
     if headless or not any(s.member for s in heard):
         _k3s(seen)
@@ -97,7 +124,7 @@ def _refuse(seen: Sequence[HostSurvey]) -> None:
     for s in heard:
         if s.member and (other := names.setdefault(s.name, s.word)) != s.word:
             raise Refused(
-                f"{other} and {s.word} are two machines, but both etcd.yaml files have --name={s.name}",
+                f"{other} and {s.word} are two machines, but both {_file(s)} files have --name={s.name}",
                 reference="member-name-twice",
                 true=NO_PLAN,
                 means="one machine may be a copy or a replacement of the other; only one of them can be this member",
@@ -120,14 +147,37 @@ def _unreadable(heard: Sequence[HostSurvey]) -> None:
         elif file and file.pod:
             unclear.append((s, not_running(file.pod, "etcd")))
     if unclear:
-        edit = ssh_command(unclear[0][0].place, "vi", f"{unclear[0][0].paths.manifests}/etcd.yaml")
+        edit, name = _edit(unclear[0][0]), _file(unclear[0][0])
         raise Refused(
-            "etcd.yaml is ambiguous: " + "; ".join(f"{s.word}: {why}" for s, why in unclear),
+            f"{name} is ambiguous: " + "; ".join(f"{s.word}: {why}" for s, why in unclear),
             reference="etcd-manifest-unreadable",
             true=NO_PLAN,
-            means="runbook reads a member's name, URLs and directories from its etcd.yaml and its configuration file",
+            means=f"runbook reads a member's name, URLs and directories from its {name} and its configuration file",
             next=(NextStep(edit, "give each setting once, with a plain value, then run runbook init again"),),
         )
+
+
+def _unusable_units(heard: Sequence[HostSurvey]) -> None:
+    """Refuse hosts on which a unit seems to run etcd, but not in a way that runbook can stop and read."""
+    found = [(s, why) for s in heard if not s.member for why in units.obstacles(s.looked.units)]
+    if found:
+        raise Refused(
+            "etcd's unit cannot be used: " + "; ".join(f"{s.word}: {why}" for s, why in found),
+            reference="etcd-unit-unusable",
+            true=NO_PLAN,
+            means="runbook knows etcd as the process of a unit, and reads its settings from that unit's files",
+            next=(ssh_command(found[0][0].place, "systemctl", "cat", "etcd*"),),
+        )
+
+
+def _edit(s: HostSurvey) -> str:
+    if s.member and s.member.unit:
+        return ssh_command(s.place, "systemctl", "cat", s.member.unit)
+    return ssh_command(s.place, "vi", f"{s.paths.manifests}/etcd.yaml")
+
+
+def _file(s: HostSurvey) -> str:
+    return s.runs_as.etcd_unit or "etcd.yaml"
 
 
 def _unreachable(members: Sequence[HostSurvey]) -> None:
@@ -141,7 +191,7 @@ def _unreachable(members: Sequence[HostSurvey]) -> None:
             if it and s.member and any(bad(url) for url in s.member.urls(flag)):
                 wrong.append((s, f"{it.by} is {it.value}"))
     if wrong:
-        edit = ssh_command(wrong[0][0].place, "vi", f"{wrong[0][0].paths.manifests}/etcd.yaml")
+        edit = _edit(wrong[0][0])
         raise Refused(
             "members advertise addresses that other hosts cannot reach: "
             + "; ".join(f"{s.word}: {why}" for s, why in wrong),
@@ -196,7 +246,7 @@ def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> Non
             f"this is {names}, not a kubeadm control plane: {'; '.join(instead)}",
             reference="distribution-unsupported",
             true=NO_PLAN,
-            means=means or "runbook restores only etcd that runs as a static pod of kubeadm",
+            means=means or "runbook restores only etcd that is a static pod of kubeadm, or the process of a unit",
             next=("use that distribution's own restore procedure",),
         )
     raise Refused(
@@ -248,9 +298,11 @@ def _lists(made: Draft, seen: Sequence[HostSurvey]) -> None:
     """Add notes on unanswered questions, and on URLs that differ between the cluster and etcd.yaml."""
     asked = [s for s in seen if s.member]
     members = {name for s in asked for name in s.called}
+    if made.runs_as.etcd_unit:
+        members |= {host_of(url) for node in made.nodes for url in node.client_urls}
     for s in asked:
         for text in s.member.dangers if s.member else ():
-            made.warn(f"node {s.name}", f"etcd.yaml: {text}; `run` refuses that", s.name)
+            made.warn(f"node {s.name}", f"{_file(s)}: {text}; `run` refuses that", s.name)
     if not any(s.members for s in asked):
         reasons = grouped((s.name, s.members_said or s.etcd_said or "not asked") for s in asked)
         why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons)
@@ -261,14 +313,15 @@ def _lists(made: Draft, seen: Sequence[HostSurvey]) -> None:
         if s.foreign:
             text = f"kube-apiserver has --etcd-servers={','.join(s.etcd_servers)}, not only the host's own member"
             if all(host_of(url) in members for url in s.foreign):
-                made.note(f"node {s.name}", text, s.name)
+                if not s.runs_as.etcd_unit:
+                    made.note(f"node {s.name}", text, s.name)
             else:
                 made.warn(f"node {s.name}", f"{text}; `runbook run` accepts only etcd servers of this cluster", s.name)
         if listed_ and s.name not in listed_ and not any(set(s.peer_urls) & urls for urls in listed_.values()):
             made.warn(f"node {s.name}", UNLISTED, s.name)
         if s.name in listed_ and listed_[s.name] != set(s.peer_urls):
             other = listed(sorted(listed_[s.name]))
-            text = f"peer URLs: the cluster has {other}, but etcd.yaml has {listed(s.peer_urls)}"
+            text = f"peer URLs: the cluster has {other}, but {_file(s)} has {listed(s.peer_urls)}"
             made.warn(f"node {s.name}", text, s.name)
 
 

@@ -26,12 +26,13 @@ from runbook.model.events import Event
 from runbook.model.finding import Severity
 from runbook.model.plan import Plan
 from runbook.model.states import FINISHED, StepState, Verdict, Views, complaint
-from runbook.model.step import Phase, Result, Target
+from runbook.model.step import Command, Phase, Result, Target
 from runbook.model.transport import Hosts
 from runbook.procedures.registry import for_plan
 from runbook.runs.run_state import RunState
 from runbook.supervisors.registry import supervisor
-from runbook.supervisors.static_pods.manifest_files import read_all, read_elsewhere
+from runbook.supervisors.static_pods.manifest_files import FOUR, read_all, read_elsewhere
+from runbook.supervisors.systemd import unit
 
 SHOWN = 40
 """Maximum lines of a diff in a message; the rest is only counted."""
@@ -212,25 +213,28 @@ def _accept(
 
 
 def blocked(plan: Plan, n: Target, manifests: Sequence[Manifest], hosts: Hosts) -> list[str]:
-    """Return what blocks this host's four files, as they would be in place, in checks that read only manifests."""
+    """Return what blocks this host's files, as they would be in place, in checks that read nothing else."""
     lines = []
     for m in manifests:
         text = m.place if m.place is not None else m.saved
-        if text is not None:
+        if text is not None and m.name in FOUR:
             lines.append(f"file {base64.b64encode(m.name.encode()).decode()} {base64.b64encode(text).decode()}\n")
     if sequel := read_elsewhere(Result(0, "".join(lines))):
         lines += [result.out for result in hosts.ask({n.name: [sequel]})[n.name] if result.ok]
-    answers = {n.name: (Result(0, "".join(lines)),), LOCAL: ()}
+    pods = "".join(lines)
+    own = [n.plan.runs_as.unit_of(name) for name in plan.units(n.node)]
+    units = "".join(result.out for result in hosts.ask({n.name: [unit.read(*own)]})[n.name]) if own else ""
+    said = {supervisor(n).read_config(): Result(0, units + pods), read_all(n): Result(0, pods)}
     moved = data_places.new_directory(n)
     if plan.moves and any(moved.encode() in (m.saved or b"") for m in manifests):  # the swap has edited the hostPath
         node = replace(n.node, paths=replace(n.node.paths, data_dir=moved))
         plan = replace(plan, nodes=tuple(node if other.name == n.name else other for other in plan.nodes))
-    checks = [c for c in for_plan(plan).first_checks if c.applies(plan) and _on_manifests(c, n)]
-    found = [f for c in checks for f in c.judge(plan, n.bound, answers)]
+    checks = [c for c in for_plan(plan).first_checks if c.applies(plan) and _on_config(c, n, said)]
+    found = [f for c in checks for f in c.judge(plan, n.bound, {n.name: (said[c.asks(n)[0]],), LOCAL: ()})]
     return [f.saw for f in found if f.severity is Severity.BLOCKS and f.host == n.name]
 
 
-def _on_manifests(check: Check, n: Target) -> bool:
-    """True if the check asks hosts only for their manifests, and this machine for nothing."""
+def _on_config(check: Check, n: Target, said: Mapping[Command, Result]) -> bool:
+    """True if the check asks hosts only for their configuration, and this machine for nothing."""
     alone = type(check).local is Check.local and type(check).look is Check.look
-    return alone and list(check.asks(n)) == [read_all(n)]
+    return alone and check.judges_accepted and any(list(check.asks(n)) == [asked] for asked in said)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping
 from typing import Any
 
@@ -55,7 +56,7 @@ def _pending(past: RunState) -> list[str]:
         return [f"{names}: only the last checks are pending, and `runbook resume` runs them"]
     they, are = ("it", "is") if len(past.absent) == 1 else ("they", "are")
     later = catch_up_command(past, past.run)
-    old = OLD_IN_USE if past.api_hosts else OLD_ALONE
+    old = OLD_IN_USE if past.api_hosts or past.etcd_unit else OLD_ALONE
     return [f"{names} {are} absent: once {they} {are} back, type `{later}` to run the pending steps there", old]
 
 
@@ -68,12 +69,15 @@ def absent_node_notes(past: RunState) -> list[str]:
     they, them, are = ("it", "it", "is") if len(past.absent) == 1 else ("they", "them", "are")
     later = catch_up_command(past, past.run)
     spare = len(past.members) - len(past.absent) - 1 > len(past.members) // 2
-    node = "" if past.api_hosts else f", `kubectl delete node {names.replace(',', '')}`"
+    node = "" if past.api_hosts or past.etcd_unit else f", `kubectl delete node {names.replace(',', '')}`"
+    stop, start = KEEP_STOPPED, LET_START
+    if unit := past.etcd_unit:
+        stop, start = shlex.join(("systemctl", "disable", "--now", unit)), shlex.join(("systemctl", "enable", unit))
     return [
         "; ".join(pending),
         *([] if spare else [f"until {they} {are} back, no other control plane may fail: etcd would lose its quorum"]),
-        f"to keep {them} stopped until then, type `{KEEP_STOPPED}` on {names} (if powered off, boot without network "
-        f"first); before you type `{later}`, type `{LET_START}` there",
+        f"to keep {them} stopped until then, type `{stop}` on {names} (if powered off, boot without network "
+        f"first); before you type `{later}`, type `{start}` there",
         f"to remove {them} from the cluster for good, type on a running control-plane host: `etcdctl member list`, "
         f"`etcdctl member remove ID`{node}; then type on this machine: "
         f"`runbook finish {past.run} --accept`",

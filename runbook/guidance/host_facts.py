@@ -72,7 +72,7 @@ def gather(lines: Sequence[Line], past: RunState) -> dict[str, Fact]:
     """The facts of all hosts. Those in the journal's first line come first, in the plan's order."""
     names = [*past.header.get("nodes", ()), *past.header.get("workers", ())]
     procedure = of_run(past.header)
-    only = dict.fromkeys(past.members if past.api_hosts else (), ETCD) | dict.fromkeys(past.api_hosts, API_SERVER)
+    only = dict.fromkeys(past.etcd_only, ETCD) | dict.fromkeys(past.api_hosts, API_SERVER)
     reader = _Reader(procedure, {name: Fact() for name in names}, only)
     for line in lines:
         reader.take(line)

@@ -27,7 +27,8 @@ def most_absent(
     ``way_out`` returns the commands for the nodes that are left.
     """
     known = [n.name for n in plan.members]
-    if apart := [n.name for n in plan.api_only if n.name in names]:
+    last = not plan.is_stacked and all(n.name in names for n in plan.api_hosts)
+    if apart := [n.name for n in (plan.api_hosts if last else plan.api_only) if n.name in names]:
         raise UsageError(
             f"--without {apart[0]}: that host has an API server, which the run must be able to stop",
             reference="node-needed",

@@ -43,6 +43,8 @@ class Check(ABC):
     skip_on_catch_up: ClassVar[bool] = False
     """Concerns the snapshot, or the cluster before the restore. Skipped for an absent node that comes back after the
     others were restored."""
+    judges_accepted: ClassVar[bool] = True
+    """If it asks only for the configuration, it also judges a changed one before a halted run accepts that."""
 
     _id: ClassVar[str]
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from runbook.base.errors import NextStep, command
 from runbook.model.login_options import LoginOptions, as_options
 from runbook.model.plan import Cluster, Node, Paths, Plan, RestorePlan, Ssh, Timeouts, Tools, Verify, Worker
+from runbook.model.services import API_SERVER
 from runbook.model.step import RunInputs
 
 if TYPE_CHECKING:
@@ -46,14 +47,15 @@ def on_survivors(plan: Plan, nodes: Sequence[Node]) -> tuple[NextStep, ...]:
     hosts = [word for node in (*nodes, *plan.api_only) for word in ("--host", _login(node)["--host"])]
     write = command(("runbook", "init", *hosts), login | {"--host": ""})
     names = ", ".join(node.name for node in nodes)
-    unlist = NextStep(f"on each API server's host, leave only {names} in --etcd-servers of kube-apiserver.yaml")
+    file = plan.runs_as.unit_of(API_SERVER) or "kube-apiserver.yaml"
+    unlist = NextStep(f"on each API server's host, leave only {names} in --etcd-servers of {file}")
     return (
-        *([unlist] if plan.api_only else []),
+        *([] if plan.is_stacked else [unlist]),
         NextStep(write, f"restores {names} alone; the dead hosts must never start again with their old disks"),
         *_unnamed(plan.restore),
         NextStep(f"runbook run {SURVIVORS}"),
         NextStep("etcdctl member add NAME --learner --peer-urls URL", "for each new member, once the cluster works")
-        if plan.api_only
+        if not plan.is_stacked
         else NextStep("kubeadm join --control-plane", "on each new control plane, once the restored cluster works"),
     )
 

@@ -14,8 +14,9 @@ from pathlib import Path
 from typing import Any, Literal, Self
 from urllib.parse import urlsplit
 
+from runbook.model.network_address import host_key
 from runbook.model.repair import Repair
-from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD, STATIC_POD
+from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD, STATIC_POD, SYSTEMD
 from runbook.model.webhook import Webhook
 
 Sudo = Literal["auto", "always", "never"]
@@ -115,16 +116,33 @@ class Node:
         return ETCD in self.services
 
     @property
+    def has_tls(self) -> bool:
+        """Whether clients reach its member through TLS."""
+        return not "".join(self.client_urls[:1]).startswith("http://")
+
+    @property
     def is_api_host(self) -> bool:
         """Whether an API server and its controllers run on the host."""
         return API_SERVER in self.services
 
 
 def with_services(members: Sequence[Node], api_hosts: Sequence[Node]) -> tuple[Node, ...]:
-    """Return all nodes of a plan. If the API servers have hosts of their own, the members' hosts run only etcd."""
+    """Return all nodes of a plan. If it lists the API servers' hosts, a member's host runs only etcd.
+
+    A host in both lists runs everything. It has the member's name, and the API server's settings from the other list.
+    """
     if not api_hosts:
         return tuple(members)
-    return (*(replace(n, services=(ETCD,)) for n in members), *(replace(n, services=CLIENTS) for n in api_hosts))
+    apart = {(host_key(n.host), n.ssh.port): n for n in api_hosts}
+
+    def joined(member: Node) -> Node:
+        if not (api := apart.pop((host_key(member.host), member.ssh.port), None)):
+            return replace(member, services=(ETCD,))
+        paths = replace(member.paths, manifests=api.paths.manifests, kubeconfig=api.paths.kubeconfig)
+        return replace(member, paths=paths, api_server=api.api_server)
+
+    first = tuple(map(joined, members))
+    return (*first, *(replace(n, services=CLIENTS) for n in apart.values()))
 
 
 @dataclass(frozen=True)
@@ -292,6 +310,14 @@ class RunsAs:
 
     etcd: str = STATIC_POD
     control_plane: str = STATIC_POD
+    etcd_unit: str = ""
+    """The name of etcd's unit, with ``.service``; "" for a static pod."""
+
+    def unit_of(self, service: str) -> str:
+        """Return the unit of a service; "" for a static pod."""
+        if service == ETCD:
+            return self.etcd_unit
+        return f"{service}.service" if self.control_plane == SYSTEMD else ""
 
 
 @dataclass(frozen=True)
@@ -326,8 +352,21 @@ class Plan:
 
     @property
     def api_only(self) -> tuple[Node, ...]:
-        """The hosts of ``spec.controlPlane.hosts``. There are none unless etcd is external."""
+        """The hosts with an API server and no member. There are none with kubeadm's stacked etcd."""
         return tuple(node for node in self.nodes if not node.is_member)
+
+    @property
+    def is_stacked(self) -> bool:
+        """True for kubeadm's stacked etcd. In all other layouts, an API server uses the members of other hosts too."""
+        return not self.api_only and not self.runs_as.etcd_unit
+
+    def units(self, node: Node) -> tuple[str, ...]:
+        """Return the node's services that are units of systemd."""
+        return tuple(name for name in node.services if self.runs_as.unit_of(name))
+
+    def pods(self, node: Node) -> tuple[str, ...]:
+        """Return the node's services that are static pods."""
+        return tuple(name for name in node.services if not self.runs_as.unit_of(name))
 
     def key_of(self, node: Node) -> str:
         """Return where the plan file has a node, below ``spec``."""

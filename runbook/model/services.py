@@ -11,3 +11,5 @@ KUBE_SYSTEM = "kube-system"
 
 STATIC_POD = "static-pod"
 """The value of ``runsAs`` for services that the kubelet runs from manifests."""
+SYSTEMD = "systemd"
+"""The value for services that are units."""

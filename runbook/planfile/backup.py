@@ -13,7 +13,8 @@ from runbook.model.backup_plan import KEEP, Backup, Follow, Schedule, StoreLocat
 from runbook.model.durations import parse_age, parse_duration
 from runbook.model.plan import Plan, Timeouts
 from runbook.model.retention import Keep
-from runbook.planfile.builder import Values, built_node, built_tools, local
+from runbook.planfile.builder import Values, built_node, built_runs_as, built_tools, local
+from runbook.planfile.layout import needless_unit
 from runbook.planfile.problems import shown
 from runbook.planfile.rules import SPEC, Complaint, View, choice, host_errors, node_names, warn_sudo
 
@@ -24,6 +25,7 @@ _SCHEDULE = {"etcdImage": "etcd_image"}
 def errors(view: View) -> Iterator[Complaint]:
     """Yield the errors of a backup plan that its schema cannot express."""
     yield from host_errors(view)
+    yield from needless_unit(view)
     url = view.get((*STORE, "url"))
     if isinstance(url, str) and url.startswith("host://"):
         node, names = url.removeprefix("host://").partition("/")[0], node_names(view)
@@ -110,6 +112,7 @@ def _hosts(data: Values, file: Path, text: bytes, base: Path) -> Plan:
         nodes=tuple(built_node(node, spec.get("ssh", {}), spec.get("paths", {}), base) for node in spec["nodes"]),
         tools=built_tools(spec.get("tools", {}), base),
         timeouts=timeouts,
+        runs_as=built_runs_as(spec),
         file=file,
         text=text,
     )

@@ -34,7 +34,7 @@ from runbook.model.plan import (
 )
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.repair import Repair, Verb
-from runbook.model.services import STATIC_POD
+from runbook.model.services import ETCD, STATIC_POD, SYSTEMD
 from runbook.model.snapshot_url import is_reference, parse_reference
 from runbook.model.webhook import EVENTS, SECRET_KEYS, SecretFrom, Webhook
 
@@ -87,7 +87,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
         timeouts=Timeouts(**{k: parse_duration(v) for k, v in _fields(spec.get("timeouts", {})).items()}),
         verify=_verify(spec.get("verify", {})),
         notify=tuple(built_webhook(entry, base) for entry in spec.get("notify", [])),
-        runs_as=RunsAs(*(spec.get(key, {}).get("runsAs", STATIC_POD) for key in ("etcd", "controlPlane"))),
+        runs_as=built_runs_as(spec),
         file=file,
         text=text,
     ).shared()
@@ -97,6 +97,13 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     return RestorePlan(
         **shared, snapshot=snapshot_of(spec["snapshot"], base), cluster=cluster, **_fields(spec.get("restore", {}))
     )
+
+
+def built_runs_as(spec: Values) -> RunsAs:
+    """Build the names of the supervisors, and of etcd's unit."""
+    etcd, control_plane = (spec.get(key, {}).get("runsAs", STATIC_POD) for key in ("etcd", "controlPlane"))
+    unit = (spec.get("etcd", {}).get("unit") or ETCD).removesuffix(".service")
+    return RunsAs(etcd, control_plane, f"{unit}.service" if etcd == SYSTEMD else "")
 
 
 def _nodes(spec: Values, base: Path) -> tuple[Node, ...]:

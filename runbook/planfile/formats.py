@@ -83,6 +83,11 @@ def program(text: str) -> str:
     return "is a relative path" if "/" in text else word(r"A-Za-z0-9._+\-", 100)(text)
 
 
+def unit(text: str) -> str:
+    """Check the name of a service of systemd."""
+    return "begins with a dash or a dot" if text.startswith(("-", ".")) else word(r"A-Za-z0-9._@\-", 100)(text)
+
+
 _LABEL = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 _SUBDOMAIN = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
 RBAC_KINDS = {"clusterrole": False, "clusterrolebinding": False, "role": True, "rolebinding": True}
@@ -275,6 +280,7 @@ FORMATS: dict[str, Format] = {
     "program-or-empty": Format(
         'the name of a program on PATH (letters, digits, . _ + -), or an absolute path; "" for none', or_empty(program)
     ),
+    "unit-or-empty": Format('the name of a service (letters, digits, . _ @ -); "" for none', or_empty(unit)),
     "host-path-or-empty": Format(f'{_PATH}; "" for none', or_empty(host_path)),
     "local-path": Format(_LOCAL, local_path),
     "local-path-or-empty": Format(f'{_LOCAL}; "" for none', or_empty(local_path)),

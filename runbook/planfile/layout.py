@@ -1,29 +1,45 @@
-"""The rules for ``spec.etcd`` and ``spec.controlPlane``: refuse the layouts of hosts that no supervisor handles."""
+"""The rules for ``spec.etcd`` and ``spec.controlPlane``: refuse what no supervisor can do."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from runbook.model.services import STATIC_POD
+from runbook.model.services import STATIC_POD, SYSTEMD
 from runbook.planfile.problems import shown
-from runbook.planfile.rules import API_HOSTS, NODES, SPEC, Complaint, View
+from runbook.planfile.rules import API_HOSTS, ETCD_RUNS_AS, NODES, SPEC, Complaint, View
 from runbook.planfile.schema import REPAIR
+
+CONTROL_PLANE = (*SPEC, "controlPlane", "runsAs")
 
 
 def errors(view: View) -> Iterator[Complaint]:
-    """Yield a complaint for each key that describes another layout than kubeadm's static pods."""
-    for key, what in (("etcd", "etcd"), ("controlPlane", "a control plane")):
-        where = (*SPEC, key, "runsAs")
-        if (found := view.get(where, STATIC_POD)) not in (STATIC_POD, None):
-            yield (
-                where,
-                f"found {shown(found)}; this version cannot stop and start {what} under systemd; allowed: {STATIC_POD}",
-            )
-    unit = (*SPEC, "etcd", "unit")
-    if view.get(unit) and view.get((*SPEC, "etcd", "runsAs"), STATIC_POD) == STATIC_POD:
-        yield unit, f"found {shown(view.get(unit))}, but a static pod has no unit; remove the key"
+    """Yield a complaint for each key that describes a layout, or an operation on it, that runbook does not have."""
+    etcd, control_plane = (view.get(where, STATIC_POD) for where in (ETCD_RUNS_AS, CONTROL_PLANE))
+    if view.get(("kind",)) == REPAIR:
+        for where in (ETCD_RUNS_AS, CONTROL_PLANE):
+            if view.get(where) == SYSTEMD:
+                yield where, f"found {shown(SYSTEMD)}; this version can only restore units; allowed: {STATIC_POD}"
+    elif etcd == SYSTEMD:
+        yield from _with_unit(view)
+    elif (etcd, control_plane) == (STATIC_POD, SYSTEMD):
+        yield CONTROL_PLANE, f"found {shown(SYSTEMD)}, but etcd is a static pod; set spec.etcd.runsAs to {SYSTEMD} too"
+    yield from needless_unit(view)
     if view.get(API_HOSTS):
         yield from _external(view)
+
+
+def needless_unit(view: View) -> Iterator[Complaint]:
+    """Yield a complaint for the unit of a static pod."""
+    unit = (*SPEC, "etcd", "unit")
+    if view.get(unit) and view.get(ETCD_RUNS_AS, STATIC_POD) == STATIC_POD:
+        yield unit, f"found {shown(view.get(unit))}, but a static pod has no unit; remove the key"
+
+
+def _with_unit(view: View) -> Iterator[Complaint]:
+    if view.get(where := (*SPEC, "restore", "strategy"), "swap") not in ("swap", None):
+        yield where, f"found {shown(view.get(where))}, but runbook does not edit the files of a unit; allowed: swap"
+    if view.get(where := (*SPEC, "restore", "startKubelet")):
+        yield where, "the kubelet does not run this etcd; start it yourself, and remove the key"
 
 
 def _external(view: View) -> Iterator[Complaint]:

@@ -15,6 +15,11 @@ _PLACES = {
     "owner": "spec.restore.owner",
     "strategy": "spec.restore.strategy",
 }
+_RUNS_AS = {
+    "spec.runs_as.etcd": "spec.etcd.runsAs",
+    "spec.runs_as.etcd_unit": "spec.etcd.unit",
+    "spec.runs_as.control_plane": "spec.controlPlane.runsAs",
+}
 
 
 def pinned_differences(old: Plan, new: Plan) -> list[str]:
@@ -30,7 +35,8 @@ def pinned_differences(old: Plan, new: Plan) -> list[str]:
     for field in before:
         place = _PLACES.get(field, f"spec.{_KEYS.get(field, field)}")
         found += _differences(before[field], after[field], place)
-    found = _common(found, len(old.nodes))
+    found = [_RUNS_AS.get(place, place) for place in _common(found, len(old.nodes))]
+    found = ["spec.controlPlane.hosts" if place.endswith("].services") else place for place in found]
     for index, node in enumerate(old.nodes):
         found = [place.replace(f"spec.nodes[{index}]", f"spec.{old.key_of(node)}") for place in found]
     if len(old.api_only) != len(new.api_only):

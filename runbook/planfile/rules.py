@@ -12,6 +12,7 @@ from typing import Any
 from runbook.model.durations import parse_duration
 from runbook.model.plan import default_client_urls
 from runbook.model.recovery_url import FRESHEST, snapshot_part
+from runbook.model.services import SYSTEMD
 from runbook.model.snapshot_url import OBJECTS, is_reference
 from runbook.model.webhook import SECRET_KEYS
 from runbook.planfile import locations as places
@@ -23,6 +24,7 @@ Complaint = tuple[Where, str]
 SPEC: Where = ("spec",)
 NODES: Where = ("spec", "nodes")
 API_HOSTS: Where = ("spec", "controlPlane", "hosts")
+ETCD_RUNS_AS: Where = ("spec", "etcd", "runsAs")
 LOCK = "/var/lib/etcd-runbook.lock"
 DIRECTORIES = ("manifests", "dataDir", "walDir", "workspace")
 FILES = ("etcdCA", "etcdCert", "etcdKey", "kubeconfig")
@@ -115,9 +117,25 @@ def _control_plane(view: View) -> list[Where]:
     return [*view.entries(NODES), *view.entries(API_HOSTS)]
 
 
+def _machines(view: View) -> list[Where]:
+    """Return the same without the first entry that repeats a member's host: beside a unit, an API server may run."""
+    if view.get(ETCD_RUNS_AS) != SYSTEMD:
+        return _control_plane(view)
+    members = {_address(view, at) for at in view.entries(NODES)} - {None}
+    beside = {_address(view, at): at for at in reversed(list(view.entries(API_HOSTS)))}
+    return [
+        at for at in _control_plane(view) if _address(view, at) not in members or beside.get(_address(view, at)) != at
+    ]
+
+
+def _address(view: View, at: Where) -> tuple[str, object] | None:
+    name, port = view.get((*at, "host")), view.get((*at, "ssh", "port"), view.get((*SPEC, "ssh", "port"), 22))
+    return (places.host_key(name), port) if isinstance(name, str) else None
+
+
 def _names(view: View) -> Iterator[Complaint]:
     """Members need unique names, and so do checks."""
-    names = [(n, (*at, "name")) for at in _control_plane(view) if isinstance(n := view.get((*at, "name")), str)]
+    names = [(n, (*at, "name")) for at in _machines(view) if isinstance(n := view.get((*at, "name")), str)]
     each = "host" if view.get(API_HOSTS) else "member"
     yield from _once(((n, at, n) for n, at in names), f"each {each} needs a unique name")
     checks = (*SPEC, "verify", "checks")
@@ -133,13 +151,10 @@ def _hosts(view: View) -> Iterator[Complaint]:
     """A host must not be two nodes, two workers, or both a node and a worker."""
     nodes: list[tuple[object, Where, str]] = []
     known: dict[str, Where] = {}
-    for at in _control_plane(view):
-        where = (*at, "host")
-        name = view.get(where)
-        port = view.get((*at, "ssh", "port"), view.get((*SPEC, "ssh", "port"), 22))
-        if isinstance(name, str):
-            nodes.append(((places.host_key(name), port), where, name))
-            known.setdefault(places.host_key(name), where)
+    for at in _machines(view):
+        if address := _address(view, at):
+            nodes.append((address, where := (*at, "host"), view.get(where)))
+            known.setdefault(address[0], where)
     yield from _once(nodes, "each node needs its own host")
     for at in _control_plane(view):
         if isinstance(name := view.get((*at, "name")), str):
@@ -283,7 +298,8 @@ def _mentions(view: View) -> Iterator[Complaint]:
             yield where, f"found the member {shown(node)}; {choice(node, [FRESHEST, *names])}"
     if source and not snapshot_part(source) and view.get(where := (*SPEC, "snapshot", "sha256"), ""):
         yield where, "a member's data has no fixed checksum; remove sha256"
-    names += [name for at in view.entries(API_HOSTS) if isinstance(name := view.get((*at, "name")), str)]
+    apart = [at for at in _machines(view) if at[: len(API_HOSTS)] == API_HOSTS]
+    names += [name for at in apart if isinstance(name := view.get((*at, "name")), str)]
     for at in view.entries((*SPEC, "verify", "checks")):
         on = view.get((*at, "on"))
         if isinstance(on, str) and on not in (*names, "local", "all"):

@@ -11,7 +11,7 @@ from runbook.model import repair
 from runbook.model.check import Check
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
-from runbook.procedures.etcd.procedure import PROCEDURE
+from runbook.procedures.etcd.procedure import PROCEDURE, WITH_UNITS
 from runbook.procedures.etcd.repair import sequence
 
 RESTORE = PROCEDURE
@@ -20,13 +20,15 @@ RESTORE = PROCEDURE
 def for_plan(plan: Plan, absent: Collection[str] = ()) -> Procedure:
     """Return the procedure for a new run of this plan. An existing run keeps the procedure that its journal names."""
     present = tuple(node.name for node in plan.nodes if node.name not in absent)
-    return _of_repairs(plan.repair, present) if plan.repair else RESTORE
+    restore = WITH_UNITS if plan.runs_as.etcd_unit else RESTORE
+    return _of_repairs(plan.repair, present) if plan.repair else restore
 
 
 def of_run(header: Mapping[str, Any]) -> Procedure:
     """Return the procedure that the first line of a journal names; a restore's if it names none. Raises UsageError."""
     repairs = repair.of_header(header)
-    found = _of_repairs(repairs, tuple(header.get("nodes", ()))) if repairs else RESTORE
+    restore = WITH_UNITS if header.get("procedure") == WITH_UNITS.name else RESTORE
+    found = _of_repairs(repairs, tuple(header.get("nodes", ()))) if repairs else restore
     if (name := str(header.get("procedure", found.name))) != found.name:
         raise UsageError(
             f"this version of runbook does not know the procedure {name!r} of the run, only {found.name}",

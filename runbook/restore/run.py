@@ -128,6 +128,7 @@ def _begin(
         "holder": bound.holder,
         "nodes": [n.name for n in plan.nodes],
         **({"api_hosts": [n.name for n in plan.api_only]} if plan.api_only else {}),
+        **_unit_fields(plan),
         "workers": [w.name for w in plan.workers],
     }
     absent = bound.absent
@@ -138,6 +139,11 @@ def _begin(
     with run.locked() as journal:
         on = EngineSession("run", run, journal, plan, bound, progress, absent, review=review)
         return carry_out(on, lambda engine, _: _forward(engine))
+
+
+def _unit_fields(plan: Plan) -> dict[str, object]:
+    etcd_only = [n.name for n in plan.members if not n.is_api_host]
+    return {"etcd_unit": unit, "etcd_only": etcd_only} if (unit := plan.runs_as.etcd_unit) else {}
 
 
 def _snapshot_fields(plan: Plan) -> dict[str, object]:

@@ -30,7 +30,7 @@ from runbook.model.events import Event
 from runbook.runs import first_release, journal_schema, program_source, regular_files, signing
 
 ZEROS = "0" * 64
-NAMES = ("run", "plan", "nodes", "api_hosts", "workers", "hosts", "joining", "key", "check")
+NAMES = ("run", "plan", "nodes", "api_hosts", "etcd_only", "etcd_unit", "workers", "hosts", "joining", "key", "check")
 PLACES = ("plan_file", "plan_base", "file", "base", "holder", "owner", "version")
 TOOL_SUMS = ("etcdctl_sha256", "etcdutl_sha256", "crictl_sha256")
 SUMS = ("plan_digest", "plan_sha256", "sha256", "snapshot_sha256", *TOOL_SUMS, "preview_digest")

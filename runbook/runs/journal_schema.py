@@ -120,6 +120,8 @@ MAY: Mapping[str, Kind] = {
     "saw": _by_host,
     "nodes": _names,
     "api_hosts": _names,
+    "etcd_only": _names,
+    "etcd_unit": _text,
     "workers": _names,
     "left_out": _names,
     "repair": is_journalled,

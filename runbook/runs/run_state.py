@@ -130,6 +130,16 @@ class RunState:
         return list(self.header.get("api_hosts", ()))
 
     @property
+    def etcd_only(self) -> list[str]:
+        """The members' hosts that have no API server."""
+        return list(self.header.get("etcd_only", self.members if self.api_hosts else ()))
+
+    @property
+    def etcd_unit(self) -> str:
+        """The name of etcd's unit; "" for a static pod."""
+        return str(self.header.get("etcd_unit", ""))
+
+    @property
     def members(self) -> list[str]:
         """The other nodes."""
         return [name for name in self.header.get("nodes", ()) if name not in self.api_hosts]

@@ -58,14 +58,6 @@ class Supervisor(ABC):
     def accept_config(self, name: str, sha256: str) -> Command:
         """Make the file in place, which must have this SHA-256, the run's copy."""
 
-    @abstractmethod
-    def follow_data(self) -> Command:
-        """For ``strategy: new-directory``: make the stopped etcd use the directory that now has the data."""
-
-    @abstractmethod
-    def has_data_in(self, directory: str) -> Probe:
-        """At its next start, etcd reads its data from this directory."""
-
     # Stop and start.
 
     @abstractmethod
@@ -79,6 +71,10 @@ class Supervisor(ABC):
     @abstractmethod
     def start(self, *services: str, unless: str = "") -> Command:
         """Let the services start. Fail if somebody has let the service ``unless`` start."""
+
+    def undo_stop(self, *services: str) -> Command:
+        """Leave the services as :meth:`stop` has found them."""
+        return self.start(*services)
 
     @abstractmethod
     def enabled(self, *services: str) -> Probe:
@@ -114,7 +110,17 @@ class Supervisor(ABC):
     def restore_config_by_hand(self, files: Sequence[str]) -> Sequence[str]:
         """Return lines for a root shell that replace these files by their copies."""
 
-    # For repairs, which find a host in any state.
+
+class Editor(Supervisor):
+    """A supervisor that can also edit etcd's settings, and take a host in any state: for repairs and new-directory."""
+
+    @abstractmethod
+    def follow_data(self) -> Command:
+        """For ``strategy: new-directory``: make the stopped etcd use the directory that now has the data."""
+
+    @abstractmethod
+    def has_data_in(self, directory: str) -> Probe:
+        """At its next start, etcd reads its data from this directory."""
 
     @abstractmethod
     def start_runtime(self) -> Command:

@@ -2,16 +2,26 @@
 
 from __future__ import annotations
 
-from runbook.model.services import ETCD, STATIC_POD
-from runbook.model.step import Target
-from runbook.supervisors.base import Supervisor
-from runbook.supervisors.static_pods.supervisor import StaticPods
+from dataclasses import replace
 
-SUPERVISORS: dict[str, type[Supervisor]] = {STATIC_POD: StaticPods}
-"""By the value of ``runsAs``. ``runbook.planfile.layout`` refuses a plan with another one."""
+from runbook.model.step import Target
+from runbook.supervisors.base import Editor, Supervisor
+from runbook.supervisors.mixed import Mixed
+from runbook.supervisors.static_pods.supervisor import StaticPods
+from runbook.supervisors.systemd.supervisor import Units
 
 
 def supervisor(n: Target) -> Supervisor:
     """Return the supervisor of this host's services."""
-    runs_as = n.plan.runs_as
-    return SUPERVISORS[runs_as.etcd if n.runs(ETCD) else runs_as.control_plane](n)
+    units, pods = n.plan.units(n.node), n.plan.pods(n.node)
+    if units and pods:
+        etcd, clients = (replace(n, place=replace(n.node, services=own)) for own in (units, pods))
+        return Mixed(n, Units(etcd), StaticPods(clients))
+    return Units(n) if units else StaticPods(n)
+
+
+def editor(n: Target) -> Editor:
+    """Return the same for a step that edits etcd's settings. ``runbook.planfile.layout`` refuses that for a unit."""
+    if not isinstance(found := supervisor(n), Editor):
+        raise TypeError(f"the settings of etcd on {n.name} cannot be edited")
+    return found

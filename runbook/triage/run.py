@@ -30,9 +30,13 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     if membership.lacks_nodes(seen):  # one slow answer is no fault
         seen, snapshot = ask_hosts(asked)
     refuse_locked(seen)
-    if api_hosts.is_external(seen) and not any(s.member and s.api for s in seen):
+    unit = next((s.runs_as.etcd_unit for s in seen if s.runs_as.etcd_unit), "")
+    stacked = any(s.member and s.api and not s.runs_as.etcd_unit for s in seen)
+    if (unit or api_hosts.is_external(seen)) and not stacked:
         raise Refused(
-            "etcd is external, and triage can only judge control planes with an etcd of their own",
+            f"etcd is the unit {unit}, and triage can only judge kubeadm's static pods"
+            if unit
+            else "etcd is external, and triage can only judge control planes with an etcd of their own",
             reference="etcd-external",
             true=NO_PLAN,
             means="runbook can restore this cluster, but cannot say whether a restore is the best way out",

@@ -15,7 +15,7 @@ from tests.real.lab import NAME, check_machine, down
 from tests.real.releases import DEFAULT
 from tests.targets import REAL
 
-FILES = ("recoveries.py", "repairs.py", "schedules.py", "stock_hosts.py", "scenarios.py", "layouts.py")
+FILES = ("recoveries.py", "repairs.py", "schedules.py", "stock_hosts.py", "scenarios.py", "layouts.py", "units.py")
 SCENARIOS = [str(Path(__file__).with_name(name)) for name in FILES]
 
 
@@ -35,6 +35,7 @@ def main(argv: list[str]) -> int:
             each.add_argument("--etcd", choices=["3.6", "3.5"], help="default: what that kubeadm installs")
         if verb == "up":
             each.add_argument("--api-hosts", type=int, default=0, help="external etcd, with so many API servers")
+            each.add_argument("--units", action="store_true", help="etcd under systemd, as Kubespray installs it")
         if verb == "run":
             each.add_argument("--junit", metavar="FILE", help="also write the results there, as JUnit XML")
             each.add_argument("scenario", nargs="*", help="such as plain, or rest; default: all")
@@ -47,7 +48,7 @@ def main(argv: list[str]) -> int:
         elif chosen.verb == "apiserver":
             print(apiserver(chosen.kubernetes))
         elif chosen.verb == "up":
-            up(api_hosts=chosen.api_hosts, kubernetes=chosen.kubernetes, etcd=chosen.etcd)
+            up(api_hosts=chosen.api_hosts, units=chosen.units, kubernetes=chosen.kubernetes, etcd=chosen.etcd)
         elif chosen.verb == "down":
             print(f"the real cluster {'is gone' if down() else 'was not up'}")
         else:

@@ -20,7 +20,7 @@ from runbook.lab import Lab, toolchain
 from runbook.lab.build import write_private
 from runbook.lab.errors import LabError
 from runbook.lab.layout import GUEST, OPERATOR_IP, Host, make_hosts
-from tests.real import external_etcd
+from tests.real import external_etcd, kubespray
 from tests.real.api import Api, is_ready
 from tests.real.building import COMPONENTS, PAUSE_IMAGE, Parts, ensure, etcd_image
 from tests.real.lab import boot, check_machine, start_beside, wait
@@ -38,8 +38,19 @@ LONGEST = 900.0
 """Seconds for one kubeadm command; it takes 10 to 40 where nothing else runs."""
 
 
-def up(*, nodes: int = 3, workers: int = 1, api_hosts: int = 0, kubernetes: str = DEFAULT, etcd: str = "") -> Lab:
-    """Build what is missing, boot the hosts, and make a cluster of them. Raises Missing or LabError."""
+def up(
+    *,
+    nodes: int = 3,
+    workers: int = 1,
+    api_hosts: int = 0,
+    kubernetes: str = DEFAULT,
+    etcd: str = "",
+    units: bool = False,
+) -> Lab:
+    """Build what is missing, boot the hosts, and make a cluster of them. Raises Missing or LabError.
+
+    `units`: etcd runs as Kubespray installs it.
+    """
     check_machine()
     parts = ensure(kubernetes, etcd)
     tools = toolchain.ensure("3.6" if parts.etcd_version.startswith("3.6.") else "")
@@ -51,7 +62,10 @@ def up(*, nodes: int = 3, workers: int = 1, api_hosts: int = 0, kubernetes: str 
     key, token = secrets.token_hex(32), f"{secrets.token_hex(3)}.{secrets.token_hex(8)}"
     first, *others = lab.api_hosts
     config = first_config(parts, first, token, key)
-    if api_hosts:
+    if units:
+        with said("etcd's units are started"):
+            config[1] |= kubespray.set_up(lab, parts)
+    elif api_hosts:
         with said("the external etcd serves"):
             config[1]["etcd"] = external_etcd.set_up(lab, config[1], kubeadm)
     with said(f"kubeadm init on {first.name}"):
@@ -81,8 +95,10 @@ def operator_files(lab: Lab) -> None:
         "etcd-client.crt": f"{etcd}/healthcheck-client.crt",
         "etcd-client.key": f"{etcd}/healthcheck-client.key",
     }
+    if kubespray.is_used(lab):
+        places |= kubespray.operator_files(lab)
     for name, place in places.items():
-        host = lab.nodes[0] if place.startswith(etcd) else lab.api_hosts[0]
+        host = lab.nodes[0] if name.startswith("etcd-") else lab.api_hosts[0]
         write_private(lab.layout.pki / name, lab.exec(host.name, ["cat", place], check=True).stdout.encode())
     user = yaml.safe_load(lab.kubeconfig.read_text())["users"][0]["user"]
     for kind, name in (("certificate", "admin.crt"), ("key", "admin.key")):

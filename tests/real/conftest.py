@@ -10,6 +10,7 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.kit import BUMP
+from tests.real import kubespray
 from tests.real.building import passed_file
 from tests.real.cluster import not_ready, up
 from tests.real.desk import RealDesk
@@ -27,13 +28,21 @@ def desk(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealDesk]:
     lab, marker = Lab(NAME), request.node.get_closest_marker("nodes")
     nodes = marker.args[0] if marker else 3
     api_hosts = 2 if request.node.get_closest_marker("external_etcd") else 0
-    if wrong := unusable(lab, nodes, api_hosts) or (
+    units = bool(request.node.get_closest_marker("etcd_units"))
+    if wrong := unusable(lab, nodes, api_hosts, units) or (
         request.node.get_closest_marker("never_restored") and restored(lab)
     ):
         print(f"real: a new cluster is made, because {wrong}")
         kubernetes, series = lab.spec["kubernetes"].removeprefix("v"), lab.spec["etcd"].rpartition(".")[0]
         down()
-        lab = up(nodes=nodes, workers=0 if nodes == 1 else 1, api_hosts=api_hosts, kubernetes=kubernetes, etcd=series)
+        lab = up(
+            nodes=nodes,
+            workers=0 if nodes == 1 else 1,
+            api_hosts=api_hosts,
+            units=units,
+            kubernetes=kubernetes,
+            etcd=series,
+        )
     found = RealDesk(lab, tmp_path)
     found.furnish()
     begun = time.monotonic()
@@ -42,12 +51,14 @@ def desk(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealDesk]:
     NOTES.clear()
 
 
-def unusable(lab: Lab, nodes: int, api_hosts: int) -> str:
+def unusable(lab: Lab, nodes: int, api_hosts: int, units: bool) -> str:
     """What an earlier scenario left that the next one would trip over."""
     if len(lab.nodes) != nodes:
         return f"the control plane has {len(lab.nodes)} nodes, and {nodes} are wanted"
     if lab.spec.get("api_hosts", 0) != api_hosts:
         return f"etcd is to be {'external' if api_hosts else 'stacked'}"
+    if kubespray.is_used(lab) != units:
+        return f"etcd is to be {'a unit' if units else 'a static pod'}"
     if off := [host.name for host in lab.hosts if lab.host_pid(host.name) is None]:
         return f"{', '.join(off)} is off"
     left = [h.name for h in lab.nodes if lab.exec(h.name, ["test", "-e", "/var/lib/etcd-runbook.lock"]).returncode == 0]

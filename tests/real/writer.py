@@ -64,16 +64,15 @@ class Writer:
 
     def stored(self) -> dict[str, Write]:
         """This writer's ConfigMaps that the cluster has now. All API servers, each with its own etcd, must agree."""
-        first, *others = (
-            {
-                each["metadata"]["name"]: Write.of(each)
-                for each in Api(self.lab, host).items(f"{self.path}?labelSelector=writer%3D{self.name}")
-            }
-            for host in self.lab.api_hosts
-        )
+        first, *others = map(self.stored_on, self.lab.api_hosts)
         assert all(other == first for other in others), "the API servers differ"
         assert first.keys() <= self.acknowledged.keys() | self.unanswered
         return first
+
+    def stored_on(self, host: Host) -> dict[str, Write]:
+        """The same as one API server has them."""
+        found = Api(self.lab, host).items(f"{self.path}?labelSelector=writer%3D{self.name}")
+        return {each["metadata"]["name"]: Write.of(each) for each in found}
 
     def lost(self) -> set[str]:
         """The acknowledged writes that the cluster does not have with their uid, revision and value."""

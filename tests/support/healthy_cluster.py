@@ -27,6 +27,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from runbook.base.shell import Script
 from runbook.checks.preflight import (
+    api_servers,
     certificates,
     client_access,
     connectivity,
@@ -47,7 +48,7 @@ from runbook.checks.preflight import (
     workspace,
 )
 from runbook.checks.runner import inspect
-from runbook.checks.static_pods import api_servers, kubelets, listeners, manifest_links, new_directory
+from runbook.checks.static_pods import kubelets, listeners, manifest_links, new_directory
 from runbook.checks.verify import etcd, workloads
 from runbook.cluster import add_ons, identity, member_database, tools
 from runbook.cluster import clients as kube

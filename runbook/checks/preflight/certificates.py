@@ -30,12 +30,14 @@ from runbook.model.step import Command, RunInputs, Target
 
 SOON = timedelta(days=30)
 ETCD_CA = "the etcd CA"
+KUBECONFIGS = (".conf", "config")
+"""How the names of kubeconfigs end."""
 
 READ = shell("read_certificates", "certificates.READ")
 
 
 @dataclass(frozen=True)
-class _File:
+class CheckedFile:
     """A file to check: its name in ``kubeadm certs renew``, and the URLs for which it must be valid."""
 
     path: str
@@ -47,6 +49,8 @@ class _File:
     only_named: bool = False
     """Whether it is checked only then."""
     named: bool = False
+    key: bool = False
+    """It holds a key, whatever its name is."""
 
 
 def pki(node: Node) -> str:
@@ -66,28 +70,28 @@ def renewal(path: str) -> str:
     return name if name == "apiserver-etcd-client" else f"etcd-{name}"
 
 
-def _files(node: Node) -> tuple[_File, ...]:
+def _files(node: Node) -> tuple[CheckedFile, ...]:
     """Return the files of kubeadm's layout, based on the plan's paths."""
     paths, there = node.paths, pki(node)
     server = f"{beside(node)}/server.crt"
-    of_etcd = [_File(paths.etcd_cert, renewal(paths.etcd_cert), node.client_urls, vital=True)]
+    of_etcd = [CheckedFile(paths.etcd_cert, renewal(paths.etcd_cert), node.client_urls, vital=True)]
     if server != paths.etcd_cert:
-        of_etcd.append(_File(server, renewal(server), node.client_urls, flag="cert-file", only_named=True))
+        of_etcd.append(CheckedFile(server, renewal(server), node.client_urls, flag="cert-file", only_named=True))
     of_etcd += [
-        _File(f"{beside(node)}/peer.crt", "etcd-peer", node.peer_urls, flag="peer-cert-file"),
-        _File(f"{beside(node)}/server.key", flag="key-file", only_named=True),
-        _File(f"{beside(node)}/peer.key", flag="peer-key-file", only_named=True),
+        CheckedFile(f"{beside(node)}/peer.crt", "etcd-peer", node.peer_urls, flag="peer-cert-file"),
+        CheckedFile(f"{beside(node)}/server.key", flag="key-file", only_named=True),
+        CheckedFile(f"{beside(node)}/peer.key", flag="peer-key-file", only_named=True),
     ]
     of_api = (
-        _File(f"{there}/ca.crt"),
-        _File(f"{there}/apiserver.crt", "apiserver"),
-        _File(f"{there}/apiserver-etcd-client.crt", "apiserver-etcd-client"),
-        _File(f"{there}/front-proxy-ca.crt"),
-        _File(f"{there}/sa.pub"),
-        _File(f"{there}/sa.key"),
-        _File(paths.kubeconfig, "admin.conf"),
+        CheckedFile(f"{there}/ca.crt"),
+        CheckedFile(f"{there}/apiserver.crt", "apiserver"),
+        CheckedFile(f"{there}/apiserver-etcd-client.crt", "apiserver-etcd-client"),
+        CheckedFile(f"{there}/front-proxy-ca.crt"),
+        CheckedFile(f"{there}/sa.pub"),
+        CheckedFile(f"{there}/sa.key"),
+        CheckedFile(paths.kubeconfig, "admin.conf"),
     )
-    etcd_ca = _File(paths.etcd_ca, vital=node.is_member)
+    etcd_ca = CheckedFile(paths.etcd_ca, vital=node.is_member)
     return (etcd_ca, *(of_etcd if node.is_member else ()), *(of_api if node.is_api_host else ()))
 
 
@@ -113,7 +117,7 @@ class HostCertificates:
     def pem(self, path: str) -> str:
         """Return a certificate or public key; "" if it is missing."""
         text = self.texts.get(path) or ""
-        if not path.endswith(".conf"):
+        if not path.endswith(KUBECONFIGS):
             return text
         try:
             return base64.b64decode(text.splitlines()[0], validate=True).decode()
@@ -165,6 +169,11 @@ class Certificates(OnFiles, id="Certificates"):
     """The certificates are valid for 30 days and for all addresses."""
 
     advice = "Renew the certificate, or correct the plan."
+    of_kubeadm = True
+
+    def applies(self, plan: Plan) -> bool:
+        """Beside a unit, the files are not where kubeadm puts them."""
+        return self.of_kubeadm != bool(plan.runs_as.etcd_unit)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the host's own clock, because its programs use that too."""
@@ -177,19 +186,20 @@ class Certificates(OnFiles, id="Certificates"):
                 continue
             member = configs.get(node.name)
             files = list(_used(node, member))
-            findings = [f for file in files for f in self._file(node, file, read[node.name])]
+            findings = [f for file in files for f in self.of_file(node, file, read[node.name])]
             for flag, what in (("cert-file", "server"), ("peer-cert-file", "peer")):
                 findings += self._elsewhere(node, member, flag, what)
             well = "the certificates are valid for at least 30 days, and for the host's addresses"
             yield from findings or [self.ok(node.name, well)]
 
-    def _file(self, node: Node, file: _File, seen: HostCertificates) -> Iterator[Finding]:
+    def of_file(self, node: Node, file: CheckedFile, seen: HostCertificates) -> Iterator[Finding]:
+        """Yield what is wrong with one file."""
         if seen.texts.get(file.path) is None:
             say = self.blocks if file.vital else self.warns
             saw = f"{file.path} is missing" + ", so the restored etcd will not start on this host" * file.named
             yield say(node.name, saw, "put the file back, or correct spec.paths in the plan")
             return
-        if file.path.endswith((".pub", ".key")):
+        if file.key or file.path.endswith((".pub", ".key")):
             return
         try:
             certificate = certificates.certificate(seen.pem(file.path))
@@ -198,15 +208,17 @@ class Certificates(OnFiles, id="Certificates"):
                 yield self.blocks(
                     node.name,
                     f"{file.path}: {error}",
-                    "put the certificate back from a backup, or create it again: `kubeadm init phase certs`",
+                    "put the certificate back from a backup, or create it again"
+                    + ": `kubeadm init phase certs`" * self.of_kubeadm,
                 )
-            elif not file.path.endswith(".conf"):  # a kubeconfig may refer to files instead
+            elif not file.path.endswith(KUBECONFIGS):  # a kubeconfig may refer to files instead
                 yield self.warns(node.name, f"{file.path}: {error}", "check this file on the host")
             return
         yield from self._dates(node, file, certificate, seen.now)
         yield from self._names(node, file, certificate)
 
-    def _dates(self, node: Node, file: _File, cert: certificates.Certificate, now: datetime) -> Iterator[Finding]:
+    def renewal_of(self, node: Node, file: CheckedFile) -> str:
+        """Return how to renew the certificate."""
         renew = (
             ssh_command(node, "kubeadm", "certs", "renew", file.renew)
             if file.renew
@@ -214,6 +226,10 @@ class Certificates(OnFiles, id="Certificates"):
         )
         if "etcd" in file.renew and node.services != COMPONENTS:
             renew = f"copy etcd's ca.key next to its ca.crt on this host if it is not there, then: {renew}"
+        return renew
+
+    def _dates(self, node: Node, file: CheckedFile, cert: certificates.Certificate, now: datetime) -> Iterator[Finding]:
+        renew = self.renewal_of(node, file)
         if cert.not_after <= now:
             yield self.blocks(node.name, f"{file.path} expired on {cert.not_after:%F %T} UTC", renew)
         elif cert.not_before > now:
@@ -225,13 +241,14 @@ class Certificates(OnFiles, id="Certificates"):
                 node.name, f"{file.path} expires in {plural(days, 'day')}, on {cert.not_after:%F %T} UTC", renew
             )
 
-    def _names(self, node: Node, file: _File, cert: certificates.Certificate) -> Iterator[Finding]:
+    def _names(self, node: Node, file: CheckedFile, cert: certificates.Certificate) -> Iterator[Finding]:
         hosts = dict.fromkeys(urlsplit(url).hostname or "" for url in file.urls if url.startswith("https:"))
         lacks = [h for h in hosts if not covers(cert.names, h)]
         if lacks:
             saw = f"{file.path} is not valid for {listed(lacks)}, only for {listed(cert.names) or 'no name at all'}"
             renew = ssh_command(node, "kubeadm", "certs", "renew", file.renew)
-            yield self.blocks(node.name, saw, f"correct the URLs in the plan, or renew the certificate: {renew}")
+            renew = f"renew the certificate: {renew}" if file.renew else self.renewal_of(node, file)
+            yield self.blocks(node.name, saw, f"correct the URLs in the plan, or {renew}")
 
     def _elsewhere(self, node: Node, member: MemberConfig | None, flag: str, what: str) -> Iterator[Finding]:
         """Warn about an etcd certificate outside kubeadm's layout, because it was not checked."""
@@ -244,7 +261,7 @@ class Certificates(OnFiles, id="Certificates"):
             yield self.warns(node.name, saw, f"check manually that the certificate has not expired: {dates}")
 
 
-def _used(node: Node, member: MemberConfig | None) -> Iterator[_File]:
+def _used(node: Node, member: MemberConfig | None) -> Iterator[CheckedFile]:
     """Yield the files in use, without an unused server certificate. A client certificate may have any address."""
     server = member.file("cert-file") if member else ""
     for file in _files(node):

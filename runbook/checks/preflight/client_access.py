@@ -18,6 +18,7 @@ from runbook.cluster.host_config import MemberConfig, is_true
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Paths, Plan
+from runbook.model.services import COMPONENTS
 from runbook.model.step import SECOND_CHANCE, Command, Result, RunInputs, Target
 from runbook.model.timeouts import timed_out
 
@@ -114,7 +115,7 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The certificate files and manifests, the member's status, and TLS handshakes, which show why etcd refuses."""
-        if not is_member(n):
+        if not (is_member(n) and n.node.has_tls):
             return ()
         return [*super().asks(n), own_status(n), handshakes(n, pairs(n.node.paths))]
 
@@ -180,7 +181,7 @@ class StepCommands(Check, id="StepCommands"):
                 yield self.blocks(node.name, saw, "fix the error on the host, then check again")
             else:
                 works = "etcdctl works" if node.is_member else "kubectl works"
-                yield self.ok(node.name, works if plan.api_only else "etcdctl and kubectl work")
+                yield self.ok(node.name, works if node.services != COMPONENTS else "etcdctl and kubectl work")
 
 
 def _etcdctl(own: Result, members: Result, *, lives: bool) -> Iterator[tuple[str, str]]:

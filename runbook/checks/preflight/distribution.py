@@ -1,8 +1,9 @@
-"""Check that this is a kubeadm control plane: static pods, with etcd on the hosts that the plan names."""
+"""Check that this is a control plane that runbook can restore, with etcd on the hosts that the plan names."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from functools import partial
 
 from runbook.base.text import listed
 from runbook.checks import k3s_restore
@@ -26,10 +27,12 @@ def ask(manifests: str) -> Command:
     return script(LOOK, manifests, *distributions.SIGNS)
 
 
-def refusal(text: str, api: ApiServerConfig | None = None, members: Collection[str] = ()) -> tuple[str, str] | None:
+def refusal(
+    text: str, api: ApiServerConfig | None = None, members: Collection[str] = (), *, unit: bool = False
+) -> tuple[str, str] | None:
     """Return the problem and the advice if a host does not belong to kubeadm; None if it may.
 
-    ``members``: the hosts in the URLs of the plan's members.
+    ``members``: the hosts in the URLs of the plan's members. ``unit``: the plan says that etcd is one.
     """
     lines = text.splitlines()
     if "pod etcd" in lines:
@@ -42,9 +45,11 @@ def refusal(text: str, api: ApiServerConfig | None = None, members: Collection[s
     if kinds:
         saw = f"this host runs {listed(kind.name for kind in kinds)}, which does not run etcd in kubeadm's static pods"
         return saw, f"restore etcd with the distribution's own command: {listed(kind.restore for kind in kinds)}"
+    if unit:
+        return None
     if "service etcd" in lines:
-        saw = "etcd runs as a systemd service, but runbook supports only kubeadm's static pods"
-        return saw, "restore etcd manually, or with the tools that installed it"
+        saw = "etcd runs as a systemd service, but the plan says that it is a static pod"
+        return saw, "set `etcd: {runsAs: systemd}` in the plan's spec, or let `runbook init` write the plan"
     if "pod kube-apiserver" in lines and not _own_etcd(api, members):
         saw = "the host has an API server but no etcd.yaml, so the API server uses an external etcd"
         return saw, "list etcd's hosts in spec.nodes, and this host in spec.controlPlane.hosts"
@@ -64,7 +69,7 @@ def _k3s_server(text: str) -> k3s_server.Server | None:
 
 
 class Distribution(Check, id="Distribution"):
-    """The hosts are kubeadm control planes, with etcd as a static pod."""
+    """The hosts belong to no distribution that runs etcd in its own way."""
 
     advice = "Use the restore command of the host's distribution."
 
@@ -75,8 +80,9 @@ class Distribution(Check, id="Distribution"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Other distributions are named, with their own restore command."""
         members = {place for node in plan.nodes for place in places_of(node)}
+        refused = partial(refusal, members=members, unit=bool(plan.runs_as.etcd_unit))
         results = [
-            (node, result, refusal(result.out, config_of(plan, node, config).api, members) if node.is_member else None)
+            (node, result, refused(result.out, config_of(plan, node, config).api) if node.is_member else None)
             for node, (result, config) in heard(answers, plan.nodes)
         ]
         servers = [(node, it) for node, result, wrong in results if wrong and (it := _k3s_server(result.out))]
@@ -93,4 +99,5 @@ class Distribution(Check, id="Distribution"):
                     f"check that /etc can be read: {ssh_command(node, 'ls', '/etc')}",
                 )
             else:
-                yield self.ok(node.name, "no sign of a distribution other than kubeadm")
+                other = "that manages etcd itself" if plan.runs_as.etcd_unit else "other than kubeadm"
+                yield self.ok(node.name, f"no sign of a distribution {other}")

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from runbook.base import untrusted
 from runbook.base.text import listed, printable
-from runbook.checks.commands import ask, is_api_host, is_member, is_node, script, ssh_command
+from runbook.checks.commands import ask, has_pods, is_api_host, is_member, is_node, script, ssh_command
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import own_status
 from runbook.checks.scripts import shell
@@ -53,7 +53,8 @@ def inventory(n: Target) -> list[Command]:
     """Return the questions for all programs that a restore needs on a host; see :func:`lacks`."""
     if not is_node(n):
         return [script(MISSING, *COMMON), script(OPTIONS, "worker")]
-    programs = [name for name in NODES if name != "kubectl" or is_api_host(n)]
+    needed = {"kubectl": is_api_host(n), "crictl": has_pods(n)}
+    programs = [name for name in NODES if needed.get(name, True)]
     return [script(MISSING, *COMMON, *programs), script(OPTIONS, "node"), *([tools.where(n)] if is_member(n) else [])]
 
 
@@ -240,6 +241,8 @@ class EtcdVersion(Check, id="EtcdVersion"):
             server = asked or _image_version(config_of(plan, node, text).member)
             own = (it.version for name, it in tools.found(where).items() if name in tools.of_hosts(plan, bound))
             used = [v for v in (*brought, *(_tool_version(f"etcd version: {it}") for it in own)) if v]
+            if server is None and plan.runs_as.etcd_unit:
+                continue  # the check of the units reports that etcd's program is not there
             if server is None:
                 look = ssh_command(node, plan.tools.etcdutl, "version")
                 look = f"{ssh_command(node, 'crictl', 'ps', '--name', 'etcd')}, and {look}"
@@ -247,8 +250,9 @@ class EtcdVersion(Check, id="EtcdVersion"):
                 saw = "etcd's version is unknown: neither the image in etcd.yaml nor the etcd member shows it"
                 yield self.warns(node.name, saw, do)
                 continue
+            source = "program" if plan.runs_as.etcd_unit else "image"
             (reported if asked else guessed)[node.name] = server
-            yield self._one(node, server, used, "" if asked else " according to its image")
+            yield self._one(node, server, used, "" if asked else f" according to its {source}")
         running = reported or guessed  # an image's tag may be older than its program
         if len(set(running.values())) > 1:
             shown = listed(f"{host} {dots(v)}" for host, v in running.items())

@@ -235,7 +235,7 @@ class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
         ]
         for who in strangers:
             ready = "Ready" if who.ready else f"not Ready: {who.why}"
-            key = "spec.controlPlane.hosts" if plan.api_only else "spec.nodes"
+            key = "spec.nodes" if plan.is_stacked else "spec.controlPlane.hosts"
             do = f"add the node to {key}; if its host no longer exists: kubectl delete node {quote(who.name)}"
             yield self.blocks("", f"the control-plane node {who.name} ({ready}) is not in the plan", do)
         if not strangers:

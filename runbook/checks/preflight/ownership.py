@@ -42,8 +42,8 @@ class Ownership(Check, id="Ownership"):
             if len(owner) == 3 and owner[0] != str(runs_as) and runs_as != 0 and plan.restore.owner == "keep":
                 wrong = True
                 saw = (
-                    f"etcd.yaml runs etcd as user {runs_as}, but {path} belongs to user {owner[0]}, and the restored "
-                    "data would too"
+                    f"{member and member.file_name} runs etcd as user {runs_as}, but {path} belongs to user "
+                    f"{owner[0]}, and the restored data would too"
                 )
                 yield self.warns(node.name, saw, f"set spec.restore.owner, for example {runs_as}:{runs_as}")
             mode = facts.get("owner", "").split()[-1:]

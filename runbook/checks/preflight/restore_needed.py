@@ -98,7 +98,7 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
 
     def _serving(self, plan: Plan, *, known: bool) -> Finding:
         saw = "etcd and the API server answer on every control-plane host"
-        saw = "all members and all API servers answer" if plan.api_only else saw
+        saw = saw if plan.is_stacked else "all members and all API servers answer"
         saw = f"the cluster is healthy: {saw}" if known else f"{saw}, but etcd did not say which cluster it holds"
         saw += ". A restore discards all changes since the "
         saw += "restored revision" if plan.restore.snapshot.recovery else "snapshot"

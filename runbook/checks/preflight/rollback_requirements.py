@@ -48,8 +48,8 @@ class WayBack(Check, id="WayBack"):
             sizes = [row[0] for row in numbers["bytes"] if len(row) == 1 and row[0] is not None]
             database = sum(sizes[:1])
             short = _short(numbers["room"], max(snapshot, database), database, sum(sizes))
-            # Other checks report a runtime that does not answer.
-            has_server = any(row[:1] in (["server"], ["unknown"]) for row in words)
+            # Other checks report a runtime that does not answer, and a unit without its program.
+            has_server = bool(plan.runs_as.etcd_unit) or any(row[:1] in (["server"], ["unknown"]) for row in words)
             if not has_server:
                 saw = (
                     "cannot keep a copy of the etcd program for a rollback: etcd is not running, and neither an image "

@@ -19,6 +19,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_key
 from runbook.model.plan import Plan
+from runbook.model.services import API_SERVER
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.snapshots.format import inventory
 from runbook.snapshots.format.content import Content
@@ -36,13 +37,12 @@ class ApiServersListed(Check, id="ApiServersListed"):
 
     def applies(self, plan: Plan) -> bool:
         """With stacked etcd, the checks of the members find such a host."""
-        return bool(plan.api_only)
+        return not plan.is_stacked
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The addresses in each member's data, and those that the planned API servers advertise."""
-        if is_member(n):
-            return [own_status(n), api_leases.question(n)]
-        return [read_config(n)] if is_api_host(n) else ()
+        of_member = [own_status(n), api_leases.question(n)] if is_member(n) else []
+        return [*of_member, *([read_config(n)] if is_api_host(n) else [])]
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
@@ -50,7 +50,7 @@ class ApiServersListed(Check, id="ApiServersListed"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""
-        apis = [config_of(plan, node, config).api for node, (config,) in heard(answers, plan.api_only)]
+        apis = [config_of(plan, node, config).api for node, (*_, config) in heard(answers, plan.api_hosts)]
         own = api_places(plan, apis)
 
         def strangers(addresses: Iterable[str]) -> list[str]:
@@ -58,10 +58,14 @@ class ApiServersListed(Check, id="ApiServersListed"):
 
         known = [address for seen in answers[""][:1] for address in _in_snapshot(seen)]
         running: list[str] = []
-        for _, (status, keys) in heard(answers, plan.members):
+        for _, (status, keys, *_) in heard(answers, plan.members):
             serves = keys.ok and any(one.leader for one in statuses(status))
             (running if serves else known).extend(api_leases.addresses(keys.out.split()))
         add = STOP if bound.back.number else ADD
+        if add == ADD and not plan.api_only:
+            add = "list the hosts of all API servers in spec.controlPlane.hosts"
+        elif add == STOP and plan.runs_as.unit_of(API_SERVER):
+            add = "keep its unit stopped until this rollback has ended"
         if found := strangers(running):
             do = f"{add}; if no API server runs there, delete the key {api_leases.PREFIX}{found[0]} in etcd"
             yield self.blocks("", f"an API server at {listed(found)} uses this etcd, but is not in the plan", do)

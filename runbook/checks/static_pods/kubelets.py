@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.checks.commands import ask, is_api_host, is_member, is_node, script, ssh_command
+from runbook.checks.commands import ask, has_pods, is_api_host, is_member, is_node, script, ssh_command
 from runbook.checks.preflight.members import is_down, nodes_listing
 from runbook.checks.preflight.peer_network import api_address
 from runbook.checks.scripts import shell
@@ -26,7 +26,7 @@ class KubeletActive(Check, id="KubeletActive"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The state of the kubelet's systemd unit."""
-        return [ask("systemctl", "is-active", "kubelet")]
+        return [ask("systemctl", "is-active", "kubelet")] if has_pods(n) or not is_node(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An inactive kubelet does not stop or start pods."""
@@ -50,7 +50,7 @@ class Runtime(Check, id="Runtime"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The same command as in the steps."""
-        return [ask("crictl", "ps", "-a", "-o", "json")] if is_node(n) else ()
+        return [ask("crictl", "ps", "-a", "-o", "json")] if has_pods(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without crictl, the steps cannot confirm that a container is gone."""
@@ -83,7 +83,7 @@ class KubeletObeys(Check, id="KubeletObeys"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The commands of three other checks, which run only once."""
-        if not is_api_host(n):
+        if not (is_api_host(n) and has_pods(n)):
             return ()
         return [ask("crictl", "ps", "-a", "-o", "json"), nodes_listing(n), api_address(n)]
 

@@ -12,14 +12,13 @@ from dataclasses import dataclass, field
 
 from runbook.base.shell import load
 from runbook.base.text import listed, printable
-from runbook.checks.commands import is_node, script, ssh_command
-from runbook.checks.host_configs import member_configs
+from runbook.checks.commands import has_pods, is_node, script, ssh_command
+from runbook.checks.host_configs import member_configs, read_config
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
-from runbook.supervisors.static_pods.manifest_files import read_all
 
 ETCD, API = "etcd", "kube-apiserver"
 METRICS_PORT = 2381
@@ -124,7 +123,8 @@ class Listeners(Check, id="Listeners"):
         """The listening sockets and the runtime's containers, both with their processes."""
         if not is_node(n):
             return ()
-        return [script(LOOK, "|".join(map(str, [*ports(n.node), METRICS_PORT])), ETCD, API), read_all(n)]
+        pods = [name for name in (ETCD, API) if has_pods(n) and not n.plan.runs_as.unit_of(name)]
+        return [script(LOOK, "|".join(map(str, [*ports(n.node), METRICS_PORT])), *pods), read_config(n)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each socket separately: programs may share a port on different addresses. A dead cluster has none."""
@@ -143,42 +143,48 @@ class Listeners(Check, id="Listeners"):
             metrics = pods[node.name].urls("listen-metrics-urls") if node.name in pods else ()
             if any(a and a[1] == METRICS_PORT for a in (host_and_port(url, 0) for url in metrics)):
                 mine = {METRICS_PORT: ETCD, **mine}
-            odd = [(s, name) for s in found.sockets if (name := mine.get(s.port)) and _strange(found, s, name)]
+            used = ((s, name) for s in found.sockets if (name := mine.get(s.port)))
+            odd = [(s, name) for s, name in used if _strange(found, s, name, plan.runs_as.unit_of(name))]
             if odd:
-                yield from self._odd(node, found, odd)
+                yield from self._odd(plan, node, found, odd)
             else:
                 there = listed(sorted({s.port for s in found.sockets}))
+                owners = "the planned services" if plan.units(node) else "kubeadm's containers"
                 saw = (
-                    f"only kubeadm's containers use the ports {there}"
+                    f"only {owners} use the ports {there}"
                     if there
                     else "nothing listens on the ports of etcd and the API server"
                 )
                 yield self.ok(node.name, saw)
 
-    def _odd(self, node: Node, found: ListeningSockets, odd: Sequence[tuple[Socket, str]]) -> Iterator[Finding]:
+    def _odd(
+        self, plan: Plan, node: Node, found: ListeningSockets, odd: Sequence[tuple[Socket, str]]
+    ) -> Iterator[Finding]:
         used = []
         for socket, name in odd:
             who = (
                 listed(found.shown(*process) for process in socket.processes) or "an unknown process (not shown by ss)"
             )
             runs = "is not running" if name not in found.containers else "is also running"
-            used.append(
-                f"{socket.address}:{socket.port} is used by {who}, not by kubeadm's container {name}, which {runs} "
-                "according to crictl"
-            )
+            owner = plan.runs_as.unit_of(name) or f"kubeadm's container {name}, which {runs} according to crictl"
+            used.append(f"{socket.address}:{socket.port} is used by {who}, not by {owner}")
         processes = [process for socket, _ in odd for process in socket.processes]
         units = list(dict.fromkeys(u for _, pid in processes if (u := found.unit(pid))))
         pids = ",".join(dict.fromkeys(str(pid) for _, pid in processes))
         look = ssh_command(node, "ps", "-fp", pids) if pids else ssh_command(node, "ss", "-ltnp")
         do = f"stop the other process, or set its container runtime in /etc/crictl.yaml; to see the process: {look}"
-        if units:
+        if plan.units(node):
+            do = f"correct spec.etcd and spec.controlPlane in the plan, or stop the other process: {look}"
+        elif units:
             stop = ssh_command(node, "systemctl", "disable", "--now", units[0])
             do = f"stop the other process, then check whether the cluster works again without a restore: {stop}"
         yield self.blocks(node.name, "; ".join(used), f"a restore does not free the port; {do}")
 
 
-def _strange(found: ListeningSockets, socket: Socket, name: str) -> bool:
-    """Return True if no process of the socket belongs to the container; without a process, if no container runs."""
+def _strange(found: ListeningSockets, socket: Socket, name: str, unit: str) -> bool:
+    """Return True if no process of the socket belongs to the unit or container; without one, if no container runs."""
+    if unit:
+        return not any(found.unit(pid) == unit for _, pid in socket.processes)
     if not socket.processes:
         return name not in found.containers
     return not any(found.is_container(pid, name) for _, pid in socket.processes)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.shell import load
-from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.commands import has_pods, script, ssh_command
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.plan import Plan
@@ -23,7 +23,7 @@ class ManifestLinks(Check, id="ManifestLinks"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The links that the run has saved and not put back."""
-        return [script(REPLACED, n.node.paths.manifests, f"{n.run_dir}/manifests", *FOUR)] if is_node(n) else ()
+        return [script(REPLACED, n.node.paths.manifests, f"{n.run_dir}/manifests", *FOUR)] if has_pods(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A link returns only if its target has the saved content; otherwise the saved content returns as a file."""

@@ -2,30 +2,31 @@
 
 from __future__ import annotations
 
-import posixpath
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed
-from runbook.checks.commands import is_node, ssh_command
+from runbook.checks import member_settings
+from runbook.checks.commands import has_pods, ssh_command
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
-from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.plan import Node, Plan
+from runbook.model.services import ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import host_config, pod_manifest
 from runbook.supervisors.static_pods.manifest_files import FOUR, File, not_running, of_node, read_all, readable
-
-EVERYWHERE = ("", "0.0.0.0", "::")  # noqa: S104 - only compared
-"""Hosts in a listen URL that stand for all addresses."""
 
 
 class OnManifests(Check):
     """A check that only needs the manifests."""
 
+    def applies(self, plan: Plan) -> bool:
+        """Unless everything is a unit."""
+        return any(map(plan.pods, plan.nodes))
+
     def asks(self, n: Target) -> Sequence[Command]:
         """The whole manifests directory."""
-        return [read_all(n)] if is_node(n) else ()
+        return [read_all(n)] if has_pods(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host separately."""
@@ -52,7 +53,7 @@ class Manifests(OnManifests, id="Manifests"):
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Each must run its program: the steps move these files away and back."""
         bad: dict[str, str] = {}
-        own = of_node(node)
+        own = of_node(plan, node)
         for name, program in own.items():
             file = found.get(name)
             if file is None:
@@ -90,7 +91,7 @@ class OtherManifests(OnManifests, id="OtherManifests"):
         second: dict[str, str] = {}
         extra: dict[str, str] = {}
         for file in found.values():
-            if file.name in of_node(node) or file.kind == "directory":
+            if file.name in of_node(plan, node) or file.kind == "directory":
                 continue
             if file.pod is None:
                 # The kubelet's parser may accept more than ours, so a file that mentions etcd counts as a second etcd.
@@ -105,7 +106,9 @@ class OtherManifests(OnManifests, id="OtherManifests"):
             name = next(iter(second))
             move = ssh_command(node, "mv", f"{node.paths.manifests}/{name}", "/root/")
             do = f"move this file to another directory: {move}"
-            if name in FOUR:
+            if name in FOUR and plan.units(node):
+                do = f"if this pod is the cluster's etcd, remove spec.etcd from the plan; otherwise {do}"
+            elif name in FOUR:
                 do = f"if etcd and the API server share their hosts, remove spec.controlPlane.hosts; otherwise {do}"
             yield self.blocks(node.name, saw, do)
         if extra:
@@ -124,7 +127,7 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
         file = found.get("etcd.yaml")
-        if not node.is_member or file is None or file.pod is None or file.pod.main.program != "etcd":
+        if ETCD not in plan.pods(node) or file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
         if list(file.pod.settings) == ["config-file"]:
             return  # the file could not be read; reported by the check of etcd's flags
@@ -138,63 +141,6 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
 
 
 def differences(node: Node, pod: pod_manifest.StaticPod, *, alone: bool) -> Iterator[str]:
-    """Yield what etcd's settings say otherwise than the plan. ``alone``: the member has no peers."""
-
-    def differs(what: str, manifest: object, plan: object) -> str:
-        place = pod.config_file or "etcd.yaml"
-        return f"{what} is {manifest or 'not set'} in {place}, but {plan or 'not set'} in the plan"
-
-    if pod.flag("name") != node.name:
-        yield differs("--name", pod.flag("name"), node.name)
-    if sorted(pod.urls("initial-advertise-peer-urls")) != sorted(node.peer_urls):
-        yield differs(
-            "--initial-advertise-peer-urls", pod.flag("initial-advertise-peer-urls"), ",".join(node.peer_urls)
-        )
-    here = [] if alone else [url for url in pod.urls("advertise-client-urls") if loops_back(url)]
-    if here:
-        yield f"--advertise-client-urls has {listed(here)}, a loopback address: other hosts cannot reach this member"
-    elif not set(node.client_urls) <= set(pod.urls("advertise-client-urls")):
-        yield differs("--advertise-client-urls", pod.flag("advertise-client-urls"), ",".join(node.client_urls))
-    yield from _unheard(pod, "listen-client-urls", node.client_urls)
-    yield from _unheard(pod, "listen-peer-urls", node.peer_urls, alone=alone)
-    yield from _directories(node, pod)
-    certificates = [("trusted-ca-file", node.paths.etcd_ca)]
-    if not host_config.member(pod, node.paths.manifests).is_client_pair(node.paths):
-        certificates = [("cert-file", node.paths.etcd_cert), ("key-file", node.paths.etcd_key), *certificates]
-    for flag, planned in certificates:
-        inside = pod.flag(flag)
-        outside = pod.on_host(inside) if inside else None
-        if outside is None and inside:
-            yield f"--{flag} is {inside}, but no host path is mounted there"
-        elif outside != planned:
-            yield differs(f"the host path of --{flag}", outside, planned)
-
-
-def _unheard(pod: pod_manifest.StaticPod, flag: str, urls: Sequence[str], *, alone: bool = False) -> Iterator[str]:
-    """Yield planned URLs at which etcd does not listen. ``alone``: without peers, only the port must be open."""
-    at = [(url, address) for url in pod.urls(flag) if (address := host_and_port(url, 0))]
-    planned = {address: url for url in urls if (address := host_and_port(url, 0))}
-    for (host, port), url in planned.items():
-        listens = [(other, address[0]) for other, address in at if address[1] == port]
-        only_here = all(loops_back(other) and name not in EVERYWHERE for other, name in listens)
-        if not listens:
-            listens_at = pod.flag(flag) or "not set"
-            yield f"--{flag} is {listens_at}, but the plan has port {port}, on which the restore waits for etcd"
-        elif only_here and not alone and not loops_back(url):
-            yield f"--{flag} is {pod.flag(flag)}, so etcd does not listen on {host}, the address in the plan"
-
-
-def _directories(node: Node, pod: pod_manifest.StaticPod) -> Iterator[str]:
-    pairs = (
-        ("--data-dir", pod.flag("data-dir"), pod.data_dir, node.paths.data_dir, "dataDir"),
-        ("--wal-dir", pod.flag("wal-dir"), pod.wal_dir, node.paths.wal_dir, "walDir"),
-    )
-    for flag, inside, outside, planned, key in pairs:
-        if outside is None:
-            place = f", on {pod.volume_at(inside)}" if inside else ""
-            yield f"{flag} is {inside or 'not set'}{place}, so the data is lost when the container ends"
-        elif outside != (posixpath.normpath(planned) if planned else ""):
-            yield (
-                f"the host path of {flag} is {outside or 'not set'} in etcd.yaml, but {planned or 'not set'} in the "
-                f"plan (spec.paths.{key})"
-            )
+    """Yield what etcd's pod says otherwise than the plan. ``alone``: the member has no peers."""
+    member = host_config.member(pod, node.paths.manifests)
+    return member_settings.differences(node, member, alone=alone, volume_at=pod.volume_at)

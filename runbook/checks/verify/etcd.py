@@ -48,6 +48,8 @@ class EtcdHealthy(Check, id="EtcdHealthy"):
             if bad:
                 look = ssh_command(node, "crictl", "ps", "-a", "--name", "etcd")
                 do = f"on the host, check etcd's log with `crictl logs CONTAINER`; to find the container: {look}"
+                if unit := plan.runs_as.etcd_unit:
+                    do = f"check etcd's log: {ssh_command(node, 'journalctl', '-u', unit, '-n', '50')}"
                 yield self.blocks(node.name, "; ".join(bad), do)
             else:
                 yield self.ok(

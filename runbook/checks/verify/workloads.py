@@ -126,7 +126,8 @@ class NodesReady(OnCluster, id="NodesReady"):
             saw = f"control planes outside the plan have not reported Ready since the restore: {listed(gone)}"
             kubeconfig = plan.api_hosts[0].paths.kubeconfig
             delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", kubeconfig))
-            do = f"if {listed(gone)} will not be back: {delete}; then join new ones: kubeadm join --control-plane"
+            join = "with the cluster's installer" if plan.runs_as.etcd_unit else "kubeadm join --control-plane"
+            do = f"if {listed(gone)} will not be back: {delete}; then join new ones: {join}"
             places = {n.name: n.internal for n in nodes if n.name in gone and url_address(n.internal)}
             yield self.warns("", saw, do, {**LATER, OUTSIDE: places})
 
@@ -188,9 +189,9 @@ class Pods(_FromApi, id="Pods"):
         except untrusted.ParseError as error:
             yield self.blocks("", str(error), CHECK_API_SERVERS)
             return
-        here = [n for n in plan.api_hosts if n.name not in bound.absent]
+        here = [n for n in plan.api_hosts if n.name not in bound.absent and plan.pods(n)]
         runtimes = {node.name: results[1] for node, results in heard(answers, here)}
-        yield from self._control_plane({n: _kube_node(n, runtimes.get(n.name), pods) for n in here}, pods)
+        yield from self._control_plane(plan, {n: _kube_node(n, runtimes.get(n.name), pods) for n in here}, pods)
         unwell = [f"{p.namespace}/{p.name} ({p.waiting or p.phase})" for p in pods if _unwell(p)]
         if unwell:
             more = f" and {len(unwell) - 5} more" if len(unwell) > 5 else ""
@@ -199,13 +200,17 @@ class Pods(_FromApi, id="Pods"):
                 "check whether these pods were unhealthy before the restore, too; if not, look at their events and logs"
             )
             yield self.warns("", saw, do)
+        elif not here:
+            yield self.ok("", f"none of {plural(len(pods), 'pod')} is unhealthy")
 
-    def _control_plane(self, nodes: Mapping[Node, str], pods: Sequence[kubernetes.KubePod]) -> Iterator[Finding]:
+    def _control_plane(
+        self, plan: Plan, nodes: Mapping[Node, str], pods: Sequence[kubernetes.KubePod]
+    ) -> Iterator[Finding]:
         """Judge the control-plane pods. ``nodes`` has the Kubernetes name of each node."""
         mine = {p.name: p for p in pods if p.namespace == KUBE_SYSTEM}
         for node, name in nodes.items():
             bad = []
-            for component in node.services:
+            for component in plan.pods(node):
                 pod = mine.get(f"{component}-{name}")
                 if pod is None:
                     bad.append(f"the pod {component}-{name} is missing")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from runbook.checks.preflight.api_servers import ApiServerManifest
 from runbook.checks.preflight.certificate_chain import Chain, SnapshotsCluster
 from runbook.checks.preflight.certificates import Certificates, SameCertificates
 from runbook.checks.preflight.client_access import ClientCertificate, StepCommands
@@ -30,7 +31,6 @@ from runbook.checks.preflight.unlisted_api_servers import ApiServersListed
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
-from runbook.checks.static_pods.api_servers import ApiServerManifest
 from runbook.checks.static_pods.etcd_flags import EtcdFlags
 from runbook.checks.static_pods.kubelets import KubeletActive, KubeletObeys, OwnerExists, Runtime
 from runbook.checks.static_pods.listeners import Listeners
@@ -39,6 +39,8 @@ from runbook.checks.static_pods.manifests import EtcdManifest, Manifests, OtherM
 from runbook.checks.static_pods.new_directory import HostPath, OldDirectory
 from runbook.checks.static_pods.pod_names import PodNames
 from runbook.checks.static_pods.uploaded_crictl import ListenersAfterUpload, RuntimeAfterUpload
+from runbook.checks.systemd.certificates import NamedCertificates
+from runbook.checks.systemd.units import EtcdUnit, UnitsUsable
 from runbook.checks.verify.etcd import EtcdHealthy
 from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.checks.verify.workloads import HeldBack, NodesReady, OwnChecks, Pods, Rbac, Secrets
@@ -62,6 +64,8 @@ PREFLIGHT = CheckList(
         OtherManifests(),
         PodNames(),
         EtcdManifest(),
+        UnitsUsable(),
+        EtcdUnit(),
         ApiServerManifest(),
         ClientCertificate(),
         EtcdFlags(),
@@ -88,6 +92,7 @@ PREFLIGHT = CheckList(
         Quota(),
         WayBack(),
         Certificates(),
+        NamedCertificates(),
         SameCertificates(),
         Chain(),
         SnapshotsCluster(),

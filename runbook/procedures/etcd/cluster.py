@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from runbook.base import untrusted
 from runbook.base.waits import WAITS
@@ -10,6 +11,7 @@ from runbook.cluster import kubernetes
 from runbook.cluster.clients import etcdctl, kubectl
 from runbook.cluster.commands import in_generation, in_run, script, yes
 from runbook.cluster.ports import client_port, peer_port
+from runbook.model.plan import Node
 from runbook.model.step import Command, Probe, Result, Target, probe
 from runbook.procedures.etcd import scripts
 
@@ -116,21 +118,36 @@ def quiet(ask: Command) -> Command:
 
 def restart_kubelet(n: Target) -> Command:
     """Restart the kubelet, and note that in the run's directory so that it happens only once."""
-    return script(scripts.RESTART_KUBELET, in_generation(n, "kubelet-restarted"), timeout=n.plan.timeouts.command)
+    marker = in_generation(n, "kubelet-restarted")
+    return _if_kubelet(n, script(scripts.RESTART_KUBELET, marker, timeout=n.plan.timeouts.command), marker)
+
+
+def _needs_kubelet(n: Target) -> bool:
+    """A control plane of units may have none."""
+    return not isinstance(n.place, Node) or bool(n.plan.pods(n.place))
+
+
+def _if_kubelet(n: Target, command: Command, marker: str = "") -> Command:
+    if _needs_kubelet(n):
+        return command
+    return replace(command, argv=("sh", "-c", scripts.IF_KUBELET, "runbook", marker, *command.argv))
 
 
 def wake_kubelet(n: Target) -> Command:
     """Restart the kubelet if :func:`await_api` found the API server ready again."""
     marks = (in_generation(n, "api-answered"), in_generation(n, "kubelet-woken"))
-    return script(scripts.WAKE_KUBELET, *marks, timeout=n.plan.timeouts.command, optional=True)
+    return _if_kubelet(n, script(scripts.WAKE_KUBELET, *marks, timeout=n.plan.timeouts.command, optional=True))
 
 
 def kubelet_restarted(n: Target) -> Probe:
     """The kubelet was restarted by this run and is active."""
     marker = Command(("test", "-e", in_generation(n, "kubelet-restarted")), n.plan.timeouts.command)
     active = Command(("systemctl", "is-active", "kubelet"), n.plan.timeouts.command)
-    return probe(
+    done = probe(
         "this run restarted the kubelet", marker, lambda r: "" if r.ok else "the kubelet was not restarted yet"
-    ) & probe(
+    )
+    if not _needs_kubelet(n):
+        return done
+    return done & probe(
         "the kubelet is active", active, lambda r: "" if r.ok else f"the kubelet is {r.out.strip() or 'not active'}"
     )

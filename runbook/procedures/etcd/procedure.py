@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from runbook.model.procedure import Procedure
 from runbook.model.services import ETCD
 from runbook.model.step import NOTHING, Probe, Target
 from runbook.procedures.etcd import data, manual, old_data, serving
 from runbook.procedures.etcd.steps import BACK_STEPS, STEPS
+from runbook.procedures.etcd.steps.units import reworded
 from runbook.supervisors.registry import supervisor
 
 
@@ -52,3 +54,6 @@ PROCEDURE = Procedure(
     snapshot_stats=old_data.ask_figures,
     data_is_from_this_run=_mine,
 )
+
+WITH_UNITS = replace(PROCEDURE, name="systemd", steps=reworded(STEPS), rollback_steps=reworded(BACK_STEPS))
+"""For etcd as a unit. With its own name, a release that knows only static pods refuses to touch such a run."""

@@ -4,27 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from runbook.cluster.host_config import Setting, is_true
+from runbook.cluster.host_config import Setting
+from runbook.supervisors import dangers
 from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
 
 __all__ = ["destroys", "forces_new_cluster", "unknown", "weakens"]
-
-PLANNED = (
-    "name",
-    "initial-advertise-peer-urls",
-    "advertise-client-urls",
-    "listen-peer-urls",
-    "listen-client-urls",
-    "data-dir",
-    "wal-dir",
-    "cert-file",
-    "key-file",
-    "trusted-ca-file",
-)
-"""Settings that the plan repeats."""
-NEEDED = (*PLANNED, "initial-cluster", "initial-cluster-token", "force-new-cluster", "unsafe-no-fsync", "proxy")
-"""Settings from which the checks draw conclusions."""
-DISCOVERY = ("discovery", "discovery-srv", "discovery-endpoints", "discovery-token", "discovery-srv-name")
 
 
 def unknown(pod: StaticPod) -> Iterator[str]:
@@ -36,10 +20,8 @@ def unknown(pod: StaticPod) -> Iterator[str]:
             _filled("config-file", config)
             or f"{config.by} is {config.value}, which has all of etcd's settings, but {why}"
         )
-    for name in DISCOVERY:
-        if name in settings and (settings[name].value or settings[name].filled):
-            yield f"{settings[name].by} is set: the list of members comes from a discovery service"
-    for name in NEEDED:
+    yield from dangers.discovers(settings)
+    for name in dangers.NEEDED:
         if name in settings and (why := _filled(name, settings[name])):
             yield why
     if main.imports:
@@ -62,18 +44,12 @@ def _filled(name: str, it: Setting) -> str:
 
 def forces_new_cluster(pod: StaticPod) -> Setting | None:
     """Return the flag or variable that turns ``--force-new-cluster`` on, if there is one."""
-    force = pod.settings.get("force-new-cluster")
-    return force if force and not force.filled and is_true(force.value) else None
+    return dangers.forces_new_cluster(pod.settings)
 
 
 def destroys(pod: StaticPod) -> Iterator[str]:
     """Yield settings that discard or hide restored data at every start of etcd."""
-    settings = pod.settings
-    if force := forces_new_cluster(pod):
-        yield f"{force.by} is set: at every start etcd removes all other members and starts a new cluster"
-    proxy = settings.get("proxy")
-    if proxy and proxy.value not in ("", "off"):
-        yield f"{proxy.by} is {proxy.value}: this etcd is a proxy, not a member"
+    yield from dangers.destroys(pod.settings)
     for name in ("data-dir", "wal-dir"):
         path = pod.flag(name)
         hidden = pod.below(path) if path else ()
@@ -95,9 +71,7 @@ def _has_data(pod: StaticPod, container: Container) -> bool:
 
 def weakens(pod: StaticPod) -> Iterator[str]:
     """Yield settings that make data loss more likely but do not cause it alone."""
-    for name, it in pod.settings.items():
-        if "unsafe" in name and is_true(it.value):
-            yield f"{it.by} is set: after a power failure, etcd's data may be lost or damaged"
+    yield from dangers.weakens(pod.settings)
     for container in pod.containers:
         if container is not pod.main and _has_data(pod, container):
             yield f"the container {container.name}, in the same pod as etcd, can also write to etcd's data"

@@ -7,6 +7,7 @@ from typing import Any
 
 from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig
 from runbook.model.services import API_SERVER, ETCD
+from runbook.supervisors.dangers import NEEDED_OF_API
 from runbook.supervisors.static_pods import etcd_pod
 from runbook.supervisors.static_pods.manifest_files import File
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
@@ -38,7 +39,13 @@ def member(pod: StaticPod, directory: str) -> MemberConfig:
 
 def api_server(pod: StaticPod, directory: str) -> ApiServerConfig:
     """Return the settings of the API server's pod."""
-    return ApiServerConfig(**_shared(pod, directory, API_SERVER), listens=pod.api_server)
+    filled = (it for name in NEEDED_OF_API if (it := pod.settings.get(name)) and it.filled)
+    unclear = [
+        f"{it.by} is {it.value}, which only the kubelet can resolve; runbook needs a plain value" for it in filled
+    ]
+    return ApiServerConfig(
+        **_shared(pod, directory, API_SERVER), listens=pod.api_server, unclear=(*unclear, *pod.main.settings.faults)
+    )
 
 
 def _shared(pod: StaticPod, directory: str, program: str) -> dict[str, Any]:

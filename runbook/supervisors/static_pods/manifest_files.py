@@ -10,7 +10,7 @@ from functools import lru_cache
 from runbook.base import untrusted
 from runbook.base.shell import load
 from runbook.cluster.commands import script
-from runbook.model.plan import Node
+from runbook.model.plan import Node, Plan
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import pod_manifest
@@ -24,9 +24,9 @@ READ = load(__file__, "read_manifests", "manifests.READ")
 ELSEWHERE = load(__file__, "read_elsewhere", "manifests.ELSEWHERE")
 
 
-def of_node(node: Node) -> dict[str, str]:
+def of_node(plan: Plan, node: Node) -> dict[str, str]:
     """Return those of :data:`FOUR` that the plan expects on this host."""
-    return {name: program for name, program in FOUR.items() if program in node.services}
+    return {name: program for name, program in FOUR.items() if program in plan.pods(node)}
 
 
 def read_all(n: Target) -> Command:

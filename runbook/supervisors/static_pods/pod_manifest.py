@@ -11,18 +11,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 
-from runbook.base.untrusted import ParseError, Untrusted, brief, from_yaml, whole
+from runbook.base.untrusted import ParseError, Untrusted, brief, from_yaml
 from runbook.cluster.host_config import Setting
-from runbook.model.network_address import url_address
 from runbook.model.plan import ApiServer
 from runbook.model.services import COMPONENTS
-from runbook.supervisors.static_pods.container_flags import (
-    Settings,
-    Word,
-    etcd_settings,
-    expand,
-    kubernetes_settings,
-)
+from runbook.supervisors.flags import Settings, Word, api_address, etcd_settings, kubernetes_settings
+from runbook.supervisors.static_pods.references import expand
 
 __all__ = ["Container", "Elsewhere", "Mount", "StaticPod", "manifest"]
 
@@ -236,10 +230,7 @@ class StaticPod:
     @property
     def api_server(self) -> ApiServer | None:
         """Where an API server listens; None if its flags do not say so in a valid way."""
-        port, bound = whole(self.flag("secure-port", "6443"), 5), url_address(self.flag("bind-address") or "::")
-        if not port or port > 65535 or bound is None:
-            return None
-        return ApiServer("" if bound.is_unspecified else str(bound), port)
+        return api_address(self.settings)
 
     @property
     def data_dir(self) -> str | None:

@@ -15,7 +15,7 @@ from runbook.cluster.tools import with_crictl
 from runbook.model import data_places
 from runbook.model.services import COMPONENTS, KUBE_SYSTEM
 from runbook.model.step import NOTHING, Command, Probe, Result, Target, probe
-from runbook.supervisors.base import Supervisor
+from runbook.supervisors.base import Editor
 from runbook.supervisors.static_pods import (
     by_hand,
     container_logs,
@@ -42,7 +42,7 @@ METRICS_PORT = 2381
 """The metrics port of kubeadm's etcd. It is opened last, so once it is open, the member serves its peers."""
 
 
-class StaticPods(Supervisor):
+class StaticPods(Editor):
     """A service runs while its manifest is in the kubelet's directory. A run parks it in its own to stop it."""
 
     def read_config(self) -> Command:

@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
 from runbook.model.plan import RestorePlan
+from runbook.model.services import COMPONENTS
 from runbook.model.step import Action, Command, Effect, Irreversible, Probe, RunInputs, Upload
+from runbook.supervisors.systemd.unit import hold_of
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import repair
 from runbook.view.preview.follow_up import follow_up
@@ -42,6 +44,11 @@ def digest(plan: Plan, bound: RunInputs, procedure: Procedure) -> str:
     It is the same before and during a run, because the run ID and its holder are placeholders.
     """
     return outlook.digest(outlook.gather(plan, bound, procedure))
+
+
+def holding(plan: Plan) -> list[str]:
+    """Return the drop-ins that keep the plan's units stopped during the outage."""
+    return [hold_of(unit) for name in COMPONENTS if (unit := plan.runs_as.unit_of(name))]
 
 
 def document(plan: Plan, bound: RunInputs, procedure: Procedure) -> dict[str, Any]:
@@ -106,6 +113,7 @@ def _plan(whole: RunOutline) -> dict[str, Any]:
             for n in plan.members
         ],
         **({"api_hosts": [{"name": n.name, "host": n.host} for n in plan.api_only]} if plan.api_only else {}),
+        **({"drop_ins": holding(plan)} if holding(plan) else {}),
         "workers": [w.host for w in plan.workers],
     }
 

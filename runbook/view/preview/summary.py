@@ -13,7 +13,7 @@ from runbook.base.text import columns, listed, printable, visible
 from runbook.model import data_places
 from runbook.model.step import Phase, Target
 from runbook.view.preview import collect, repair
-from runbook.view.preview.document import NEVER_RESTORED, OUTAGE_COVERS
+from runbook.view.preview.document import NEVER_RESTORED, OUTAGE_COVERS, holding
 from runbook.view.preview.estimate import UNKNOWN
 from runbook.view.preview.text import head
 
@@ -86,7 +86,8 @@ def _hosts(whole: RunOutline) -> list[str]:
     missing = [f"  without {', '.join(absent)}{later}"] if absent else []
     new = listed(sorted({data_places.new_directory(Target(whole.plan, whole.bound, n)) for n in whole.plan.members}))
     moves = [f"  the data moves to {new}; etcd.yaml is edited; a file blocks the old path"] if whole.plan.moves else []
-    return [*columns([tuple(map(printable, row)) for row in rows], "  "), *missing, *moves]
+    holds = [f"  during the outage, there is {path}" for path in holding(whole.plan)]
+    return [*columns([tuple(map(printable, row)) for row in rows], "  "), *missing, *moves, *holds]
 
 
 def _steps(whole: RunOutline, screen: Screen) -> Iterator[str]:

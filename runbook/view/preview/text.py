@@ -10,6 +10,7 @@ from runbook import __version__
 from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, plural, printable, visible
 from runbook.model.plan import RestorePlan
+from runbook.model.services import API_SERVER
 from runbook.model.step import Action, Command, Effect, Irreversible, Phase, Probe
 from runbook.model.webhook import EVENTS
 from runbook.view.preview import collect as outlook
@@ -212,7 +213,9 @@ def _steps(whole: RunOutline, scripts: Scripts) -> list[str]:
         if phase is not before:
             lines += ["", f"── {repair.PHASES[phase] if whole.plan.repair else PHASES[phase]} ──"]
         if Effect.BEGINS_OUTAGE in s.step.effects:
-            lines += ["", "▼▼▼ OUTAGE BEGINS when this step removes the first manifest from a kubelet's directory"]
+            parks = "removes the first manifest from a kubelet's directory"
+            does = "stops the first unit" if whole.plan.runs_as.unit_of(API_SERVER) else parks
+            lines += ["", f"▼▼▼ OUTAGE BEGINS when this step {does}"]
         lines += ["", *_step(number, s, scripts)]
         if Effect.ENDS_OUTAGE in s.step.effects:
             lines += ["", "▲▲▲ OUTAGE ENDS when the last API server is ready"]

@@ -9,9 +9,9 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from runbook.checks.preflight import peer_network, unlisted_members
+from runbook.checks.preflight import api_servers, peer_network, unlisted_members
 from runbook.checks.preflight.members import ADD_MEMBER, NEVER_START
-from runbook.checks.static_pods import api_servers, listeners
+from runbook.checks.static_pods import listeners
 from runbook.cluster import member_database
 from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD, Generation

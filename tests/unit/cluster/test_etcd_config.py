@@ -18,8 +18,8 @@ from runbook.model.finding import Severity
 from runbook.model.plan import ApiServer, Paths
 from runbook.model.sequels import ask_whole
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.supervisors.flags import Word, etcd_settings
 from runbook.supervisors.static_pods import etcd_pod, manifest_files
-from runbook.supervisors.static_pods.container_flags import Word, etcd_settings
 from runbook.supervisors.static_pods.pod_manifest import Elsewhere, StaticPod, manifest
 from tests.support import healthy_cluster
 from tests.support.etcd_settings import into_config_file, into_variables

@@ -26,14 +26,52 @@ def test_static_pods_are_the_default_and_naming_them_keeps_the_digest(plan: str)
     assert digest(plan + named) == digest(plan)
 
 
-@PLANS
-def test_other_layouts_are_refused_all_at_once(plan: str) -> None:
+UNIT = "  etcd: {runsAs: systemd}\n"
+
+
+def test_a_repair_refuses_other_layouts_all_at_once() -> None:
     other = "  etcd: {runsAs: systemd, unit: etcd.service}\n"
     other += "  controlPlane: {runsAs: systemd, hosts: [{name: api1, host: 10.0.1.30}]}\n"
     with pytest.raises(PlanErrors) as caught:
-        digest(plan + other)
-    assert len(caught.value.problems) == 2 + (plan == REPAIR)
+        digest(REPAIR + other)
+    assert len(caught.value.problems) == 3
     golden(*caught.value.problems)
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        "  controlPlane: {runsAs: systemd}\n",
+        UNIT + "  restore: {strategy: new-directory}\n",
+        UNIT + "  restore: {startKubelet: true}\n",
+        "  etcd: {runsAs: systemd, unit: '--all'}\n",
+    ],
+    ids=["only the control plane", "new-directory", "startKubelet", "an option"],
+)
+def test_what_units_cannot_do_is_refused(keys: str) -> None:
+    with pytest.raises(PlanErrors) as caught:
+        digest(RESTORE + keys)
+    (problem,) = caught.value.problems
+    golden(problem)
+
+
+def test_a_unit_is_pinned_however_it_is_spelt() -> None:
+    plans = [
+        RESTORE + f"  etcd: {{runsAs: systemd, unit: '{unit}'}}\n" for unit in ("", "etcd", "etcd.service", "other")
+    ]
+    assert len({digest(plan) for plan in plans}) == 2
+    first, *_, last = (planfile.read(plan.encode(), Path("plan.yaml"))[0] for plan in plans)
+    assert planfile.pinned_differences(first, last) == ["spec.etcd.unit"]
+
+
+def test_beside_a_unit_a_host_may_be_in_both_lists_once() -> None:
+    host = planfile.read(RESTORE.encode(), Path("plan.yaml"))[0].nodes[1].host
+    entry = f"{{name: m2, host: {host}, apiServer: {{securePort: 8443}}}}"
+    plan, _ = planfile.read(f"{RESTORE}{UNIT}  controlPlane: {{hosts: [{entry}]}}\n".encode(), Path("plan.yaml"))
+    assert [node.name for node in plan.members] == ["m1", "m2", "m3"]
+    assert [(node.name, node.api_server.secure_port) for node in plan.api_hosts] == [("m2", 8443)]
+    with pytest.raises(PlanErrors):
+        digest(f"{RESTORE}{UNIT}  controlPlane: {{hosts: [{entry}, {entry}]}}\n")
 
 
 def test_a_static_pod_has_no_unit() -> None:

@@ -11,16 +11,16 @@ import pytest
 import yaml
 
 from runbook.base.untrusted import from_yaml
-from runbook.supervisors.static_pods import etcd_pod, host_config, pod_manifest
-from runbook.supervisors.static_pods.container_flags import (
+from runbook.supervisors.flags import (
     ETCD_BOOLEANS,
     ETCD_VALUES,
     Word,
     etcd_settings,
-    expand,
     kubernetes_settings,
 )
+from runbook.supervisors.static_pods import etcd_pod, host_config, pod_manifest
 from runbook.supervisors.static_pods.manifest_files import files, not_running
+from runbook.supervisors.static_pods.references import expand
 from tests.support.golden import golden
 from tests.support.healthy_cluster import sample
 

@@ -18,7 +18,7 @@ from runbook.model.step import Action, Command, Probe, Scope, Target, probe
 from runbook.procedures.etcd import cluster
 from runbook.procedures.etcd.repair import etcd, host, issuing, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
-from runbook.supervisors.registry import supervisor
+from runbook.supervisors.registry import editor, supervisor
 
 SNAPSHOT = "before-repair.db"
 
@@ -60,16 +60,16 @@ class StopClients(RepairStep, id="StopClients"):
     doing = "runbook was stopping the API server and the controllers"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return supervisor(n).save_and_stop(*CLIENTS)
+        return editor(n).save_and_stop(*CLIENTS)
 
     def done(self, n: Target) -> Probe:
         return (supervisor(n).stopped(*CLIENTS) & ports.api_closed(n)).within(10)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return supervisor(n).put_back(*CLIENTS)
+        return editor(n).put_back(*CLIENTS)
 
     def undone(self, n: Target) -> Probe:
-        return supervisor(n).are_back(*CLIENTS)
+        return editor(n).are_back(*CLIENTS)
 
 
 class RemoveMember(RepairStep, id="RemoveMember"):
@@ -97,16 +97,16 @@ class StopMember(RepairStep, id="StopMember"):
     doing = "runbook was stopping etcd"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [*([] if self.repair.then_start else [_is_no_member(self, n)]), *supervisor(n).save_and_stop("etcd")]
+        return [*([] if self.repair.then_start else [_is_no_member(self, n)]), *editor(n).save_and_stop("etcd")]
 
     def done(self, n: Target) -> Probe:
         return (supervisor(n).stopped("etcd") & ports.closed(n, *ports.etcd_ports(n))).within(10)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return supervisor(n).put_back("etcd")
+        return editor(n).put_back("etcd")
 
     def undone(self, n: Target) -> Probe:
-        return supervisor(n).are_back("etcd")
+        return editor(n).are_back("etcd")
 
 
 class Retire(RepairStep, id="Retire"):
@@ -122,9 +122,9 @@ class Retire(RepairStep, id="Retire"):
         aside = host.move_data(n, scripts.SET_ASIDE, self.at, self.marker(n))
         return [
             _is_no_member(self, n),
-            *supervisor(n).save_and_stop("etcd"),
-            supervisor(n).edit_etcd(),
-            supervisor(n).retire(),
+            *editor(n).save_and_stop("etcd"),
+            editor(n).edit_etcd(),
+            editor(n).retire(),
             aside,
         ]
 
@@ -149,14 +149,14 @@ class SetDataAside(RepairStep, id="SetDataAside"):
     def do(self, n: Target) -> Sequence[Action]:
         aside = host.move_data(n, scripts.SET_ASIDE, self.at, self.marker(n))
         # Somebody may have put etcd.yaml back during a halt, and data never moves while etcd may run.
-        stop = (_is_no_member(self, n), *supervisor(n).save_and_stop("etcd"))
-        return [*stop, supervisor(n).edit_etcd(repair_files.joining(n.plan, self.at)), aside]
+        stop = (_is_no_member(self, n), *editor(n).save_and_stop("etcd"))
+        return [*stop, editor(n).edit_etcd(repair_files.joining(n.plan, self.at)), aside]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [*supervisor(n).save_and_stop("etcd"), host.move_data(n, scripts.BRING_BACK, self.at, self.marker(n))]
+        return [*editor(n).save_and_stop("etcd"), host.move_data(n, scripts.BRING_BACK, self.at, self.marker(n))]
 
     def undone(self, n: Target) -> Probe:
         ask = Command(("test", "!", "-e", host.aside(n, self.at)), n.plan.timeouts.command)
@@ -199,10 +199,10 @@ class StartLearner(RepairStep, id="StartLearner"):
 
     def do(self, n: Target) -> Sequence[Action]:
         return [
-            supervisor(n).start_runtime(),
+            editor(n).start_runtime(),
             supervisor(n).start("etcd"),
             issuing.configure_kubelet(n),
-            supervisor(n).wake(),
+            editor(n).wake(),
         ]
 
     def done(self, n: Target) -> Probe:
@@ -213,7 +213,7 @@ class StartLearner(RepairStep, id="StartLearner"):
         return supervisor(n).log_tail("etcd")
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [supervisor(n).undo_wake()]
+        return [editor(n).undo_wake()]
 
 
 class Promote(RepairStep, id="Promote"):
@@ -240,7 +240,7 @@ class StartClients(RepairStep, id="StartClients"):
     doing = "runbook was starting the API server"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [supervisor(n).start(*CLIENTS), supervisor(n).forget_retired(), issuing.register(n), self.mark(n)]
+        return [supervisor(n).start(*CLIENTS), editor(n).forget_retired(), issuing.register(n), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
         up = self.marked(n) & supervisor(n).running(*CLIENTS) & ports.api_listens(n) & cluster.api_ready(n)

@@ -16,7 +16,7 @@ from runbook.procedures.etcd.repair import alarms, check_lists, etcd, issuing, m
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.steps.prepare import CheckEverything, LockHosts
 from runbook.procedures.etcd.steps.verify import VerifyCluster
-from runbook.supervisors.registry import supervisor
+from runbook.supervisors.registry import editor
 
 NAME = "kubeadm-repair"
 """The name in the journal. A release without repairs does not know it, and so refuses to continue the run."""
@@ -63,7 +63,7 @@ def procedure(repairs: Sequence[Repair], nodes: Sequence[str]) -> Procedure:
         steps=(CheckRepair(), LockHosts(), StagePlan(), *_steps(repairs, nodes), VerifyRepair()),
         may_roll_back=lambda _: NOTHING,
         may_return=lambda _: NOTHING,
-        sweep=lambda n: [replace(supervisor(n).retire(), bare=True), *data.sweep(n)],
+        sweep=lambda n: [replace(editor(n).retire(), bare=True), *data.sweep(n)],
         swept=data.swept,
         emptied=data.emptied,
         serves=_serves,

@@ -11,7 +11,7 @@ from runbook.model.services import CLIENTS, COMPONENTS
 from runbook.model.step import Action, Probe, Target
 from runbook.procedures.etcd.repair import etcd, host, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
-from runbook.supervisors.registry import supervisor
+from runbook.supervisors.registry import editor, supervisor
 
 RECONNECTS = 30
 """Seconds in which a member with new certificates finds its peers, if they are there."""
@@ -29,17 +29,17 @@ class MendManifest(RepairStep, id="MendManifest"):
     def do(self, n: Target) -> Sequence[Action]:
         return [
             host.with_data(n, one)
-            for one in (*supervisor(n).save_and_stop("etcd"), supervisor(n).edit_etcd(), supervisor(n).start("etcd"))
+            for one in (*editor(n).save_and_stop("etcd"), editor(n).edit_etcd(), supervisor(n).start("etcd"))
         ]
 
     def done(self, n: Target) -> Probe:
-        return supervisor(n).etcd_mended()
+        return editor(n).etcd_mended()
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return supervisor(n).put_back("etcd")
+        return editor(n).put_back("etcd")
 
     def undone(self, n: Target) -> Probe:
-        return supervisor(n).are_back("etcd")
+        return editor(n).are_back("etcd")
 
 
 class StartServices(RepairStep, id="StartServices"):
@@ -52,8 +52,7 @@ class StartServices(RepairStep, id="StartServices"):
 
     def do(self, n: Target) -> Sequence[Action]:
         return [
-            host.with_data(n, one)
-            for one in (supervisor(n).start_runtime(), supervisor(n).wake(*COMPONENTS), self.mark(n))
+            host.with_data(n, one) for one in (editor(n).start_runtime(), editor(n).wake(*COMPONENTS), self.mark(n))
         ]
 
     def done(self, n: Target) -> Probe:
@@ -71,14 +70,14 @@ class MendForRestore(MendManifest, id="MendForRestore"):
 
     def do(self, n: Target) -> Sequence[Action]:
         return [
-            *supervisor(n).save_and_stop("etcd"),
-            supervisor(n).edit_etcd(),
-            host.without_data(n, supervisor(n).edit_etcd(_alone(n))),
+            *editor(n).save_and_stop("etcd"),
+            editor(n).edit_etcd(),
+            host.without_data(n, editor(n).edit_etcd(_alone(n))),
             supervisor(n).start("etcd"),
         ]
 
     def done(self, n: Target) -> Probe:
-        return supervisor(n).etcd_mended(_alone(n))
+        return editor(n).etcd_mended(_alone(n))
 
 
 def _alone(n: Target) -> str:
@@ -89,7 +88,7 @@ class StartKubelet(StartServices, id="StartKubelet"):
     """Start the container runtime and the kubelet, which a restore needs on every host."""
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [supervisor(n).start_runtime(), supervisor(n).wake(), self.mark(n)]
+        return [editor(n).start_runtime(), editor(n).wake(), self.mark(n)]
 
 
 class RenewCertificates(RepairStep, id="RenewCertificates"):
@@ -138,9 +137,9 @@ class RestartClients(RepairStep, id="RestartClients"):
         words = (str(RECONNECTS), str(int(wait)), str(len(health)), *health, *ready)
         awaited = replace(script(scripts.AWAIT_API, *words, timeout=wait + 2 * RECONNECTS), waits="the API server")
         restart = (
-            *supervisor(n).save_and_stop(*CLIENTS),
+            *editor(n).save_and_stop(*CLIENTS),
             supervisor(n).start(*CLIENTS),
-            supervisor(n).wake("etcd"),
+            editor(n).wake("etcd"),
             awaited,
         )
         return [*(host.with_data(n, one, otherwise="skip") for one in restart), self.mark(n)]
@@ -152,7 +151,7 @@ class RestartClients(RepairStep, id="RestartClients"):
         return supervisor(n).log_tail("kube-apiserver")
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return supervisor(n).put_back(*CLIENTS)
+        return editor(n).put_back(*CLIENTS)
 
     def undone(self, n: Target) -> Probe:
-        return supervisor(n).are_back(*CLIENTS)
+        return editor(n).are_back(*CLIENTS)

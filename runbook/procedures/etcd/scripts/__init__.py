@@ -29,6 +29,7 @@ DIGEST = file_digest.DIGEST
 DROP_DISCARDED = load(__file__, "DROP_DISCARDED")
 FIGURES = load(__file__, "FIGURES")
 IF_OPEN = load(__file__, "IF_OPEN")
+IF_KUBELET = load(__file__, "IF_KUBELET")
 KEEP_DISCARDED = load(__file__, "KEEP_DISCARDED")
 KEPT = load(__file__, "KEPT")
 LAST_REVISION = load(__file__, "LAST_REVISION")

@@ -9,7 +9,7 @@ from runbook.model.services import API_SERVER, COMPONENTS, CONTROLLERS, ETCD
 from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Target
 from runbook.procedures.etcd import cluster, data, host, new_directory
 from runbook.procedures.etcd.proof import bump_enough, same_data_everywhere
-from runbook.supervisors.registry import supervisor
+from runbook.supervisors.registry import editor, supervisor
 
 
 def _no_api_server(n: Target) -> Probe:
@@ -61,9 +61,10 @@ class StopApiServers(Step, id="StopApiServers"):
 
     def undo(self, n: Target) -> Sequence[Action]:
         own_etcd = [cluster.await_etcd(n)] if n.runs(ETCD) else []
-        start_api = [*own_etcd, supervisor(n).start(API_SERVER), cluster.await_api(n)]
+        start_api = [*own_etcd, supervisor(n).undo_stop(API_SERVER), cluster.await_api(n)]
         # Before the controllers start, because their manifests are what `undone` looks for.
-        return [*start_api, *cluster.remove_discarded(n), supervisor(n).start(*CONTROLLERS), cluster.wake_kubelet(n)]
+        controllers = supervisor(n).undo_stop(*CONTROLLERS)
+        return [*start_api, *cluster.remove_discarded(n), controllers, cluster.wake_kubelet(n)]
 
     def undone(self, n: Target) -> Probe:
         return supervisor(n).enabled(API_SERVER, *CONTROLLERS)
@@ -101,7 +102,7 @@ class StopEtcd(Step, id="StopEtcd"):
         return _no_etcd(n).within(10)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [supervisor(n).start(ETCD)]
+        return [supervisor(n).undo_stop(ETCD)]
 
     def turn_back(self, n: Target) -> Probe:
         return supervisor(n).etcd_serves_peers().within(5)
@@ -182,7 +183,7 @@ class StartEtcd(Step, id="StartEtcd"):
         return _no_api_server(n)
 
     def do(self, n: Target) -> Sequence[Action]:
-        wake = [supervisor(n).wake()] if n.plan.restore.start_kubelet else []
+        wake = [editor(n).wake()] if n.plan.restore.start_kubelet else []
         return [supervisor(n).start(ETCD, unless=API_SERVER), *wake]
 
     def turn(self, n: Target) -> Probe:
@@ -228,7 +229,7 @@ class StartApiServers(Step, id="StartApiServers"):
         return _proven(n)
 
     def do(self, n: Target) -> Sequence[Action]:
-        wake = [supervisor(n).wake()] if n.plan.restore.start_kubelet and not n.runs(ETCD) else []
+        wake = [editor(n).wake()] if n.plan.restore.start_kubelet and not n.runs(ETCD) else []
         return [supervisor(n).start(API_SERVER), *wake]
 
     def done(self, n: Target) -> Probe:

@@ -1,10 +1,9 @@
-"""Settings of a container's program, parsed from its command line and environment as the program does.
+"""Settings of a service, parsed from its command line and environment as the program does.
 
 etcd uses Go's package ``flag``. For each flag that is not on its command line, it reads the variable
 ``ETCD_NAME_OF_THE_FLAG`` (etcd: ``server/etcdmain/config.go``, ``pkg/flags/flag.go``). It does not start if
 both are set. With a configuration file, it ignores all other flags and all variables. The Kubernetes components use
-``pflag`` (Kubernetes: ``component-base/cli/flag``). The kubelet first resolves references ``$(NAME)`` (Kubernetes:
-``third_party/forked/golang/expansion``). Ambiguous cases are reported, never guessed.
+``pflag`` (Kubernetes: ``component-base/cli/flag``). Ambiguous cases are reported, never guessed.
 """
 
 from __future__ import annotations
@@ -12,11 +11,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from runbook.base.untrusted import ParseError
+from runbook.base.untrusted import ParseError, whole
 from runbook.cluster import etcd_config
 from runbook.cluster.host_config import FALSE, Setting
-
-__all__ = ["Settings", "Word", "etcd_settings", "expand", "kubernetes_settings"]
+from runbook.model.network_address import url_address
+from runbook.model.plan import ApiServer
 
 _ETCD_BOOLEANS = """
 auto-tls client-cert-auth debug discovery-insecure-skip-tls-verify discovery-insecure-transport
@@ -73,7 +72,7 @@ LONGEST = 256 * 1024
 
 @dataclass(frozen=True)
 class Word:
-    """A word as the program gets it. ``filled``: the first reference in it that only the kubelet can resolve, or ""."""
+    """A word as the program gets it. ``filled``: its first reference that only the supervisor can resolve, or ""."""
 
     text: str
     filled: str = ""
@@ -85,37 +84,6 @@ class Settings:
 
     found: Mapping[str, Setting]
     faults: tuple[str, ...] = ()
-
-
-def expand(text: str, variables: Mapping[str, Word]) -> Word:
-    """Resolve every ``$(NAME)`` in a word; ``$$`` is a plain ``$``. Unknown references stay as written.
-
-    Raises ParseError for a result that is unreasonably long.
-    """
-    out: list[str] = []  # joined at the end: a hostile word may be very long
-    filled, at, end, length = "", 0, 0, 0
-    while (dollar := text.find("$", at)) >= 0 and dollar + 1 < len(text):
-        out.append(text[at:dollar])
-        at = dollar
-        if 0 <= end < at + 2:
-            end = text.find(")", at + 2)
-        if text[at + 1] == "$":
-            out.append("$")
-            at += 2
-        elif text[at + 1] != "(" or end < 0:
-            out.append(text[at : at + 2])
-            at += 2
-        else:
-            word, at, written = variables.get(text[at + 2 : end]), end + 1, text[at : end + 1]
-            if word is None or word.filled:
-                out.append(written)
-                filled = filled or written
-            else:
-                out.append(word.text)
-            length += len(out[-1])
-            if length > LONGEST:  # references may refer to references, each twice
-                raise ParseError(f"an argument of the program is longer than {LONGEST} characters")
-    return Word("".join((*out, text[at:])), filled)
 
 
 class _Reader:
@@ -266,3 +234,12 @@ def kubernetes_settings(words: Sequence[Word], program: str) -> Settings:
             value = Word(f"{before.value},{value.text}", before.filled or value.filled)
         r.put(name, value, f"--{name}")
     return Settings(r.found, tuple(r.faults))
+
+
+def api_address(settings: Mapping[str, Setting]) -> ApiServer | None:
+    """Return where an API server listens; None if its flags do not say so in a valid way."""
+    given = {name: it.value for name, it in settings.items()}
+    port, bound = whole(given.get("secure-port", "6443"), 5), url_address(given.get("bind-address") or "::")
+    if not port or port > 65535 or bound is None:
+        return None
+    return ApiServer("" if bound.is_unspecified else str(bound), port)

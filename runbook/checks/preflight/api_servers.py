@@ -2,102 +2,111 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed
 from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.peer_network import CONNECT_TIMEOUT, REACH, tried_ports
 from runbook.checks.scripts import shell
-from runbook.checks.static_pods.manifests import OnManifests
+from runbook.cluster.host_config import ApiServerConfig, MemberConfig
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import Address, host_and_port, host_key, url_address
 from runbook.model.plan import ApiServer, Node, Plan
-from runbook.model.step import Command, Result, Target
-from runbook.supervisors.static_pods import host_config
-from runbook.supervisors.static_pods.manifest_files import File, readable
-from runbook.supervisors.static_pods.pod_manifest import StaticPod
+from runbook.model.step import Command, Result, RunInputs, Target
 
 CLIENT_PORT = 2379
 LOCAL = ("127.0.0.1", "localhost", "::1")
-NEEDED = ("etcd-servers", "secure-port", "bind-address", "etcd-prefix", "encryption-provider-config")
-"""Flags that the checks rely on."""
-
 
 ADDRESSES = shell("resolve_names", "apiservers.ADDRESSES")
 
 
-class ApiServerManifest(OnManifests, id="ApiServerManifest"):
+class ApiServerManifest(Check, id="ApiServerManifest"):
     """Each API server has the planned port and the planned etcd."""
 
     advice = "Correct the node's `apiServer` in the plan, or `kube-apiserver.yaml` on the host."
 
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The host's configuration."""
+        return [read_config(n)] if is_node(n) else ()
+
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Resolve the names in ``--etcd-servers``: the plan may know these members by address.
 
-        On a host without a member, also try their ports. No other check reads that host's list.
+        Unless etcd is stacked, also try their ports: such an API server lists all members.
         """
-        found = readable(results[0]) or {}
-        pod = _pod(found, "kube-apiserver")
-        at = [host_and_port(url, CLIENT_PORT) for url in pod.urls("etcd-servers")] if pod else []
+        api = config_of(n.plan, n.node, results[0]).api
+        at = [host_and_port(url, CLIENT_PORT) for url in api.urls("etcd-servers")] if api and api.readable else []
         names = dict.fromkeys(a[0] for a in at if a and a[0] not in LOCAL and not url_address(a[0]))
-        knocks = [] if n.node.is_member else [word for a in at if a for word in (a[0], str(a[1]))]
+        knocks = [] if _stacked(n.plan, n.node) else [word for a in at if a for word in (a[0], str(a[1]))]
         return [*([script(ADDRESSES, *names)] if names else []), *([_knock(*knocks)] if knocks else [])]
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """Return the same commands for names that only the manifest has."""
         if not is_node(n):
             return ()
-        return [script(ADDRESSES, "$NAMES"), *([] if n.node.is_member else [_knock("$HOST", "$PORT")])]
+        return [script(ADDRESSES, "$NAMES"), *([] if _stacked(n.plan, n.node) else [_knock("$HOST", "$PORT")])]
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Block on another port than the plan's, and on an etcd that the plan does not restore."""
-        pod = _pod(found, "kube-apiserver")
-        if pod is None or not node.is_api_host:
-            return  # reported by the check of the four manifests
-        correct = "correct this setting in kube-apiserver.yaml on the host"
-        bad = [(saw, correct) for saw in _unknown(pod)] or list(_listening(node, pod, correct))
+        for node, (result, *more) in heard(answers, plan.api_hosts):
+            config = config_of(plan, node, result)
+            if config.api and config.api.readable:  # other checks report a service that is missing
+                yield from self._host(plan, node, config.api, config.member, more)
+
+    def _host(
+        self, plan: Plan, node: Node, api: ApiServerConfig, etcd: MemberConfig | None, more: Sequence[Result]
+    ) -> Iterator[Finding]:
+        stacked, correct = _stacked(plan, node), f"correct this setting in {api.file_name} on the host"
+        bad = [(saw, correct) for saw in api.unclear] or list(_listening(node, api, correct))
         yield from (self.blocks(node.name, saw, do) for saw, do in bad)
-        servers = pod.urls("etcd-servers")
+        servers = api.urls("etcd-servers")
         if not servers:
-            yield self.blocks(node.name, "--etcd-servers is not set", "set --etcd-servers in kube-apiserver.yaml")
+            yield self.blocks(node.name, "--etcd-servers is not set", f"set --etcd-servers in {api.file_name}")
             return
-        if pod.settings["etcd-servers"].filled:
+        if api.settings["etcd-servers"].filled:
             return  # already reported
-        own, others = _members(plan, node, _pod(found, "etcd"))
+        own, others = _members(plan, node, etcd)
         at = {url: _addresses(url, more) for url in servers}
         foreign = [url for url, addresses in at.items() if not addresses & (own | others)]
         shared = [url for url, addresses in at.items() if addresses & others and not addresses & own]
         if foreign:
             saw = f"--etcd-servers names {listed(foreign)}, which is not an etcd member in the plan"
-            do = "add that member to spec.nodes, or correct --etcd-servers in kube-apiserver.yaml"
-            if node.is_member or not shared or not all(_closed(url, more[-1]) for url in foreign):
+            do = f"add that member to spec.nodes, or correct --etcd-servers in {api.file_name}"
+            if stacked or len(foreign) == len(servers) or not all(_closed(url, more[-1]) for url in foreign):
                 yield self.blocks(node.name, saw, do)
             else:  # as in a restore on the survivors
                 do = (
                     "remove it from --etcd-servers before the run: if it starts again, the API server uses two clusters"
                 )
                 yield self.warns(node.name, f"{saw}, and does not answer", do)
-        elif shared and node.is_member:
+        elif shared and stacked:
             saw = f"--etcd-servers names etcd members on other hosts: {listed(shared)}"
             do = "no action needed: runbook stops, restores and starts all members together"
             yield self.warns(node.name, saw, do)
-        yield from self._elsewhere(node, pod)
-        if not (foreign or bad or (shared and node.is_member)):
-            etcd = "the etcd on its host" if node.is_member else "the members in the plan"
-            yield self.ok(node.name, f"the API server uses port {node.api_server.secure_port} and {etcd}")
+        yield from self._elsewhere(node, api)
+        if not (foreign or bad or (shared and stacked)):
+            uses = "the etcd on its host" if stacked else "the members in the plan"
+            yield self.ok(node.name, f"the API server uses port {node.api_server.secure_port} and {uses}")
 
-    def _elsewhere(self, node: Node, pod: StaticPod) -> Iterator[Finding]:
+    def _elsewhere(self, node: Node, api: ApiServerConfig) -> Iterator[Finding]:
         """Warn about objects outside ``/registry`` or in another etcd, which checks and steps do not see."""
-        look = ssh_command(node, "less", f"{node.paths.manifests}/kube-apiserver.yaml")
-        prefix = host_config.api_server(pod, node.paths.manifests).etcd_prefix
+        look = ssh_command(node, "less", api.origin)
+        prefix = api.etcd_prefix
         if prefix != "/registry":
             saw = f"--etcd-prefix is {prefix}, but runbook checks only objects below /registry"
             do = f"check manually that the snapshot contains your objects; to see the setting: {look}"
             yield self.warns(node.name, saw, do)
-        if overrides := pod.flag("etcd-servers-overrides"):
+        if overrides := api.flag("etcd-servers-overrides"):
             saw = f"--etcd-servers-overrides is {overrides}: runbook does not restore the objects in that other etcd"
             do = f"if you need these objects, restore the other etcd separately; to see the setting: {look}"
             yield self.warns(node.name, saw, do)
+
+
+def _stacked(plan: Plan, node: Node) -> bool:
+    """Return True if the host's API server should use only the member beside it."""
+    return node.is_member and not plan.runs_as.etcd_unit
 
 
 def _knock(*words: str) -> Command:
@@ -111,12 +120,6 @@ def _closed(url: str, knocked: Result) -> bool:
     return words is not None and words[0] != "0"
 
 
-def _pod(found: Mapping[str, File], program: str) -> StaticPod | None:
-    """Return the static pod of a kubeadm component, if its manifest is readable and runs that program."""
-    file = found.get(f"{program}.yaml")
-    return file.pod if file and file.pod and file.pod.main.program == program else None
-
-
 def _addresses(url: str, more: Sequence[Result]) -> set[Address]:
     """Return the addresses of a URL: as written, and as the host resolves its name."""
     at = host_and_port(url, CLIENT_PORT)
@@ -126,27 +129,19 @@ def _addresses(url: str, more: Sequence[Result]) -> set[Address]:
     return {at, *((host_key(row[1]), at[1]) for row in rows if len(row) == 2 and row[0] == at[0])}
 
 
-def _unknown(pod: StaticPod) -> Iterator[str]:
-    for name in NEEDED:
-        it = pod.settings.get(name)
-        if it and it.filled:
-            yield f"{it.by} is {it.value}, which only the kubelet can resolve; runbook needs a plain value"
-    yield from pod.main.settings.faults
-
-
-def _listening(node: Node, pod: StaticPod, correct: str) -> Iterator[tuple[str, str]]:
+def _listening(node: Node, api: ApiServerConfig, correct: str) -> Iterator[tuple[str, str]]:
     """Yield the difference from the plan, with its advice. A plan without an address reaches 127.0.0.1."""
-    at, planned = pod.api_server, node.api_server
-    flags = listed(f"--{name}={pod.flag(name)}" for name in ("bind-address", "secure-port") if name in pod.settings)
+    at, planned = api.listens, node.api_server
+    flags = listed(f"--{name}={api.flag(name)}" for name in ("bind-address", "secure-port") if name in api.settings)
     if at is None:
         yield f"{flags} is no valid address and port", correct
     elif at != planned and (planned.bind_address or at != ApiServer("127.0.0.1", planned.secure_port)):
-        saw = f"kube-apiserver.yaml has {flags or 'no address and no port'}, but the plan has {planned.socket}"
+        saw = f"{api.file_name} has {flags or 'no address and no port'}, but the plan has {planned.socket}"
         keys = f'apiServer: {{bindAddress: "{at.bind_address}", securePort: {at.secure_port}}}'
         yield saw, f"set `{keys}` for {node.name} in spec.nodes, or let `runbook init` write the plan"
 
 
-def _members(plan: Plan, node: Node, etcd: StaticPod | None) -> tuple[set[Address], set[Address]]:
+def _members(plan: Plan, node: Node, etcd: MemberConfig | None) -> tuple[set[Address], set[Address]]:
     """Return the client addresses of this host's member, under all its names, and those of the other members."""
     listens = etcd.urls("listen-client-urls") if etcd else ()
     planned = {n.name: {a for url in n.client_urls if (a := host_and_port(url, CLIENT_PORT))} for n in plan.members}

@@ -1,0 +1,1 @@
+"""Checks for services that are units of systemd."""

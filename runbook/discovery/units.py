@@ -1,0 +1,57 @@
+"""Find the units of a host that has no etcd.yaml: that of its etcd member, and that of its API server. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+
+from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig
+from runbook.model.network_address import host_and_port
+from runbook.model.services import API_SERVER, ETCD
+from runbook.model.step import Command
+from runbook.supervisors.systemd import host_config, unit
+from runbook.supervisors.systemd.unit import Unit
+
+USUAL_PORT = 2379
+
+
+def question() -> Command:
+    """Return the question for all units that may start etcd, and for the API server's."""
+    return unit.read(f"+{ETCD}", f"{API_SERVER}.service")
+
+
+def added(pods: HostConfig, found: Mapping[str, Unit]) -> HostConfig:
+    """Add the services that the host has as units, and not as static pods."""
+    own = found.get(f"{API_SERVER}.service")
+    api = pods.api or (host_config.api_server(own) if own and own.runs(API_SERVER) else None)
+    chosen = _of_cluster(members(found), api)
+    return replace(pods, member=chosen[0] if len(chosen) == 1 else None, api=api)
+
+
+def members(found: Mapping[str, Unit]) -> list[MemberConfig]:
+    """Return the members among the units, without aliases. One that is switched off counts only if all are."""
+    etcds = [one for one in found.values() if one.runs(ETCD) and one.facts.get("Id") == one.name]
+    return [host_config.member(one) for one in [one for one in etcds if one.is_wanted] or etcds]
+
+
+def _of_cluster(found: list[MemberConfig], api: ApiServerConfig | None) -> list[MemberConfig]:
+    """Return those that may hold Kubernetes' objects. Another may hold events, or a package's empty cluster."""
+    if api:
+        used = _doors(api.urls("etcd-servers"))
+        fitting = [one for one in found if used & _doors(one.urls("listen-client-urls"))]
+        return fitting or [one for one in found if one.unclear]  # its refusal says what is unclear
+    return found if len(found) == 1 else [one for one in found if USUAL_PORT in dict(_doors(one.client_urls))]
+
+
+def _doors(urls: Iterable[str]) -> set[tuple[int, str]]:
+    """Return the port and the scheme of each URL."""
+    return {(at[1], url.partition("://")[0]) for url in urls if (at := host_and_port(url, USUAL_PORT))}
+
+
+def obstacles(found: Mapping[str, Unit]) -> list[str]:
+    """Return why none of the units counts as the host's member."""
+    if etcds := members(found):
+        at = ", ".join(f"{one.unit} at {','.join(one.client_urls)}" for one in etcds)
+        return [f"runbook cannot tell that the API servers use {'one of ' * (len(etcds) > 1)}{at}"]
+    starters = (one for one in found.values() if one.is_loaded and one.is_wanted and one.name.startswith(ETCD))
+    return [host_config.not_running(one, ETCD) for one in starters if one.facts.get("ActiveState") != "inactive"]

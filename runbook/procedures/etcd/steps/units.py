@@ -1,0 +1,75 @@
+"""The same steps for a cluster in which etcd is a unit of systemd. Only their descriptions differ."""
+
+from __future__ import annotations
+
+from runbook.model.step import Step
+from runbook.procedures.etcd.steps import outage, prepare
+
+
+class SaveManifests(prepare.SaveManifests, id="SaveManifests"):
+    """Save the services' configuration and the plan on every host.
+
+    That is the manifest of a static pod, and all files of a unit. The copies are durable before anything is stopped. A
+    service is stopped, and a unit is started, only while its copy is identical.
+    """
+
+    short = "Save the configuration"
+    after = "the configuration was saved; the old cluster is unchanged"
+
+
+class StopApiServers(outage.StopApiServers, id="StopApiServers"):
+    """Stop API servers, schedulers and controller-managers on every host.
+
+    A static pod's manifest is removed, and a unit is held by a drop-in. The API server's port must be closed, so that
+    nothing writes to etcd any more. Undo: start what was running, the API server first.
+    """
+
+    changes_short = "3 services are stopped"
+
+
+class StopEtcd(outage.StopEtcd, id="StopEtcd"):
+    """Stop etcd on every host.
+
+    First, with every API server down, the last revision is read: the restored one must be above it. Then the unit gets
+    a drop-in that keeps it from starting, also after a reboot. Undo: remove the drop-in, and start etcd unless it was
+    down before.
+    """
+
+    changes_short = "a drop-in holds the unit"
+
+
+class SwapData(outage.SwapData, id="SwapData"):
+    """Swap the data on every host by renaming directories.
+
+    The old data is set aside, the restored data takes its place, and a sync follows. The complete old data is kept
+    until `finish`. Undo: rename the data in place to `discarded`, and never remove it. Data never moves while etcd or
+    the API server may run.
+    """
+
+
+class StartEtcd(outage.StartEtcd, id="StartEtcd"):
+    """Start etcd on every host and verify that all members have the restored data.
+
+    No API server may run yet: it would write before the members are verified.
+    """
+
+    changes_short = "the drop-in is removed"
+
+
+class StartApiServers(outage.StartApiServers, id="StartApiServers"):  # noqa: D101
+    __doc__ = outage.StartApiServers.__doc__
+    changes_short = "1 service is started"
+
+
+class StartControllers(outage.StartControllers, id="StartControllers"):  # noqa: D101
+    __doc__ = outage.StartControllers.__doc__
+    changes_short = "2 services are started"
+
+
+_OWN = (SaveManifests(), StopApiServers(), StopEtcd(), SwapData(), StartEtcd(), StartApiServers(), StartControllers())
+
+
+def reworded(steps: tuple[Step, ...]) -> tuple[Step, ...]:
+    """Return the steps with their descriptions for units."""
+    own = {step.id(): step for step in _OWN}
+    return tuple(own.get(step.id(), step) for step in steps)

@@ -1,0 +1,144 @@
+"""A host with two supervisors: etcd is a unit, and the control plane's services are static pods."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from runbook.base.shell import load
+from runbook.cluster.host_config import HostConfig
+from runbook.model.services import CLIENTS, ETCD
+from runbook.model.step import NOTHING, Command, Probe, Result
+from runbook.supervisors.base import Supervisor
+from runbook.supervisors.systemd.unit import PREFIX
+
+IN_TURN = load(__file__, "in_turn")
+
+
+def in_turn(first: Command, second: Command) -> Command:
+    """Return one command that runs both, and prints both outputs."""
+    argv = ("sh", "-c", IN_TURN, "runbook", str(len(first.argv)), *first.argv, *second.argv)
+    return replace(second, argv=argv, timeout=first.timeout + second.timeout)
+
+
+def of_pods(result: Result) -> Result:
+    """Return the answer without the lines of the units."""
+    lines = result.out.splitlines(keepends=True)
+    return replace(result, out="".join(line for line in lines if not line.startswith(PREFIX)))
+
+
+@dataclass(frozen=True)
+class _Sequel:
+    """The sequel of a question to the static pods, for an answer that also has the units."""
+
+    of: Command
+
+    def __call__(self, result: Result) -> Command | None:
+        return self.of.sequel(of_pods(result)) if self.of.sequel else None
+
+
+@dataclass(frozen=True)
+class Mixed(Supervisor):
+    """Passes each request to the supervisor of the service. Each of the two knows only its own services."""
+
+    etcd: Supervisor
+    clients: Supervisor
+
+    def _of(self, services: Sequence[str]) -> list[tuple[Supervisor, list[str]]]:
+        parts = ((self.clients, CLIENTS), (self.etcd, (ETCD,)))
+        return [(one, names) for one, own in parts if (names := [name for name in services if name in own])]
+
+    def _one(self, *services: str) -> Supervisor:
+        ((found, _),) = self._of(services)
+        return found
+
+    def read_config(self) -> Command:
+        """Read both configurations."""
+        pods = self.clients.read_config()
+        return replace(in_turn(self.etcd.read_config(), pods), sequel=_Sequel(pods))
+
+    def parse_config(self, result: Result) -> HostConfig:
+        """The member is the unit's, even if the host also has a pod of etcd."""
+        return replace(self.clients.parse_config(of_pods(result)), member=self.etcd.parse_config(result).member)
+
+    def config_files(self, *services: str) -> tuple[str, ...]:
+        """Return those of both."""
+        return (*self.etcd.config_files(*services), *self.clients.config_files(*services))
+
+    def save_config(self) -> Command:
+        """Save both."""
+        return in_turn(self.etcd.save_config(), self.clients.save_config())
+
+    def unsave_config(self) -> Command:
+        """Remove the copies of both."""
+        return in_turn(self.etcd.unsave_config(), self.clients.unsave_config())
+
+    def config_unchanged(self) -> Probe:
+        """Ask both."""
+        return self.etcd.config_unchanged() & self.clients.config_unchanged()
+
+    def config_present(self) -> Probe:
+        """Ask both."""
+        return self.etcd.config_present() & self.clients.config_present()
+
+    def read_config_and_copies(self) -> Command:
+        """Print both."""
+        return in_turn(self.etcd.read_config_and_copies(), self.clients.read_config_and_copies())
+
+    def accept_config(self, name: str, sha256: str) -> Command:
+        """Ask the one that has the file."""
+        return (self.etcd if name in self.etcd.config_files() else self.clients).accept_config(name, sha256)
+
+    def stop(self, *services: str) -> Sequence[Command]:
+        """Stop etcd last."""
+        return [command for one, names in self._of(services) for command in one.stop(*names)]
+
+    def stopped(self, *services: str) -> Probe:
+        """Ask each for its own services."""
+        return _all([one.stopped(*names) for one, names in self._of(services)])
+
+    def start(self, *services: str, unless: str = "") -> Command:
+        """The services belong to one supervisor, and ``unless`` to the other."""
+        start = self._one(*services).start(*services)
+        return in_turn(self._one(unless).start(unless=unless), start) if unless else start
+
+    def undo_stop(self, *services: str) -> Command:
+        """The services belong to one supervisor."""
+        return self._one(*services).undo_stop(*services)
+
+    def enabled(self, *services: str) -> Probe:
+        """Ask each for its own services."""
+        return _all([one.enabled(*names) for one, names in self._of(services)])
+
+    def running(self, *services: str) -> Probe:
+        """Ask each for its own services."""
+        return _all([one.running(*names) for one, names in self._of(services)])
+
+    def etcd_serves_peers(self) -> Probe:
+        """Ask etcd's."""
+        return self.etcd.etcd_serves_peers()
+
+    def log_tail(self, name: str) -> Probe:
+        """Ask the service's."""
+        return self._one(name).log_tail(name)
+
+    def keep_etcd_server(self, destination: str, series: str) -> Command:
+        """Ask etcd's."""
+        return self.etcd.keep_etcd_server(destination, series)
+
+    def stop_by_hand(self) -> Sequence[str]:
+        """Stop etcd last."""
+        return [*self.clients.stop_by_hand(), *self.etcd.stop_by_hand()]
+
+    def start_by_hand(self) -> Sequence[str]:
+        """Start etcd first."""
+        return [*self.etcd.start_by_hand(), *self.clients.start_by_hand()]
+
+    def restore_config_by_hand(self, files: Sequence[str]) -> Sequence[str]:
+        """Ask each for its own files."""
+        parts = ((one, [name for name in files if name in one.config_files()]) for one in (self.etcd, self.clients))
+        return [line for one, names in parts if names for line in one.restore_config_by_hand(names)]
+
+
+def _all(probes: Sequence[Probe]) -> Probe:
+    return probes[0] & _all(probes[1:]) if probes else NOTHING

@@ -1,0 +1,132 @@
+"""Turn a host's units into the configuration that does not depend on a supervisor."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from runbook.base.untrusted import ParseError
+from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig, Setting
+from runbook.model.services import API_SERVER, ETCD
+from runbook.supervisors import dangers
+from runbook.supervisors.flags import Settings, api_address, etcd_settings, kubernetes_settings
+from runbook.supervisors.systemd.unit import Start, Unit
+
+DEFAULTS = {
+    "name": "default",
+    "listen-peer-urls": "http://localhost:2380",
+    "listen-client-urls": "http://localhost:2379",
+    "initial-advertise-peer-urls": "http://localhost:2380",
+    "advertise-client-urls": "http://localhost:2379",
+}
+"""etcd's own defaults, on which a distribution's package relies."""
+OTHER_ROOTS = ("RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem", "DynamicUser")
+"""With these settings, a path of the service may be another one on the host."""
+SAME = ("name", "data-dir", "wal-dir", "initial-advertise-peer-urls", "advertise-client-urls", "config-file")
+"""The running etcd and its next start must agree in these."""
+_ENGINES = re.compile(r"\b(docker|podman|nerdctl|ctr) +(?:\S+ +){0,8}?(?:run|start)\b")
+
+
+def of_units(etcd: Unit | None, api: Unit | None) -> HostConfig:
+    """Return the configuration of the units that should run these two services."""
+    return HostConfig(
+        member(etcd) if etcd and etcd.is_loaded else None, api_server(api) if api and api.is_loaded else None
+    )
+
+
+def not_running(unit: Unit, program: str) -> str:
+    """Return why the unit's process is not this program; "" if it is."""
+    if not unit.is_loaded:
+        return f"systemd has not loaded {unit.name}: its state is {unit.facts.get('LoadState', 'unknown')}"
+    if unit.runs(program):
+        return ""
+    if engine := _ENGINES.search(f"{unit.facts.get('ExecStart')} {unit.wrapper}".replace("\\\n", " ")):
+        return (
+            f"{unit.name} runs {program} in a container of {engine[1]}, which has its own restart policy and its own "
+            f"paths, so stopping the unit does not keep {program} away from the data"
+        )
+    what = "the script " if unit.wrapper else ""
+    return f"{unit.name} starts {what}{unit.program}, so the settings of {program} cannot be read"
+
+
+def member(unit: Unit) -> MemberConfig:
+    """Return the settings of etcd's unit."""
+    read = _etcd(unit, unit.start)
+    settings = _completed(read.found)
+    config = settings.get("config-file")
+    unclear = [*_unclear(unit, read, dangers.NEEDED), *dangers.discovers(settings), *_outdated(unit, settings)]
+    if config and config.value not in unit.of_kind("config"):
+        unclear.append(f"{config.by} is {config.value}, which has all of etcd's settings, but it cannot be read")
+    return MemberConfig(
+        **_shared(unit, ETCD, settings),
+        config_file=config.value if config else "",
+        user=unit.owner("user"),
+        group=unit.owner("group"),
+        forces_new_cluster=bool(dangers.forces_new_cluster(settings)),
+        dangers=tuple(dangers.destroys(settings)),
+        unclear=tuple(unclear),
+    )
+
+
+def _etcd(unit: Unit, start: Start) -> Settings:
+    first = etcd_settings(start.arguments, start.variables)
+    text = unit.of_kind("config").get(config.value) if (config := first.found.get("config-file")) else None
+    return first if text is None else etcd_settings(start.arguments, start.variables, text)
+
+
+def _completed(found: Mapping[str, Setting]) -> dict[str, Setting]:
+    given = {name: it for name, it in found.items() if it.value or it.filled}
+    defaults = {**DEFAULTS, "data-dir": f"{given['name'].value if 'name' in given else DEFAULTS['name']}.etcd"}
+    return {name: Setting(value, f"the default of --{name}") for name, value in defaults.items()} | given
+
+
+def _outdated(unit: Unit, settings: Mapping[str, Setting]) -> Iterator[str]:
+    """Yield the differences to the running etcd: the files were edited since its start, or runbook misreads them."""
+    if process := unit.process:
+        running = _completed(_etcd(unit, process).found)
+        for name in SAME:
+            was, will = (found[name].value if name in found else "not set" for found in (running, settings))
+            if was != will:
+                yield f"--{name} is {was} in the running etcd, but {will} at its next start"
+
+
+def api_server(unit: Unit) -> ApiServerConfig:
+    """Return the settings of the API server's unit."""
+    try:
+        read = kubernetes_settings(unit.start.arguments, API_SERVER)
+    except ParseError as error:
+        read = Settings({}, (str(error),))
+    return ApiServerConfig(
+        **_shared(unit, API_SERVER, read.found),
+        listens=api_address(read.found),
+        unclear=tuple(_unclear(unit, read, dangers.NEEDED_OF_API)),
+    )
+
+
+def _unclear(unit: Unit, read: Settings, needed: tuple[str, ...]) -> Iterator[str]:
+    yield from (*unit.start.faults, *read.faults)
+    for name in needed:
+        if (it := read.found.get(name)) and it.filled:
+            yield f"{it.by} has {it.filled}, which only systemd can resolve"
+    for key in OTHER_ROOTS:
+        if (values := unit.setting(key)) and values[-1].lower() not in ("no", "false", "off", "0"):
+            yield f"with {key}=, the service may see other files than the host"
+
+
+def _shared(unit: Unit, program: str, settings: Mapping[str, Setting]) -> dict[str, Any]:
+    home = unit.resolved("".join(unit.setting("WorkingDirectory")[-1:]).removeprefix("-") or "/")
+
+    def on_host(path: str) -> str | None:
+        whole = posixpath.normpath(posixpath.join(home.text, path))
+        return whole if path.startswith("/") or (whole.startswith("/") and not home.filled) else None
+
+    return {
+        "origin": unit.facts.get("FragmentPath") or unit.name,
+        "unit": unit.name,
+        "settings": settings,
+        "readable": unit.runs(program),
+        "on_host": on_host,
+        "version": unit.version,
+    }

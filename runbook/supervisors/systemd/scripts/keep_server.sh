@@ -1,0 +1,23 @@
+# Arguments: unit, destination, the plan's etcd or "", series ("3.5") or "" for any. Copies the first suitable server:
+# the plan's, the running one, the unit's, or one on PATH. The version is saved last, so it marks a complete copy.
+
+to=$2 own=$3 series=$4
+fits() { grep -qs "^etcd Version: ${series:+$series\\.}" -- "$1"; }
+fits "$to.version" && exit 0
+look_at "$1"
+if [ -n "$own" ] && [ -z "$series" ]; then
+  set -- "$(command -v -- "$own")"
+else
+  set -- "$(command -v -- "$own")" "/proc/$(fact MainPID)/exe" "$(program)" "$(command -v etcd)"
+fi
+for path in "$@"; do
+  { [ -f "$path" ] && cp -L -- "$path" "$to.part" && chmod 700 -- "$to.part"; } || continue
+  env -i "$to.part" --version < /dev/null > "$to.version.part"
+  fits "$to.version.part" || continue
+  rm -f -- "$to.version" && sync -d -- "$to.part" "$to.version.part" && mv -T -- "$to.part" "$to" &&
+    mv -T -- "$to.version.part" "$to.version" && sync -d -- "${to%/*}"
+  exit
+done
+rm -f -- "$to.part" "$to.version.part"
+echo "no etcd server${series:+ of version $series} was found on this host: put one on PATH there" >&2
+exit 1

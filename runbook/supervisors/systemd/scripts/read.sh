@@ -1,0 +1,50 @@
+# Arguments: units; or `+` and a program, for all units that may start it. Read-only. Prints lines of `unit-KIND`, a
+# name and a content, both in base64. Of a process's variables, it prints only etcd's.
+# shellcheck disable=SC2154,SC2094 # units.sh sets `facts` and `unit`; `say` writes no file
+
+say() { printf 'unit-%s %s %s\n' "$1" "$(printf '%s' "$2" | base64 -w 0)" "$(head -c 1048576 | base64 -w 0)"; }
+files() {
+  while IFS= read -r file; do
+    if [ -f "$file" ] && [ -r "$file" ]; then say "$1" "$file" < "$file"; else say "$2" "$file" < /dev/null; fi
+  done
+}
+starting() {
+  for directory in "$units" /run/systemd/system /usr/local/lib/systemd/system /lib/systemd/system \
+    /usr/lib/systemd/system; do
+    grep -ls "^ *ExecStart *=.*$1" "$directory"/*.service "$directory"/*.service.d/*.conf "$directory"/*.wants/*@*.service
+  done | sed -e 's|\.d/[^/]*$||' -e 's|.*/||' | grep -v '@\.service$' | sort -u | head -n 8
+}
+read_unit() {
+  look_at "$1"
+  printf '%s\n' "$facts" | grep -v '^Environment=' | say begin "$unit"
+  unit_files | files file unread
+  variable_files | files variables unread
+  config_files | files config no-config
+  if path=$(program); then
+    if [ "$(head -c 2 -- "$path" | tr -d '\0')" = '#!' ]; then
+      head -c 16384 -- "$path" | say script "$path"
+    else
+      case ${path##*/} in etcd | kube-apiserver) env -i timeout 5 "$path" --version < /dev/null ;; esac 2> /dev/null |
+        say program "$path"
+    fi
+  fi
+  user=$(fact User) group=$(fact Group)
+  {
+    [ -z "$user" ] || echo "user $(id -u -- "$user")"
+    [ -z "$group" ] || echo "group $(getent group -- "$group" | cut -d : -f 3)"
+    echo "host $(uname -n)"
+    echo "machine $(cat /etc/machine-id)"
+  } 2> /dev/null | say machine ''
+  pid=$(fact MainPID)
+  if [ "${pid:-0}" != 0 ]; then
+    { tr '\0' '\n' < "/proc/$pid/cmdline"; } 2> /dev/null | say arguments ''
+    { tr '\0' '\n' < "/proc/$pid/environ"; } 2> /dev/null | grep '^ETCD_' | say environment ''
+  fi
+  say end "$unit" < /dev/null
+}
+for word in "$@"; do
+  case $word in
+    +*) for name in $(starting "${word#+}"); do read_unit "$name"; done ;;
+    *) read_unit "$word" ;;
+  esac
+done

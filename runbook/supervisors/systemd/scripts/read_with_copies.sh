@@ -1,0 +1,12 @@
+# Arguments: saved copies, units. Read-only. Prints each unit's name, then the text of its files and the saved copy:
+# ``=`` and the content in base64, or ``-`` if it is missing.
+# shellcheck disable=SC2154 # units.sh sets `unit`
+
+saved=$1
+shift
+for name in "$@"; do
+  look_at "$name"
+  copy=-
+  [ ! -e "$saved/$unit" ] || copy="=$(head -c 1048576 -- "$saved/$unit" | base64 -w 0)"
+  printf '%s =%s %s\n' "$unit" "$(settings | head -c 1048576 | base64 -w 0)" "$copy"
+done

@@ -1,0 +1,7 @@
+# Arguments: units. Read-only. A unit has its process before it is active.
+# shellcheck disable=SC2154 # units.sh sets `unit`
+
+for name in "$@"; do
+  look_at "$name"
+  [ "$(fact MainPID)" != 0 ] || { echo "$unit has no process; its state is $(fact ActiveState)"; exit 1; }
+done

@@ -1,0 +1,42 @@
+# Arguments: saved copies, generation directory or "", a unit that must still be held or "", units. With the directory,
+# this undoes ``stop.sh``: a unit that was down before stays down. No start waits, because etcd reports to systemd only
+# once it has a quorum.
+# shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
+
+saved=$1 marks=$2 unless=$3
+shift 3
+if [ -n "$unless" ]; then
+  look_at "$unless"
+  [ -e "$hold" ] || { echo "someone has removed $hold: type runbook rollback" >&2; exit 1; }
+fi
+for name in "$@"; do
+  look_at "$name"
+  if [ "$(fact NeedDaemonReload)" = yes ]; then
+    systemctl daemon-reload || exit 1
+    look_at "$name"
+  fi
+  [ ! -e "$hold" ] || unchanged || { changed >&2; exit 1; }
+done
+for name in "$@"; do
+  directory=$units/$name.d
+  rm -f -- "$directory/zz-runbook.conf" "$directory/zz-runbook.conf.part" || exit 1
+  [ ! -d "$directory" ] || sync -d -- "$directory" || exit 1
+  [ ! -e "$saved/.$name.made" ] || rmdir -- "$directory" 2> /dev/null
+done
+systemctl daemon-reload || exit 1
+for name in "$@"; do
+  was=
+  if [ -n "$marks" ]; then
+    [ -e "$saved/.$name.held" ] || continue
+    [ ! -e "$marks/$name.was" ] || read -r was < "$marks/$name.was"
+  fi
+  case $was in
+    inactive | failed) ;;
+    *)
+      systemctl reset-failed -- "$name" 2> /dev/null
+      systemctl start --no-block -- "$name" || exit 1
+      ;;
+  esac
+  rm -f -- "$saved/.$name.held" "$saved/.$name.made" || exit 1
+done
+sync -d -- "$units" "$saved"

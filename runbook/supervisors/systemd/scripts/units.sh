@@ -1,0 +1,51 @@
+# Functions for the scripts that follow this text. Their first argument is the directory of the administrator's units.
+#
+# A run holds a unit down with a drop-in whose condition is false while the drop-in exists. That lasts through a reboot
+# and a `systemctl start`. A mask would not do: it fails, or has no effect, for a unit in that directory.
+#
+# In the directory of the run's copies, ``UNIT`` has the text of all the unit's files, and ``.UNIT.files`` the files
+# themselves. ``.UNIT.held`` has the drop-in's text, from before the drop-in exists until systemd was told to start the
+# unit. ``.UNIT.made`` says that the drop-in's directory is the run's.
+# shellcheck disable=SC2154,SC2034 # the scripts set `saved`, and read `hold`
+
+set -u
+units=$1
+shift
+look_at() {
+  unit=$1
+  hold=$units/$unit.d/zz-runbook.conf
+  facts=$(systemctl show -p Id -p LoadState -p ActiveState -p UnitFileState -p NeedDaemonReload -p MainPID \
+    -p FragmentPath -p DropInPaths -p EnvironmentFiles -p Environment -p ExecStart -p User -p Group \
+    -p RequiredBy -p BoundBy -p ConsistsOf -- "$unit") || exit 3
+}
+# Old versions print EnvironmentFiles without its s.
+fact() { printf '%s\n' "$facts" | sed -n "s/^$1s\\{0,1\\}=//p"; }
+is_down() { case $(fact ActiveState) in inactive | failed) ;; *) return 1 ;; esac; }
+unit_files() { { fact FragmentPath; fact DropInPaths | tr ' ' '\n'; } | grep -v -x -F -e '' -e "$hold"; }
+variable_files() {
+  fact EnvironmentFile | while IFS= read -r line; do
+    IFS=
+    for file in ${line% (ignore_errors=*}; do
+      case $line in *'(ignore_errors=yes)') [ -e "$file" ] || continue ;; esac
+      printf '%s\n' "$file"
+    done
+  done
+}
+# Whatever looks like the path of etcd's configuration file. The parser decides which one counts.
+config_files() {
+  { fact ExecStart; fact Environment; variable_files | while IFS= read -r file; do grep -v '^[#;]' -- "$file"; done; } \
+    2> /dev/null | tr -d "\"'" | grep -Eo '(-config-file[= ]+|ETCD_CONFIG_FILE *= *)/[^ ]+' | sed 's|^[^/]*||' | sort -u
+}
+all_files() { unit_files; variable_files; config_files; }
+settings() { all_files | while IFS= read -r file; do printf '# %s\n' "$file"; cat -- "$file" 2> /dev/null; echo; done; }
+unchanged() { settings | cmp -s - "$saved/$unit"; }
+changed() { echo "the files of $unit were changed since this run saved them ($saved/$unit)"; }
+program() { command -v -- "$(fact ExecStart | sed -n '1s/^{ path=\([^ ]*\) .*/\1/p')"; }
+copy_files() {
+  rm -rf -- "$saved/.$unit.files"
+  all_files | while IFS= read -r file; do
+    [ -f "$file" ] || continue
+    mkdir -p -- "$saved/.$unit.files${file%/*}" && cp -L -- "$file" "$saved/.$unit.files$file" &&
+      sync -d -- "$saved/.$unit.files$file" || exit 1
+  done
+}

@@ -1,0 +1,155 @@
+"""The supervisor of systemd's units."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from dataclasses import replace
+
+from runbook.cluster.commands import in_run, script, yes
+from runbook.cluster.host_config import HostConfig
+from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD
+from runbook.model.step import NOTHING, Command, Probe, Result, probe
+from runbook.supervisors.base import Supervisor
+from runbook.supervisors.systemd import host_config, scripts, unit
+
+GRACE = ((CLIENTS, 2), ((ETCD,), 30))
+"""Services in the order in which they stop, with the seconds until SIGKILL. Only etcd has data. An API server would
+wait a minute for its watches."""
+
+
+class Units(Supervisor):
+    """A run holds a unit down with a drop-in, and removes that to start it; see ``scripts/units.sh``."""
+
+    def _units(self, services: Sequence[str] = COMPONENTS) -> list[str]:
+        return [self.n.plan.runs_as.unit_of(name) for name in services if self.n.runs(name)]
+
+    @property
+    def _saved(self) -> str:
+        return in_run(self.n, "manifests")
+
+    def _script(self, text: str, *words: str, timeout: float = 0.0, changes: bool = True) -> Command:
+        return script(text, unit.DIRECTORY, *words, timeout=timeout or self.n.plan.timeouts.command, changes=changes)
+
+    def _look(self, says: str, text: str, *words: str) -> Probe:
+        return probe(says, self._script(text, *words), yes)
+
+    def read_config(self) -> Command:
+        """Read the units of all services on the host."""
+        return unit.read(*self._units())
+
+    def parse_config(self, result: Result) -> HostConfig:
+        """Parse the units of etcd and the API server."""
+        found = unit.units(result.out)
+        return host_config.of_units(*(found.get("".join(self._units([name]))) for name in (ETCD, API_SERVER)))
+
+    def config_files(self, *services: str) -> tuple[str, ...]:
+        """One copy, named after the unit, has the text of all its files."""
+        return tuple(self._units(services or COMPONENTS))
+
+    def save_config(self) -> Command:
+        """Save each unit's file, drop-ins, environment files and configuration file."""
+        return self._script(scripts.SAVE, self._saved, *self._units())
+
+    def unsave_config(self) -> Command:
+        """Remove the copies of the units that are not held."""
+        return self._script(scripts.UNSAVE, self._saved, *self._units())
+
+    def config_unchanged(self) -> Probe:
+        """No unit's files differ from their copy."""
+        says = "the units' files are unchanged since they were saved"
+        return self._look(says, scripts.COMPARE, self._saved, "unchanged", *self._units())
+
+    def config_present(self) -> Probe:
+        """No unit is held, and none differs from a copy that the run still has."""
+        return self._look("no unit is held", scripts.COMPARE, self._saved, "present", *self._units())
+
+    def read_config_and_copies(self) -> Command:
+        """Print the text of each unit's files, in place and as saved."""
+        return self._script(scripts.READ_WITH_COPIES, self._saved, *self._units(), changes=False)
+
+    def accept_config(self, name: str, sha256: str) -> Command:
+        """Save the unit's files again. The former copy is kept next to the new one."""
+        return self._script(scripts.ACCEPT, self._saved, sha256, name)
+
+    def stop(self, *services: str) -> Sequence[Command]:
+        """Hold the units, stop them, and wait."""
+        limit, commands = self.n.plan.timeouts.stop, []
+        for group, grace in GRACE:
+            if units := self._units([name for name in services if name in group]):
+                times = (str(int(min(grace, limit / 2))), str(int(limit)))
+                words = (self._saved, self.n.generation_dir, self.n.bound.run, *times, *units)
+                command = self._script(scripts.STOP, *words, timeout=limit + self.n.plan.timeouts.command)
+                commands.append(replace(command, waits=f"{', '.join(units)} to stop"))
+        return commands
+
+    def stopped(self, *services: str) -> Probe:
+        """The units are held, and down."""
+        if not (units := self._units(services)):
+            return NOTHING
+        return self._look(f"{', '.join(units)} stopped, and held by a drop-in", scripts.STOPPED, self._saved, *units)
+
+    def start(self, *services: str, unless: str = "") -> Command:
+        """Remove the drop-ins, and start the units without waiting."""
+        return self._script(scripts.START, self._saved, "", "".join(self._units([unless])), *self._units(services))
+
+    def undo_stop(self, *services: str) -> Command:
+        """Remove the drop-ins. A unit that was down before stays down."""
+        return self._script(scripts.START, self._saved, self.n.generation_dir, "", *self._units(services))
+
+    def enabled(self, *services: str) -> Probe:
+        """The units are not held, and their files are as saved."""
+        if not (units := self._units(services)):
+            return NOTHING
+        return self._look(
+            f"{', '.join(units)} not held, and unchanged", scripts.COMPARE, self._saved, "enabled", *units
+        )
+
+    def running(self, *services: str) -> Probe:
+        """Each unit has its process."""
+        if not (units := self._units(services)):
+            return NOTHING
+        return self._look(f"{', '.join(units)} run{'s' if len(units) == 1 else ''}", scripts.RUNNING, *units)
+
+    def etcd_serves_peers(self) -> Probe:
+        """All members start at once: only kubeadm's settings make them compare their data first."""
+        return NOTHING
+
+    def log_tail(self, name: str) -> Probe:
+        """Report the end of the unit's journal, if it has no process."""
+        (own,) = self._units([name])
+
+        def judge(result: Result) -> str:
+            return f"the log of {own} ends with: {result.tail(raw=True)}" if result.ok and result.out.strip() else ""
+
+        return probe(f"the end of {name}'s log", self._script(scripts.LAST_WORDS, own), judge)
+
+    def keep_etcd_server(self, destination: str, series: str) -> Command:
+        """Copy the plan's server, or the unit's."""
+        words = (*self._units([ETCD]), destination, self.n.plan.tools.etcd, series)
+        command = self._script(scripts.KEEP_SERVER, *words, timeout=self.n.plan.timeouts.restore)
+        return replace(command, optional=not series)
+
+    def stop_by_hand(self) -> Sequence[str]:
+        """Hold and stop the units of the API server and etcd."""
+        units = self._units((API_SERVER, ETCD))
+        holds = [
+            f"mkdir -p -m 755 {hold.rpartition('/')[0]} && printf '[Unit]\\nConditionPathExists=!%s\\n' {hold} > {hold}"
+            for hold in map(unit.hold_of, units)
+        ]
+        return [*holds, f"systemctl daemon-reload && systemctl stop {' '.join(units)}   # must succeed"]
+
+    def start_by_hand(self) -> Sequence[str]:
+        """Remove the drop-ins, and start the units."""
+        units = self._units()
+        marks = " ".join(shlex.quote(f"{self._saved}/.{name}.held") for name in units)
+        return [
+            f"rm -f {' '.join(map(unit.hold_of, units))} && systemctl daemon-reload &&",
+            f"  systemctl start --no-block {' '.join(units)} && rm -f {marks}",
+        ]
+
+    def restore_config_by_hand(self, files: Sequence[str]) -> Sequence[str]:
+        """Write each saved file back. Its owner and mode stay."""
+        copies = (shlex.quote(f"{self._saved}/.{name}.files") for name in files)
+        back = 'find . -type f | while read -r f; do cat "$f" > "/$f"; done'
+        return [*(f"(cd {at} && {back})" for at in copies), "systemctl daemon-reload   # first remove any new drop-in"]

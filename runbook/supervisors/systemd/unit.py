@@ -1,0 +1,193 @@
+"""Read a host's units: their state, their files, and the command line and variables of their next start."""
+
+from __future__ import annotations
+
+import base64
+import posixpath
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property, lru_cache
+
+from runbook.base.untrusted import ParseError, whole
+from runbook.cluster.commands import script
+from runbook.model.step import Command
+from runbook.supervisors.flags import Word
+from runbook.supervisors.systemd import scripts, syntax
+
+DIRECTORY = "/etc/systemd/system"
+HOLD = "zz-runbook.conf"
+"""The drop-in that keeps a unit stopped; see ``scripts/units.sh``."""
+PREFIX = "unit-"
+"""Every line of the answer begins with this."""
+ASK = 20.0
+"""Seconds for reading the units."""
+
+
+def hold_of(unit: str) -> str:
+    """Return the path of the drop-in that keeps this unit stopped."""
+    return f"{DIRECTORY}/{unit}.d/{HOLD}"
+
+
+def read(*units: str) -> Command:
+    """Return the question for these units. ``+PROGRAM`` stands for all that may start that program."""
+    return script(scripts.READ, DIRECTORY, *units, timeout=ASK, changes=False)
+
+
+@dataclass(frozen=True)
+class Start:
+    """What systemd starts. ``faults``: the reasons why this may be incomplete."""
+
+    arguments: tuple[Word, ...] = ()
+    variables: Mapping[str, Word] = field(default_factory=dict)
+    faults: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Unit:
+    """One unit. ``parts`` are the kinds, names and contents that ``read.sh`` has printed for it, in order."""
+
+    name: str
+    parts: tuple[tuple[str, str, str], ...]
+
+    def of_kind(self, kind: str) -> dict[str, str]:
+        """Return the parts of one kind, by name."""
+        return {name: text for its, name, text in self.parts if its == kind}
+
+    def _lines(self, kind: str, between: str) -> dict[str, str]:
+        lines = (line.partition(between) for text in self.of_kind(kind).values() for line in text.split("\n"))
+        return {key: value for key, _, value in lines if key}
+
+    @cached_property
+    def facts(self) -> dict[str, str]:
+        """The properties of ``systemctl show``."""
+        return self._lines("begin", "=")
+
+    @property
+    def is_loaded(self) -> bool:
+        """Whether the unit exists, and is neither masked nor invalid."""
+        return self.facts.get("LoadState") == "loaded"
+
+    @property
+    def is_wanted(self) -> bool:
+        """Whether it runs, or starts at a boot."""
+        return self.facts.get("ActiveState") != "inactive" or self.facts.get("UnitFileState") == "enabled"
+
+    @property
+    def is_held(self) -> bool:
+        """Whether a run keeps it stopped."""
+        return hold_of(self.name) in self.facts.get("DropInPaths", "").split()
+
+    @property
+    def program(self) -> str:
+        """The path of the program that it starts."""
+        found = re.match(r"\{ path=(\S+) ", self.facts.get("ExecStart", ""))
+        return found[1] if found else ""
+
+    @property
+    def wrapper(self) -> str:
+        """The text of the program, if that is a script."""
+        return "".join(self.of_kind("script").values())
+
+    @property
+    def version(self) -> str:
+        """The version that the program reports, without a ``v``."""
+        found = re.search(r"\d+\.\d+\.\d+", "".join(self.of_kind("program").values())[:200])
+        return found[0] if found else ""
+
+    def runs(self, program: str) -> bool:
+        """Return True if the unit starts this program itself, not through a shell or a script."""
+        return self.is_loaded and posixpath.basename(self.program) == program and not self.wrapper
+
+    def owner(self, kind: str) -> int | None:
+        """Return the numeric ``user`` or ``group``; None if the unit names none."""
+        return whole(self._lines("machine", " ").get(kind, ""))
+
+    @cached_property
+    def _service(self) -> dict[str, list[str]]:
+        found: dict[str, list[str]] = {}
+        for text in self.of_kind("file").values():
+            for key, value in syntax.service_settings(text):
+                if value:
+                    found.setdefault(key, []).append(value)
+                else:  # an empty value resets the list
+                    found[key] = []
+        return found
+
+    def setting(self, key: str) -> list[str]:
+        """Return the values of a key in ``[Service]``, from the unit's file and its drop-ins."""
+        return self._service.get(key, [])
+
+    def resolved(self, text: str) -> Word:
+        """Resolve the specifiers in a value."""
+        machine, stem = self._lines("machine", " "), self.name.removesuffix(".service")
+        host, (prefix, _, instance) = machine.get("host", ""), stem.partition("@")
+        own = {"n": self.name, "N": stem, "p": prefix, "i": instance, "m": machine.get("machine", "")}
+        places = {"S": "/var/lib", "E": "/etc", "t": "/run", "L": "/var/log", "C": "/var/cache"}
+        return syntax.specified(text, {"%": "%", "H": host, "l": host.partition(".")[0], **own, **places})
+
+    @cached_property
+    def start(self) -> Start:
+        """The next start, as the files on the disk describe it."""
+        faults = [f"{path} cannot be read" for path in self.of_kind("unread")]
+        try:
+            variables = self._variables()
+            return Start(self._arguments(variables), variables, tuple(faults))
+        except ParseError as error:
+            return Start(faults=(*faults, str(error)))
+
+    def _variables(self) -> dict[str, Word]:
+        """An environment file overrides ``Environment=``, whatever their order is."""
+        pairs = (word.partition("=") for value in self.setting("Environment") for word in syntax.words(value))
+        found = {name: self.resolved(value) for name, equals, value in pairs if equals and syntax.NAME.fullmatch(name)}
+        for kind, _, text in self.parts:
+            if kind == "variables":
+                found |= {name: Word(value) for name, value in syntax.environment_file(text).items()}
+        unset = {word for value in self.setting("UnsetEnvironment") for word in syntax.words(value)}
+        return {name: word for name, word in found.items() if not unset & {name, f"{name}={word.text}"}}
+
+    def _arguments(self, variables: Mapping[str, Word]) -> tuple[Word, ...]:
+        lines = [syntax.words(value) for value in self.setting("ExecStart")]
+        if len(lines) != 1 or not lines[0]:
+            raise ParseError("the unit must have exactly one ExecStart")
+        first, *rest = lines[0]
+        prefixes = first[: len(first) - len(first.lstrip("-@:+!"))]
+        words = map(self.resolved, rest[1:] if "@" in prefixes else rest)
+        if ":" in prefixes:
+            return tuple(words)
+        return tuple(one for word in words for one in syntax.expanded(word, variables))
+
+    @property
+    def process(self) -> Start | None:
+        """How the running process was started, with etcd's variables only; None if there is none."""
+        program, *arguments = "".join(self.of_kind("arguments").values()).removesuffix("\n").split("\n")
+        if posixpath.basename(program) != posixpath.basename(self.program):  # systemd has yet to start it
+            return None
+        variables = {name: Word(value) for name, value in self._lines("environment", "=").items()}
+        return Start(tuple(map(Word, arguments)), variables)
+
+
+@lru_cache(maxsize=16)
+def units(text: str) -> Mapping[str, Unit]:
+    """Parse the answer to :func:`read`, by name. Other lines, and a unit that is cut off, are left out."""
+    found: dict[str, Unit] = {}
+    parts: list[tuple[str, str, str]] = []
+    for line in text.splitlines():
+        if not line.startswith(PREFIX):
+            continue
+        kind, *words = line.removeprefix(PREFIX).split(" ")
+        name, content = _decoded(words)
+        if kind == "begin":
+            parts = []
+        parts.append((kind, name, content))
+        if kind == "end" and parts[0][:2] == ("begin", name):
+            found[name] = Unit(name, tuple(parts))
+            parts = []
+    return found
+
+
+def _decoded(words: Sequence[str]) -> list[str]:
+    try:
+        return [base64.b64decode(word, validate=True).decode(errors="replace") for word in [*words, "", ""][:2]]
+    except ValueError:
+        return ["", ""]

@@ -1,0 +1,163 @@
+"""Scenarios with etcd under systemd. The last ones change the cluster for good."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+import yaml
+
+from runbook.supervisors.systemd import unit
+from tests.faults.kit import begins
+from tests.real import kubespray
+from tests.real.desk import RealDesk
+from tests.real.judge import eventually, servers_not_ready, watches_end
+from tests.real.kubespray import UNITS, sh, write
+from tests.real.writer import Writer
+from tests.unit.supervisors.unit_texts import CASES
+
+pytestmark = [pytest.mark.real, pytest.mark.etcd_units]
+EVENTS = "systemctl show -p InvocationID etcd-events"
+
+
+def left(desk: RealDesk) -> tuple[dict[str, str], list[str]]:
+    """What a run could leave behind, in the units too."""
+    look = f"find {UNITS} | sort; sha256sum {UNITS}/etcd.service /etc/etcd.env; systemctl show -p DropInPaths etcd"
+    return desk.left(), [sh(desk.lab, host, look) for host in desk.lab.nodes]
+
+
+def prepared(desk: RealDesk) -> tuple[Writer, Writer]:
+    """Write a plan. Return the writers before and after its snapshot."""
+    with Writer(desk.lab) as early:
+        early.wait_for(5)
+    desk.take_snapshot()
+    with Writer(desk.lab) as late:
+        late.wait_for(5)
+    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan)
+    assert "WARNING" not in desk.plan.read_text()
+    return early, late
+
+
+def roll_back(desk: RealDesk, early: Writer, late: Writer) -> None:
+    assert (desk.era(), early.stored(), late.stored()) == ("kept", early.acknowledged, {})
+    with desk.outage("rollback"):
+        desk.runbook("rollback", "--discard-writes")
+    desk.judge("rollback")
+    assert (desk.era(), early.stored(), late.stored()) == ("lost", early.acknowledged, late.acknowledged)
+    desk.runbook("finish", "--yes")
+
+
+def test_unit_syntax(desk: RealDesk) -> None:
+    """Systemd starts each text of the unit tests with the arguments and variables that they expect."""
+    host = desk.lab.nodes[0]
+    sh(desk.lab, host, "mkdir -p /opt/probe; cp /usr/bin/yes /opt/probe/etcd")
+    try:
+        for name, case in CASES.items():
+            sh(desk.lab, host, f"rm -rf {UNITS}/probe.service* /etc/probe*")
+            for path, text in case.files.items():
+                write(desk.lab, host, path, text)
+            write(
+                desk.lab,
+                host,
+                f"{UNITS}/probe.service.d/0.conf",
+                "[Service]\nType=exec\nStandardOutput=null\nCPUQuota=1%\n",
+            )
+            sh(desk.lab, host, "systemctl daemon-reload; systemctl restart probe")
+            said = desk.lab.exec(host.name, list(unit.read("probe.service").words()), check=True).stdout
+            sh(desk.lab, host, "systemctl stop probe")
+            probe = unit.units(said)["probe.service"]
+            assert probe.process, name
+            assert case.of(probe.process) == case.of(probe.start) == case.expected, name
+    finally:
+        sh(desk.lab, host, f"systemctl stop probe; rm -rf {UNITS}/probe.service* /etc/probe*; systemctl daemon-reload")
+
+
+def test_kubespray(desk: RealDesk) -> None:
+    """A restore is killed. A colleague starts etcd, and a host reboots. It is resumed, then rolled back."""
+    lab, before = desk.lab, left(desk)
+    first, second, third = lab.nodes
+    events = sh(lab, first, EVENTS)
+    early, late = prepared(desk)
+    assert "etcd-events.service is another etcd" in desk.plan.read_text()
+    assert set(desk.warnings()) - {"EtcdVersion"} == {"ApiAddress", "ApiServerManifest", "WhatIsLost", "RestoreNeeded"}
+    with watches_end(lab), desk.outage("run, reboot and resume"):
+        desk.kill_at(("run", desk.plan, "--yes"), begins("SwapData"))
+        sh(lab, second, "systemctl start etcd; systemctl restart etcd")
+        lab.crash(third.name)
+        lab.boot(third.name)
+        sh(lab, third, "systemctl start etcd-events")
+        assert {sh(lab, host, "systemctl show -p MainPID etcd") for host in lab.nodes} == {"MainPID=0\n"}
+        desk.runbook("resume")
+    desk.judge("resume")
+    roll_back(desk, early, late)
+    assert (left(desk), sh(lab, first, EVENTS)) == (before, events)
+
+
+def test_turning_back_with_units(desk: RealDesk) -> None:
+    """A changed setting halts the run. A rollback in the outage does not start a member that was stopped."""
+    lab, before = desk.lab, left(desk)
+    first, _, third = lab.nodes
+    early, late = prepared(desk)
+    sh(lab, third, "systemctl stop etcd")
+    desk.kill_at(("run", desk.plan, "--yes"), begins("SwapData"))
+    sh(lab, first, "echo ETCD_FORCE_NEW_CLUSTER=true >> /etc/etcd.env")
+    assert "+ETCD_FORCE_NEW_CLUSTER" in desk.runbook("resume", code=4).stderr
+    refused = desk.runbook("resume", "--accept-manifest", kubespray.member(first), "--output=json", code=4)
+    error = json.loads(refused.stdout.splitlines()[-1])
+    assert error["reference"] == "manifest-not-accepted"
+    sh(lab, first, "\n".join(error["by_hand"][1:]))
+    desk.runbook("rollback")
+    assert sh(lab, third, "systemctl show -p ActiveState etcd") == "ActiveState=inactive\n"
+    sh(lab, third, "systemctl start etcd")
+    eventually("the API servers answer", lambda: servers_not_ready(lab))
+    assert (desk.era(), early.stored(), late.stored()) == ("lost", early.acknowledged, late.acknowledged)
+    desk.runbook("finish", "--yes")
+    assert left(desk) == before
+
+
+def test_backup_of_units(desk: RealDesk) -> None:
+    """`init` writes a backup plan that `snapshot save` takes, and triage sends the responder to `init`."""
+    plan = desk.home / "backup.yaml"
+    desk.runbook("init", "--kind", "backup", *desk.hosts(), "-o", plan)
+    written = yaml.safe_load(plan.read_text())
+    written["spec"]["store"]["url"] = f"file://{desk.home}/store"
+    plan.write_text(yaml.safe_dump(written))
+    desk.runbook("snapshot", "save", plan)
+    desk.runbook("snapshot", "verify", f"file://{desk.home}/store?latest")
+    (command,) = json.loads(desk.runbook("triage", *desk.hosts(), "--output=json", code=3).stdout)["next"]
+    assert command.startswith("runbook init ")
+
+
+def test_control_plane_units(desk: RealDesk) -> None:
+    """The API servers and the controllers are units too."""
+    kubespray.control_plane_as_units(desk.lab)
+    eventually("the API servers answer", lambda: servers_not_ready(desk.lab))
+    before = left(desk)
+    early, late = prepared(desk)
+    assert yaml.safe_load(desk.plan.read_text())["spec"]["controlPlane"] == {"runsAs": "systemd"}
+    with watches_end(desk.lab), desk.outage("run"):
+        desk.runbook("run", desk.plan, "--yes")
+    desk.judge("run")
+    roll_back(desk, early, late)
+    assert left(desk) == before
+
+
+def test_surviving_unit(desk: RealDesk) -> None:
+    """Two hosts are lost. The third member's own data is restored, with every acknowledged write."""
+    lab, (first, *lost) = desk.lab, desk.lab.nodes
+    with Writer(lab, first) as writer:
+        writer.wait_for(10)
+    for host in lost:
+        lab.crash(host.name)
+    one = ("--host", f"root@{first.ip}", *desk.hosts()[-4:])
+    desk.runbook("init", *one, "--snapshot", f"member://{kubespray.member(first)}", "-o", desk.plan)
+    plan = yaml.safe_load(desk.plan.read_text())
+    plan["spec"]["verify"]["pods"] = False  # those of the lost hosts
+    desk.plan.write_text(yaml.safe_dump(plan))
+    # As the documents say. The cluster for events has no quorum either, and runbook does not restore it.
+    servers = f"s|--etcd-servers=[^ ]*|--etcd-servers=https://{first.ip}:2379|; /--etcd-servers-overrides/d"
+    edit = f"if [ -e {UNITS}/kube-apiserver.service ]; then f={UNITS}/kube-apiserver.service"
+    edit += "; else f=/etc/kubernetes/manifests/kube-apiserver.yaml; fi"
+    sh(lab, first, f"{edit}; sed -i '{servers}' $f; systemctl daemon-reload")
+    desk.runbook("run", desk.plan, "--yes")
+    assert writer.stored_on(first) == writer.acknowledged

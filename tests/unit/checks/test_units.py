@@ -1,0 +1,82 @@
+"""The checks before a restore of a cluster whose etcd is a unit."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+
+from runbook.checks.static_pods import listeners
+from runbook.model.plan import RunsAs
+from runbook.model.step import Command, Result, Target
+from runbook.supervisors.systemd import scripts, unit
+from tests.support import healthy_cluster as healthy
+from tests.support.discovered_hosts import IPS
+from tests.support.golden import golden
+from tests.support.units import FakeUnit, kubespray
+
+PLAN = replace(healthy.PLAN, runs_as=RunsAs("systemd", etcd_unit="etcd.service"))
+Edit = Callable[[FakeUnit], FakeUnit]
+
+
+def objections(
+    patch: pytest.MonkeyPatch, edit: Edit = lambda same: same, *changes: healthy.Change, holder: str = "etcd.service"
+) -> dict[str, str]:
+    """The severity of each check that objects, if the unit of m2 is edited. `holder` has etcd's ports there."""
+    usual = healthy.healthy
+
+    def answer(n: Target, command: Command) -> Result:
+        words = healthy.plain(command)
+        if "/registry/masterleases/" in words:
+            return Result(0, f"/registry/masterleases/{IPS['m1']}\n")
+        if scripts.READ not in words and healthy.manifest_files.READ not in words:
+            result, group = usual(n, command), f"/system.slice/{holder if n.name == 'm2' else 'etcd.service'}"
+            return (
+                replace(result, out=result.out.replace(f"/kubepods/{'e' * 64}", group))
+                if listeners.LOOK in words
+                else result
+            )
+        own = kubespray(n.name, IPS[n.name])
+        units = (edit(own) if n.name == "m2" else own).answer() if scripts.READ in words else ""
+        return Result(0, units + healthy.framed({k: v for k, v in healthy.four(n.node).items() if k != "etcd.yaml"}))
+
+    patch.setattr(healthy, "healthy", answer)
+    found = healthy.bad(healthy.findings(*changes, plan=PLAN))
+    if found:
+        golden(*(f"{one.check} on {one.host}: {one.saw}; {one.do}" for one in found))
+    return {one.check: one.severity.value for one in found}
+
+
+def test_a_healthy_cluster_has_no_finding(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert objections(monkeypatch) == {}
+
+
+def stating(**facts: str) -> Edit:
+    return lambda one: replace(one, facts=facts)
+
+
+EDITS: dict[str, tuple[Edit, dict[str, str]]] = {
+    "masked": (stating(LoadState="masked"), {"Units": "blocks", "EtcdUnit": "blocks"}),
+    "an alias": (stating(Id="store.service"), {"Units": "blocks"}),
+    "held by another run": (stating(DropInPaths=unit.hold_of("etcd.service")), {"Units": "blocks"}),
+    "not reloaded": (stating(NeedDaemonReload="yes"), {"Units": "blocks"}),
+    "disabled": (stating(UnitFileState="disabled"), {"Units": "warns"}),
+    "required": (stating(RequiredBy="flanneld.service"), {"Units": "warns"}),
+    "other data": (lambda one: one.changed("/var/lib/etcd", "/srv/etcd"), {"EtcdUnit": "blocks"}),
+    "forced": (lambda one: one.changed("bin/etcd", "bin/etcd --force-new-cluster"), {"EtcdUnit": "blocks"}),
+    "no fsync": (lambda one: one.changed("bin/etcd", "bin/etcd --unsafe-no-fsync"), {"EtcdUnit": "warns"}),
+    "a lost peer key": (
+        lambda one: one.changed("bin/etcd", "bin/etcd --peer-key-file=/etc/peer-key.pem"),
+        {"NamedCertificates": "blocks"},
+    ),
+}
+
+
+@pytest.mark.parametrize(("edit", "expected"), EDITS.values(), ids=EDITS.keys())
+def test_a_fault_is_found(monkeypatch: pytest.MonkeyPatch, edit: Edit, expected: dict[str, str]) -> None:
+    assert objections(monkeypatch, edit) == expected
+
+
+def test_another_unit_has_etcds_ports(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert objections(monkeypatch, holder="etcd-events.service") == {"Listeners": "blocks"}

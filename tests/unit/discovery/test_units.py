@@ -1,0 +1,106 @@
+"""``init`` on hosts whose etcd is a unit of systemd."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.model.plan import RunsAs
+from runbook.model.services import CLIENTS, COMPONENTS, ETCD
+from runbook.model.step import Command, Result
+from runbook.supervisors.systemd import scripts
+from tests.support.discovered_hosts import IPS, Machine, drafted, edited, written
+from tests.support.golden import golden
+from tests.support.units import DEBIAN, FakeUnit, kubespray, with_flags
+from tests.unit.discovery.test_external_etcd import SERVERS
+
+ONE = "--etcd-servers=https://127.0.0.1:2379"
+
+
+@dataclass
+class WithUnits(Machine):
+    units: tuple[FakeUnit, ...] = ()
+
+    def answer(self, command: Command) -> Result:
+        if self.up and scripts.READ in command.argv:
+            return Result(0, "".join(one.answer() for one in self.units))
+        return Result(0) if self.up and "/registry/masterleases/" in command.argv else super().answer(command)
+
+
+def host(name: str, *more: FakeUnit, pods: bool = True, **others) -> WithUnits:
+    files = edited("m1", "kube-apiserver.yaml", (ONE, SERVERS)) if pods else {"README": "", "etcd.yaml": ""}
+    del files["etcd.yaml"]
+    own = (kubespray(name, IPS[name]),) if name in IPS else ()
+    return WithUnits(name, files=files, more=["units yes"], units=(*more, *own), **others)
+
+
+def services(*machines: Machine) -> dict[str, tuple[str, ...]]:
+    return {node.name: node.services for node in written(machines)[1].nodes}
+
+
+def test_kubespray_with_a_cluster_for_events() -> None:
+    events = {name: kubespray(f"{name}-events", ip, unit="etcd-events", ports=(2383, 2382)) for name, ip in IPS.items()}
+    text, plan = written([host(name, events[name]) for name in IPS])
+    assert plan.runs_as == RunsAs("systemd", "static-pod", "etcd.service")
+    assert [(n.name, n.services, n.paths.data_dir) for n in plan.nodes] == [
+        (n, COMPONENTS, "/var/lib/etcd") for n in IPS
+    ]
+    assert "etcd-events.service is another etcd" in text
+    assert "WARNING" not in text
+
+
+def test_etcd_is_not_known_by_the_name_of_its_unit() -> None:
+    machines = [host(name) for name in IPS]
+    for one in machines:
+        other = kubespray("other", one.ip, ports=(2383, 2382))
+        one.units = (other, kubespray(one.name, one.ip, unit="store"))
+    assert written(machines)[1].runs_as.etcd_unit == "store.service"
+
+
+def test_only_some_members_have_an_api_server() -> None:
+    found = services(host("m1"), host("m2"), host("m3", pods=False, api=False, nodes="{}"), host("a1", api=False))
+    assert found["m1"] == found["m2"] == COMPONENTS
+    assert found["a1"] == CLIENTS
+
+
+def test_etcd_on_hosts_of_its_own() -> None:
+    members = [host(name, pods=False, api=False) for name in IPS]
+    assert services(*members, host("a1", api=False)) == {**dict.fromkeys(IPS, (ETCD,)), "a1": CLIENTS}
+
+
+def test_a_silent_host_is_taken_to_be_like_the_others() -> None:
+    assert services(host("m1"), host("m2"), host("m3", up=False)) == dict.fromkeys(IPS, COMPONENTS)
+
+
+def test_one_host_names_the_others() -> None:
+    assert drafted([host("m1")]).missing == [IPS["m2"], IPS["m3"]]
+
+
+def test_a_control_plane_of_units() -> None:
+    _, plan = written([host(name, with_flags("kube-apiserver", SERVERS), pods=False) for name in IPS])
+    assert plan.runs_as == RunsAs("systemd", "systemd", "etcd.service")
+
+
+def refused(*machines: Machine) -> str:
+    with pytest.raises(Refused) as caught:
+        drafted(machines)
+    golden(caught.value.message, caught.value.means, *caught.value.next)
+    return caught.value.reference
+
+
+def test_etcd_in_docker_is_refused_with_the_reason() -> None:
+    machine = host("m1")
+    machine.units = (replace(machine.units[0], script="#!/bin/bash\n/usr/bin/docker run --name=etcd1 etcd\n"),)
+    assert refused(machine) == "etcd-unit-unusable"
+
+
+def test_a_package_does_not_stand_in_for_a_lost_manifest() -> None:
+    machine = WithUnits("m1", more=["units yes"], units=(FakeUnit({"/lib/systemd/system/etcd.service": DEBIAN}),))
+    del machine.files["etcd.yaml"]
+    assert refused(machine) == "etcd-unit-unusable"
+
+
+def test_pods_and_units_do_not_mix() -> None:
+    assert refused(host("m1"), Machine("m2"), Machine("m3")) == "layout-mixed"

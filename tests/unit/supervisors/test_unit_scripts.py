@@ -1,0 +1,148 @@
+"""The scripts for units in a real shell, with a stand-in for systemctl. `tests/real/units.py` has the real one."""
+
+from __future__ import annotations
+
+import hashlib
+import itertools
+import os
+import shutil
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.engine.changed_manifests import parsed
+from runbook.model.plan import Node, Paths, Plan, RunsAs
+from runbook.model.services import ETCD, SYSTEMD
+from runbook.model.step import Command, Probe, Result, RunInputs, Target
+from runbook.supervisors.mixed import in_turn
+from runbook.supervisors.registry import supervisor
+from runbook.supervisors.systemd import unit
+
+CUT = """#!/bin/sh
+read -r left < "$ROOT/left"
+echo $((left - 1)) > "$ROOT/left"
+[ "$left" != 0 ] || kill -KILL 0
+exec {} "$@"
+"""
+"""Kills the whole command instead of starting the program, once so many of these programs have run."""
+
+
+class Host:
+    def __init__(self, root: Path, state: str = "active") -> None:
+        self.root = root
+        for name in ("units", "bin", "runs/r"):
+            (root / name).mkdir(parents=True)
+        files = {"units/etcd.service": "[Service]\n", "etcd.env": "ETCD_NAME=a\n", "etcd.yml": "name: a\n"}
+        for name, text in {**files, "state": f"{state}\n", "loaded": "", "left": "-1\n"}.items():
+            (root / name).write_text(text)
+        programs = {name: shutil.which(name) for name in ("mv", "rm", "mkdir", "rmdir", "touch")}
+        for name, real in {**programs, "systemctl": Path(__file__).with_name("systemctl.sh")}.items():
+            (root / "bin" / name).write_text(CUT.replace("{}", str(real)))
+            (root / "bin" / name).chmod(0o755)
+        node = Node("a", "a", (), (), paths=Paths(workspace=str(root / "runs")), services=(ETCD,))
+        plan = Plan("p", (node,), runs_as=RunsAs(SYSTEMD, etcd_unit="etcd.service"))
+        self.units = supervisor(Target(plan, RunInputs(run="r"), node))
+        assert self.run(self.units.save_config()).ok
+
+    def run(self, command: Command, cut: int = -1) -> Result:
+        (self.root / "left").write_text(f"{cut}\n")
+        argv = [str(self.root / "units") if word == unit.DIRECTORY else word for word in command.words()]
+        env = {"ROOT": str(self.root), "PATH": f"{self.root / 'bin'}:{os.environ['PATH']}"}
+        done = subprocess.run(argv, env=env, capture_output=True, text=True, start_new_session=True, check=False)
+        return Result(done.returncode, done.stdout, done.stderr)
+
+    def objects(self, probe: Probe) -> str:
+        return "".join(str(question.judge(self.run(question.ask))) for question in probe.questions)
+
+    def stop(self, cut: int = -1) -> Result:
+        (command,) = self.units.stop(ETCD)
+        return self.run(command, cut)
+
+    def is_as_it_was(self, state: str = "active") -> bool:
+        found = os.listdir(self.root / "units"), (self.root / "state").read_text(), (self.root / "loaded").read_text()
+        return found == (["etcd.service"], f"{state}\n", "") and not self.objects(self.units.enabled(ETCD))
+
+
+def test_a_stopped_unit_stays_stopped(tmp_path: Path) -> None:
+    host = Host(tmp_path)
+    assert "is active" in host.objects(host.units.stopped(ETCD))
+    assert host.stop().ok
+    host.run(Command(("systemctl", "start", "etcd.service")))
+    assert not host.objects(host.units.stopped(ETCD))
+    assert "keeps etcd.service from starting" in host.objects(host.units.enabled(ETCD))
+    assert host.run(host.units.start(ETCD)).ok
+    assert host.is_as_it_was()
+
+
+@pytest.mark.parametrize("state", ["active", "inactive"])
+def test_an_undo_starts_only_what_was_running(tmp_path: Path, state: str) -> None:
+    """Also after the restored etcd was started and stopped in between."""
+    host = Host(tmp_path, state)
+    for command in (*host.units.stop(ETCD), host.units.start(ETCD), *host.units.stop(ETCD), host.units.undo_stop(ETCD)):
+        assert host.run(command).ok
+    assert host.is_as_it_was(state)
+
+
+@pytest.mark.slow
+def test_a_stop_that_is_cut_off_anywhere_can_be_undone(tmp_path: Path) -> None:
+    for cut in itertools.count():
+        host = Host(tmp_path / str(cut))
+        if host.stop(cut).ok:
+            break
+        if host.objects(host.units.enabled(ETCD)):  # as the engine does
+            assert host.run(host.units.undo_stop(ETCD)).ok
+        assert host.is_as_it_was(), cut
+    assert cut > 5
+
+
+@pytest.mark.slow
+def test_a_start_that_is_cut_off_anywhere_is_not_taken_for_done(tmp_path: Path) -> None:
+    for cut in itertools.count():
+        host = Host(tmp_path / str(cut))
+        assert host.stop().ok
+        if host.run(host.units.undo_stop(ETCD), cut).ok:
+            break
+        assert host.objects(host.units.enabled(ETCD)), cut
+        assert host.run(host.units.undo_stop(ETCD)).ok
+        assert host.is_as_it_was(), cut
+    assert cut > 5
+
+
+@pytest.mark.parametrize("file", ["units/etcd.service", "etcd.env", "etcd.yml"])
+def test_changed_files_are_not_started_until_they_are_accepted(tmp_path: Path, file: str) -> None:
+    host = Host(tmp_path)
+    assert host.stop().ok
+    (tmp_path / file).write_text("changed\n")
+    assert "were changed" in host.run(host.units.start(ETCD)).err
+    assert not host.objects(host.units.stopped(ETCD))
+    (seen,) = parsed("a", host.run(host.units.read_config_and_copies()))
+    assert "+changed" in seen.difference()
+    assert not host.run(host.units.accept_config(seen.name, "0" * 64)).ok
+    assert host.run(host.units.accept_config(seen.name, hashlib.sha256(seen.place).hexdigest())).ok
+    assert host.run(host.units.start(ETCD)).ok
+    assert host.is_as_it_was()
+
+
+def test_the_saved_files_can_be_put_back_by_hand(tmp_path: Path) -> None:
+    host = Host(tmp_path)
+    (tmp_path / "etcd.env").write_text("changed\n")
+    assert host.objects(host.units.config_unchanged())
+    assert host.run(Command(("sh", "-ec", "\n".join(host.units.restore_config_by_hand(["etcd.service"]))))).ok
+    assert host.is_as_it_was()
+    assert host.run(host.units.unsave_config()).ok
+    assert not os.listdir(tmp_path / "runs/r/manifests")
+
+
+def test_all_files_of_a_unit_are_read(tmp_path: Path) -> None:
+    host = Host(tmp_path)
+    found = unit.units(host.run(host.units.read_config()).out)["etcd.service"]
+    texts = [text for kind in ("file", "variables", "config", "unread") for text in found.of_kind(kind).values()]
+    assert texts == ["[Service]\n", "ETCD_NAME=a\n", "name: a\n"]
+
+
+def test_two_commands_run_in_turn(tmp_path: Path) -> None:
+    host, words = Host(tmp_path), Command(("printf", "[%s]", "", "a b"))
+    assert host.run(in_turn(words, replace(words, argv=("echo", "c")))).out == "[][a b]c\n"
+    assert host.run(in_turn(Command(("false",)), words)) == Result(1)

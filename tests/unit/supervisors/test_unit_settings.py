@@ -1,0 +1,83 @@
+"""etcd's settings as systemd and etcd resolve them from a unit."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from runbook.supervisors.systemd import host_config, unit
+from tests.support.units import DEBIAN, FakeUnit, kubespray, with_flags
+from tests.unit.supervisors.unit_texts import CASES, Case
+
+MEMBER = kubespray("etcd1", "10.0.1.10")
+
+
+@pytest.mark.parametrize("case", CASES.values(), ids=CASES.keys())
+def test_what_systemd_starts(case: Case) -> None:
+    start = FakeUnit(case.files).parsed().start
+    assert (case.of(start), start.faults) == (case.expected, ())
+
+
+def test_debians_package_relies_on_defaults() -> None:
+    member = host_config.member(FakeUnit({"/lib/systemd/system/etcd.service": DEBIAN}).parsed())
+    assert (member.name, member.data_dir, member.user) == ("cp1.example", "/var/lib/etcd/default", 105)
+    assert (member.client_urls, member.version, member.unclear) == (("http://localhost:2379",), "3.5.24", ())
+
+
+def test_the_default_data_directory_is_in_the_working_directory() -> None:
+    etcd = with_flags("etcd", "--name controller", "--wal-dir=").changed("]\n", "]\nWorkingDirectory=/srv/\n")
+    member = host_config.member(etcd.parsed())
+    assert (member.data_dir, member.wal_dir) == ("/srv/controller.etcd", "")
+
+
+def test_a_configuration_file_overrides_flags_and_variables() -> None:
+    etcd = MEMBER.changed("bin/etcd", "bin/etcd --name flag --config-file /etc/etcd.yml")
+    assert "cannot be read" in host_config.member(etcd.parsed()).unclear[0]
+    member = host_config.member(
+        replace(etcd, files={**etcd.files, "/etc/etcd.yml": "name: n\ndata-dir: /d\n"}).parsed()
+    )
+    assert (member.name, member.data_dir, member.config_file, member.unclear) == ("n", "/d", "/etc/etcd.yml", ())
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "said"),
+    [
+        ("bin/etcd", "bin/etcd --name=other", "both --name and the variable ETCD_NAME"),
+        ("bin/etcd", "bin/etcd --wal-dir=%h/wal", "%h, which only systemd can resolve"),
+        ("bin/etcd", "bin/etcd --a='b", "has no end"),
+        ("ETCD_NAME", "# old \\\nETCD_NAME", "ends with a backslash"),
+        ("User=root", "BindPaths=/srv:/var/lib/etcd", "other files than the host"),
+        ("User=root", "Environment=ETCD_DISCOVERY_SRV=example.org", "discovery service"),
+    ],
+)
+def test_what_is_ambiguous_is_named(old: str, new: str, said: str) -> None:
+    assert said in "; ".join(host_config.member(MEMBER.changed(old, new).parsed()).unclear)
+
+
+def test_files_that_were_edited_since_the_start_are_noticed() -> None:
+    running = dict(line.split("=", 1) for line in MEMBER.files["/etc/etcd.env"].splitlines())
+    assert not host_config.member(replace(MEMBER, running=running).parsed()).unclear
+    moved = replace(MEMBER.changed("/var/lib/etcd", "/srv/etcd"), running=running)
+    assert host_config.member(moved.parsed()).unclear == (
+        "--data-dir is /var/lib/etcd in the running etcd, but /srv/etcd at its next start",
+    )
+
+
+def test_etcd_is_the_units_own_process() -> None:
+    assert not host_config.not_running(MEMBER.parsed(), "etcd")
+    docker = replace(MEMBER, script="#!/bin/bash\n/usr/bin/docker run \\\n --restart=on-failure:5 etcd\n")
+    assert "in a container of docker" in host_config.not_running(docker.parsed(), "etcd")
+    shell = MEMBER.changed("/usr/local/bin/etcd", "/bin/bash -c /usr/local/bin/etcd")
+    assert "starts /bin/bash" in host_config.not_running(shell.parsed(), "etcd")
+
+
+def test_an_answer_that_is_cut_off_has_no_unit() -> None:
+    assert not unit.units(MEMBER.answer().rpartition("unit-end")[0])
+
+
+@given(st.text(" \t\n\r\\\"'#;=$%{}aE_", max_size=40), st.sampled_from(["ETCD_NAME", "bin/etcd", "User=root"]))
+def test_no_text_breaks_the_reader(text: str, where: str) -> None:
+    assert host_config.member(MEMBER.changed(where, f"{where} {text}").parsed()).unit == "etcd.service"
