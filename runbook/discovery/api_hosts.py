@@ -33,6 +33,15 @@ def is_external(seen: Sequence[HostSurvey]) -> bool:
     return bool(among(seen)) or apart or (alone and not any(s.member and s.api for s in seen))
 
 
+def lacks_one(seen: Sequence[HostSurvey], stored: StoredNodes) -> bool:
+    """Return True if etcd is a unit, and the Nodes show that a member which did not answer is no control plane."""
+    units = [s for s in seen if s.runs_as.etcd_unit]
+    places = {place for name, called in known(seen, stored).items() if called != {name} for place in called}
+    if not units or not all(places & s.called for s in units):  # then the Nodes do not know the members' hosts
+        return False
+    return any(not places & {host_of(url) for url in one.peer_urls} for one in members_of(units, Source()))
+
+
 def _without_manifest(seen: Sequence[HostSurvey], stored: StoredNodes) -> list[HostSurvey]:
     """Return the hosts that answered, and that the cluster knows as an API server's, but which have none."""
     places = {place for called in known(seen, stored).values() for place in called}

@@ -222,6 +222,8 @@ def survey(hosts: Hosts, places: Sequence[Node], snapshot: tuple[str, str] = (""
     """Ask all hosts, in three rounds. ``snapshot``: the name of a host and the path of the snapshot on its disk."""
     got = ask_whole(hosts.ask, {p.name: asks.first() for p in places})
     seen = [first(p, got[p.name]) for p in places]
+    if any("etcd.yaml" in s.looked.files for s in seen):  # then a unit is a package's, and no member
+        seen = [replace(s, looked=replace(s.looked, units={})) for s in seen]
     targets = {s.word: target(s, len(places)) for s in seen}
     wanted = {s.word: round_two(s, targets[s.word]) for s in seen if s.member}
     wanted |= {s.word: asks.of_api_host(targets[s.word]) for s in seen if s.api_only}

@@ -91,7 +91,7 @@ class HostFiles:
         """The settings of the host's etcd and API server."""
         pods = host_config.of_files(self.files, self.words.get("manifests", Paths().manifests), self.stray)
         with_units = units.added(pods, self.units)
-        return with_units if with_units.member or not pods.member else pods
+        return with_units if (with_units.member and with_units.api) or not pods.member else pods
 
     @property
     def stray(self) -> pod_manifest.StaticPod | None:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig
-from runbook.model.network_address import host_and_port
+from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Command
 from runbook.supervisors.systemd import host_config, unit
@@ -25,13 +25,13 @@ def added(pods: HostConfig, found: Mapping[str, Unit]) -> HostConfig:
     own = found.get(f"{API_SERVER}.service")
     api = pods.api or (host_config.api_server(own) if own and own.runs(API_SERVER) else None)
     chosen = _of_cluster(members(found), api)
+    chosen = [one for one in chosen if found[one.unit].is_wanted] or chosen
     return replace(pods, member=chosen[0] if len(chosen) == 1 else None, api=api)
 
 
 def members(found: Mapping[str, Unit]) -> list[MemberConfig]:
-    """Return the members among the units, without aliases. One that is switched off counts only if all are."""
-    etcds = [one for one in found.values() if one.runs(ETCD) and one.facts.get("Id") == one.name]
-    return [host_config.member(one) for one in [one for one in etcds if one.is_wanted] or etcds]
+    """Return the members among the units, without aliases."""
+    return [host_config.member(one) for one in found.values() if one.runs(ETCD) and one.facts.get("Id") == one.name]
 
 
 def _of_cluster(found: list[MemberConfig], api: ApiServerConfig | None) -> list[MemberConfig]:
@@ -40,7 +40,8 @@ def _of_cluster(found: list[MemberConfig], api: ApiServerConfig | None) -> list[
         used = _doors(api.urls("etcd-servers"))
         fitting = [one for one in found if used & _doors(one.urls("listen-client-urls"))]
         return fitting or [one for one in found if one.unclear]  # its refusal says what is unclear
-    return found if len(found) == 1 else [one for one in found if USUAL_PORT in dict(_doors(one.client_urls))]
+    reached = [one for one in found if one.unclear or not all(map(loops_back, one.client_urls))]
+    return reached if len(found) == 1 else [one for one in reached if USUAL_PORT in dict(_doors(one.client_urls))]
 
 
 def _doors(urls: Iterable[str]) -> set[tuple[int, str]]:
@@ -48,10 +49,10 @@ def _doors(urls: Iterable[str]) -> set[tuple[int, str]]:
     return {(at[1], url.partition("://")[0]) for url in urls if (at := host_and_port(url, USUAL_PORT))}
 
 
-def obstacles(found: Mapping[str, Unit]) -> list[str]:
-    """Return why none of the units counts as the host's member."""
-    if etcds := members(found):
+def obstacles(found: Mapping[str, Unit]) -> dict[str, str]:
+    """Return why none of the units counts as the host's member, by a unit that shows it."""
+    if etcds := [one for one in members(found) if found[one.unit].is_wanted]:
         at = ", ".join(f"{one.unit} at {','.join(one.client_urls)}" for one in etcds)
-        return [f"runbook cannot tell that the API servers use {'one of ' * (len(etcds) > 1)}{at}"]
+        return {etcds[0].unit: f"runbook cannot tell that the API servers use {'one of ' * (len(etcds) > 1)}{at}"}
     starters = (one for one in found.values() if one.is_loaded and one.is_wanted and one.name.startswith(ETCD))
-    return [host_config.not_running(one, ETCD) for one in starters if one.facts.get("ActiveState") != "inactive"]
+    return {one.name: host_config.not_running(one, ETCD) for one in starters if one.setting("Restart")}  # no job

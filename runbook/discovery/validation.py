@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
 
 from runbook.base.errors import HostLocked, NextStep, Refused
 from runbook.base.text import listed
@@ -46,7 +47,8 @@ def judge(
     ``upload``: the directory with tools for the hosts. Only a plan that ``restores`` needs the API servers' hosts.
     """
     made, stored, others = Draft(source=source, upload=upload), stored or StoredNodes(), seen
-    if api_hosts.is_external(seen):
+    _locked([s for s in seen if s.holder and _in_outage(s)], "that run has stopped the services there")
+    if api_hosts.is_external(seen) or api_hosts.lacks_one(seen, stored):
         apis = api_hosts.among(seen)
         others = [s for s in seen if s not in apis]
         bare = [s for s in others if not (s.silent or s.member)]
@@ -159,14 +161,17 @@ def _unreadable(heard: Sequence[HostSurvey]) -> None:
 
 def _unusable_units(heard: Sequence[HostSurvey]) -> None:
     """Refuse hosts on which a unit seems to run etcd, but not in a way that runbook can stop and read."""
-    found = [(s, why) for s in heard if not s.member for why in units.obstacles(s.looked.units)]
+    urls = [url for s in heard for url in (*s.etcd_servers, *chain(*s.initial_cluster.values()))]
+    named = {host_of(url) for url in urls}
+    suspects = [s for s in heard if not (s.member or s.api_only) and (s.api or not named or named & s.called)]
+    found = [(s, *one) for s in suspects for one in units.obstacles(s.looked.units).items()]
     if found:
         raise Refused(
-            "etcd's unit cannot be used: " + "; ".join(f"{s.word}: {why}" for s, why in found),
+            "etcd's unit cannot be used: " + "; ".join(f"{s.word}: {why}" for s, _, why in found),
             reference="etcd-unit-unusable",
             true=NO_PLAN,
             means="runbook knows etcd as the process of a unit, and reads its settings from that unit's files",
-            next=(ssh_command(found[0][0].place, "systemctl", "cat", "etcd*"),),
+            next=(ssh_command(found[0][0].place, "systemctl", "cat", "--", found[0][1]),),
         )
 
 
@@ -220,9 +225,14 @@ def _k3s(seen: Sequence[HostSurvey]) -> None:
     )
 
 
-def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> None:
-    """Refuse control planes without an etcd.yaml, and report what they have instead."""
-    held = [s for s in heard if s.holder and not s.member]
+def _in_outage(s: HostSurvey) -> bool:
+    """Return True if a unit is held, or if the host of a unit is a control plane without its API server."""
+    parked = bool(s.runs_as.etcd_unit) and not s.api and "kubeconfig" in s.looked.words
+    return parked or any(one.is_held for one in s.looked.units.values())
+
+
+def _locked(held: Sequence[HostSurvey], why: str) -> None:
+    """Raise HostLocked if there are such hosts."""
     if held:
         who = "; ".join(f"another run has locked {s.word}: {described(s.holder)}" for s in held if s.holder)
         one = next((s for s in held if s.holder and s.holder.run), held[0])
@@ -230,12 +240,19 @@ def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> Non
         adopt = adoption(one.place, run, workspace)
         next_ = (f"runbook status {run}".strip(), NextStep(adopt, "only if the machine that started that run is lost"))
         raise HostLocked(
-            f"{who}; no etcd.yaml was found there, and that run may have moved it",
+            f"{who}; {why}",
             reference="host-locked",
             true=NO_PLAN,
             means=MEANS,
             next=next_,
         )
+
+
+def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> None:
+    """Refuse control planes without an etcd.yaml, and report what they have instead."""
+    _locked(
+        [s for s in heard if s.holder and not s.member], "no etcd.yaml was found there, and that run may have moved it"
+    )
     kinds = dict.fromkeys(kind for s in heard for kind in _others(s))
     instead = [f"{s.word}: {_instead(s)}" for s in (headless or heard)]
     if kinds and not headless:

@@ -130,7 +130,8 @@ class CatchUp:
         """Run the final checks; the node stays absent until they pass. Raises Halted."""
         if self.live.plan.repair:  # it has only released its lock
             return
-        apart = [n for n in self._everyone() if not n.node.is_member]  # an external etcd has no API server to ask
+        others = [n for n in self._everyone() if n.node.is_api_host and n.name not in self.executor.bound.absent]
+        apart = [] if self.live.plan.node(self.name).is_api_host else others  # the host has no API server to ask
         found = self.executor.look(self.live.procedure.last_checks, [*self.executor.nodes, *apart])
         self._journal_findings(found, f"{self.name} ran its pending steps and joined the cluster, but checks failed")
 

@@ -123,13 +123,13 @@ class Executor:
         """Return the views of those acting hosts that must wait, because of another node or of newer writes."""
         if not acting:
             return {}
-        own = {n.name for n in self.targets(step)}
+        own = set() if step.asks_everywhere else {n.name for n in self.targets(step)}
         others = [n for n in self.nodes if n.name not in own]
         probes = {n.name: probe for n in others if (probe := step.elsewhere(n)).questions}
         views = ask_until(self.hosts, probes, self.clock) if probes else {}
         views = {host: view for host, view in views.items() if view.verdict is not Verdict.YES}
         if not views and newer_writes.promises_all_writes(self.plan):
-            members = [n for n in (*acting, *others) if n.runs(ETCD)]
+            members = [n for n in {n.name: n for n in (*acting, *others)}.values() if n.runs(ETCD)]
             views = newer_writes.objections(self.hosts, step, members, self.context.past)
         if not (apart := {host: view for host, view in views.items() if host not in own}):
             return views

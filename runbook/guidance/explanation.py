@@ -70,13 +70,14 @@ def absent_node_notes(past: RunState) -> list[str]:
     later = catch_up_command(past, past.run)
     spare = len(past.members) - len(past.absent) - 1 > len(past.members) // 2
     node = "" if past.api_hosts or past.etcd_unit else f", `kubectl delete node {names.replace(',', '')}`"
-    stop, start = KEEP_STOPPED, LET_START
+    what, stop, start = them, KEEP_STOPPED, LET_START
     if unit := past.etcd_unit:
+        what = "the old etcd"
         stop, start = shlex.join(("systemctl", "disable", "--now", unit)), shlex.join(("systemctl", "enable", unit))
     return [
         "; ".join(pending),
         *([] if spare else [f"until {they} {are} back, no other control plane may fail: etcd would lose its quorum"]),
-        f"to keep {them} stopped until then, type `{stop}` on {names} (if powered off, boot without network "
+        f"to keep {what} stopped until then, type `{stop}` on {names} (if powered off, boot without network "
         f"first); before you type `{later}`, type `{start}` there",
         f"to remove {them} from the cluster for good, type on a running control-plane host: `etcdctl member list`, "
         f"`etcdctl member remove ID`{node}; then type on this machine: "

@@ -344,6 +344,8 @@ class Step(ABC):
     on: ClassVar[Scope] = Scope.ALL
     service: ClassVar[str] = ""
     """If set, the step acts only on the nodes that run this service: the members, or the API hosts."""
+    asks_everywhere: ClassVar[bool] = False
+    """``elsewhere`` must hold on the step's own hosts too, so one host's objection keeps all from acting."""
     in_restore: ClassVar[bool] = True
     """True for a step of the restore that a plan asks for."""
     in_rollback: ClassVar[bool] = True

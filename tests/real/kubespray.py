@@ -89,6 +89,7 @@ def _variables(lab: Lab, host: Host, unit: str) -> str:
         "INITIAL_CLUSTER_TOKEN": f"k8s_{unit}",
         "ELECTION_TIMEOUT": "5000",
         "HEARTBEAT_INTERVAL": "250",
+        "EXPERIMENTAL_INITIAL_CORRUPT_CHECK": "True",
     }
     own = f"{SSL}/member-{host.name}"
     tls = {"TRUSTED_CA_FILE": f"{SSL}/ca.pem", "CERT_FILE": f"{own}.pem", "KEY_FILE": f"{own}-key.pem"}

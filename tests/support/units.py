@@ -86,7 +86,7 @@ def kubespray(name: str, ip: str, *, unit: str = "etcd", ports: tuple[int, int] 
         "CERT_FILE": f"{PKI}/server.crt",
         "KEY_FILE": f"{PKI}/server.key",
     }
-    service = f"[Service]\nUser=root\nEnvironmentFile=/etc/{unit}.env\nExecStart=/usr/local/bin/etcd\n"
+    service = f"[Service]\nUser=root\nRestart=always\nEnvironmentFile=/etc/{unit}.env\nExecStart=/usr/local/bin/etcd\n"
     variables = "".join(f"ETCD_{key}={value}\n" for key, value in values.items())
     return FakeUnit({f"/etc/systemd/system/{unit}.service": service, f"/etc/{unit}.env": variables})
 

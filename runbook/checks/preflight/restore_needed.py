@@ -88,6 +88,8 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
                 saw = f"etcd answers on {', '.join(hosts)}, but seems to have started again empty: "
                 saw += "the ConfigMap kube-system/kubeadm-config is missing"
                 do = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
+                if not plan.is_stacked:
+                    do = "a disk may have newer data than the snapshot; to restore that instead, use member://freshest"
                 if plan.restore.compared_with_disks:
                     do = "if clients wrote there what you need, save it first: the restore replaces that cluster"
             else:

@@ -6,14 +6,15 @@ key with its address in etcd, under a lease of 15 seconds.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 
 from runbook.base.text import listed
-from runbook.checks.commands import is_api_host, is_member
+from runbook.checks.commands import ask, is_api_host, is_member
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import own_status, statuses
-from runbook.checks.preflight.node_names import api_places
+from runbook.checks.preflight.node_names import api_places, is_at
 from runbook.cluster import api_leases
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
@@ -42,7 +43,8 @@ class ApiServersListed(Check, id="ApiServersListed"):
     def asks(self, n: Target) -> Sequence[Command]:
         """The addresses in each member's data, and those that the planned API servers advertise."""
         of_member = [own_status(n), api_leases.question(n)] if is_member(n) else []
-        return [*of_member, *([read_config(n)] if is_api_host(n) else [])]
+        own = [ask("ip", "-o", "addr")] if n.plan.runs_as.unit_of(API_SERVER) else []  # a unit may advertise none
+        return [*of_member, *([*own, read_config(n)] if is_api_host(n) else [])]
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
@@ -52,6 +54,9 @@ class ApiServersListed(Check, id="ApiServersListed"):
         """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""
         apis = [config_of(plan, node, config).api for node, (*_, config) in heard(answers, plan.api_hosts)]
         own = api_places(plan, apis)
+        if plan.runs_as.unit_of(API_SERVER):
+            shown = (results[-2].out for _, results in heard(answers, plan.api_hosts))
+            own |= {host_key(address) for text in shown for address in re.findall(r" inet6? ([^ /]+)", text)}
 
         def strangers(addresses: Iterable[str]) -> list[str]:
             return [one for one in dict.fromkeys(addresses) if host_key(one) not in own]
@@ -66,7 +71,10 @@ class ApiServersListed(Check, id="ApiServersListed"):
             add = "list the hosts of all API servers in spec.controlPlane.hosts"
         elif add == STOP and plan.runs_as.unit_of(API_SERVER):
             add = "keep its unit stopped until this rollback has ended"
-        if found := strangers(running):
+        if awake := [n.name for n in plan.api_hosts if n.name in bound.absent and is_at(n, running)]:
+            saw = f"the run would leave out {listed(awake)}, but the API server there uses the other members"
+            yield self.blocks("", saw, "make that host reachable, or power it off and check again after 15 s")
+        elif found := strangers(running):
             do = f"{add}; if no API server runs there, delete the key {api_leases.PREFIX}{found[0]} in etcd"
             yield self.blocks("", f"an API server at {listed(found)} uses this etcd, but is not in the plan", do)
         elif found := strangers(known):

@@ -53,7 +53,7 @@ class UnitsUsable(OnUnits, id="Units"):
             yield from findings or [self.ok(node.name, f"runbook can stop and start {listed(found)}")]
 
     def _one(self, plan: Plan, node: Node, unit: Unit, service: str) -> Iterator[Finding]:
-        name, facts = unit.name, unit.facts
+        name, facts, reload = unit.name, unit.facts, ssh_command(node, "systemctl", "daemon-reload")
         if why := not_running(unit, service):
             key = "spec.etcd.unit" if service == ETCD else "spec.controlPlane.runsAs"
             do = f"correct {key}, or let the unit start {service} directly; to see it: "
@@ -61,11 +61,12 @@ class UnitsUsable(OnUnits, id="Units"):
         elif facts.get("Id") != name:
             yield self.blocks(node.name, f"{name} is only an alias of {facts.get('Id')}", "use the unit's own name")
         elif unit.is_held:
-            do = f"end that run; if it is gone for good, remove the file: {ssh_command(node, 'rm', hold_of(name))}"
+            remove = f"{ssh_command(node, 'rm', '-f', hold_of(name))}, then {reload}"
+            do = f"end that run; if it is gone for good, remove the file: {remove}"
             yield self.blocks(node.name, f"another run keeps {name} stopped, with {hold_of(name)}", do)
         elif facts.get("NeedDaemonReload") == "yes":
-            do = f"read the files, then let systemd read them: {ssh_command(node, 'systemctl', 'daemon-reload')}"
-            yield self.blocks(node.name, f"the files of {name} were changed since systemd has read them", do)
+            do = f"let systemd read them: {reload}"
+            yield self.blocks(node.name, f"systemd may not have read the present files of {name}", do)
         if facts.get("UnitFileState") == "disabled":
             do = f"enable it after the restore: {ssh_command(node, 'systemctl', 'enable', name)}"
             yield self.warns(node.name, f"{name} is disabled, so it does not start after a reboot", do, LATER)

@@ -104,7 +104,7 @@ class NodesReady(OnCluster, id="NodesReady"):
             nodes, instead = self._nodes(plan, answers)
         except untrusted.ParseError as error:
             nodes, instead = {}, str(error)
-        absent = {kube_name(n, tuple(nodes)) for n in plan.api_hosts if n.name in bound.absent}
+        absent = {kube_name(n, tuple(nodes)) for n in plan.nodes if n.name in bound.absent}
         outside = _outside(plan, tuple(nodes))
         waiting = {n.name: why for n, why in nodes.items() if why and n.name not in absent | outside}
         gone = [n.name for n, why in nodes.items() if why and n.name in outside]

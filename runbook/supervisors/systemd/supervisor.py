@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
+from runbook.cluster.clients import peer_port
 from runbook.cluster.commands import in_run, script, yes
 from runbook.cluster.host_config import HostConfig
 from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD
@@ -112,8 +113,9 @@ class Units(Supervisor):
         return self._look(f"{', '.join(units)} run{'s' if len(units) == 1 else ''}", scripts.RUNNING, *units)
 
     def etcd_serves_peers(self) -> Probe:
-        """All members start at once: only kubeadm's settings make them compare their data first."""
-        return NOTHING
+        """The peer port answers. With Kubespray's settings too, a member first compares its data with its peers'."""
+        address = "".join(self.n.node.peer_urls[:1]).partition("//")[2]
+        return self._look("etcd answers its peers", scripts.SERVES_PEERS, str(peer_port(self.n.node)), address)
 
     def log_tail(self, name: str) -> Probe:
         """Report the end of the unit's journal, if it has no process."""

@@ -21,7 +21,10 @@ Edit = Callable[[FakeUnit], FakeUnit]
 
 
 def objections(
-    patch: pytest.MonkeyPatch, edit: Edit = lambda same: same, *changes: healthy.Change, holder: str = "etcd.service"
+    patch: pytest.MonkeyPatch,
+    edit: Edit = lambda same: same,
+    holder: str = "etcd.service",
+    absent: tuple[str, ...] = (),
 ) -> dict[str, str]:
     """The severity of each check that objects, if the unit of m2 is edited. `holder` has etcd's ports there."""
     usual = healthy.healthy
@@ -42,7 +45,7 @@ def objections(
         return Result(0, units + healthy.framed({k: v for k, v in healthy.four(n.node).items() if k != "etcd.yaml"}))
 
     patch.setattr(healthy, "healthy", answer)
-    found = healthy.bad(healthy.findings(*changes, plan=PLAN))
+    found = healthy.bad(healthy.findings(plan=PLAN, bound=replace(healthy.BOUND, absent=absent)))
     if found:
         golden(*(f"{one.check} on {one.host}: {one.saw}; {one.do}" for one in found))
     return {one.check: one.severity.value for one in found}
@@ -76,6 +79,10 @@ EDITS: dict[str, tuple[Edit, dict[str, str]]] = {
 @pytest.mark.parametrize(("edit", "expected"), EDITS.values(), ids=EDITS.keys())
 def test_a_fault_is_found(monkeypatch: pytest.MonkeyPatch, edit: Edit, expected: dict[str, str]) -> None:
     assert objections(monkeypatch, edit) == expected
+
+
+def test_a_host_whose_api_server_runs_is_not_left_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert objections(monkeypatch, absent=("m1",))["ApiServersListed"] == "blocks"
 
 
 def test_another_unit_has_etcds_ports(monkeypatch: pytest.MonkeyPatch) -> None:

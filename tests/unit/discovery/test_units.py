@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import dataclass, replace
 
 import pytest
 
-from runbook.base.errors import Refused
+from runbook.base.errors import HostLocked, Refused
 from runbook.model.plan import RunsAs
 from runbook.model.services import CLIENTS, COMPONENTS, ETCD
 from runbook.model.step import Command, Result
@@ -74,6 +75,27 @@ def test_a_silent_host_is_taken_to_be_like_the_others() -> None:
     assert services(host("m1"), host("m2"), host("m3", up=False)) == dict.fromkeys(IPS, COMPONENTS)
 
 
+def test_a_silent_member_that_is_no_control_plane_runs_only_etcd() -> None:
+    nodes = json.loads(Machine("m1").nodes)
+    nodes["items"] = [node for node in nodes["items"] if node["metadata"]["name"] != "m3"]
+    found = services(*(host(name, nodes=json.dumps(nodes), up=name != "m3") for name in IPS))
+    assert found == {"m1": COMPONENTS, "m2": COMPONENTS, "m3": (ETCD,)}
+
+
+def test_a_unit_that_is_switched_off_is_not_mistaken_for_the_one_for_events() -> None:
+    machines = [host(name, pods=False, api=False) for name in IPS]
+    for one in machines:
+        off = replace(one.units[0], facts={"ActiveState": "inactive", "UnitFileState": "disabled"})
+        one.units = (off, kubespray("events", one.ip, unit="etcd-events", ports=(2383, 2382)))
+    package = FakeUnit({"/lib/systemd/system/etcd.service": DEBIAN})
+    assert written([*machines, host("a1", package, api=False)])[1].runs_as.etcd_unit == "etcd.service"
+
+
+def test_the_outage_of_another_run_is_named() -> None:
+    with pytest.raises(HostLocked):
+        drafted([host(name, pods=False, api=False, lock='{"run": "other"}') for name in IPS])
+
+
 def test_one_host_names_the_others() -> None:
     assert drafted([host("m1")]).missing == [IPS["m2"], IPS["m3"]]
 
@@ -102,5 +124,12 @@ def test_a_package_does_not_stand_in_for_a_lost_manifest() -> None:
     assert refused(machine) == "etcd-unit-unusable"
 
 
-def test_pods_and_units_do_not_mix() -> None:
-    assert refused(host("m1"), Machine("m2"), Machine("m3")) == "layout-mixed"
+def test_a_package_on_a_worker_of_a_stacked_cluster_is_ignored() -> None:
+    package = FakeUnit({"/lib/systemd/system/etcd.service": DEBIAN})
+    _, plan = written([*map(Machine, IPS), WithUnits("w1", more=["units yes"], units=(package,))])
+    assert (plan.runs_as, len(plan.workers)) == (RunsAs(), 1)
+
+
+def test_all_hosts_run_their_api_server_in_one_way() -> None:
+    other = host("m3", with_flags("kube-apiserver", SERVERS), pods=False)
+    assert refused(host("m1"), host("m2"), other) == "layout-mixed"

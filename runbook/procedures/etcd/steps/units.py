@@ -1,9 +1,9 @@
-"""The same steps for a cluster in which etcd is a unit of systemd. Only their descriptions differ."""
+"""The same steps for a cluster in which etcd is a unit of systemd. Little more than their descriptions differs."""
 
 from __future__ import annotations
 
 from runbook.model.step import Step
-from runbook.procedures.etcd.steps import outage, prepare
+from runbook.procedures.etcd.steps import outage, prepare, verify
 
 
 class SaveManifests(prepare.SaveManifests, id="SaveManifests"):
@@ -54,6 +54,7 @@ class StartEtcd(outage.StartEtcd, id="StartEtcd"):
     """
 
     changes_short = "the drop-in is removed"
+    asks_everywhere = True  # an API server beside one member uses the others too
 
 
 class StartApiServers(outage.StartApiServers, id="StartApiServers"):  # noqa: D101
@@ -66,10 +67,23 @@ class StartControllers(outage.StartControllers, id="StartControllers"):  # noqa:
     changes_short = "2 services are started"
 
 
-_OWN = (SaveManifests(), StopApiServers(), StopEtcd(), SwapData(), StartEtcd(), StartApiServers(), StartControllers())
+class RestartKubelets(verify.RestartKubelets, id="RestartKubelets"):
+    """Restart the kubelet on every host that has one.
+
+    Their view of the pods is from before the restore. A member's host may be a worker too.
+    """
+
+    service = ""
+    after = "the services were started with the {new} data, and a running kubelet was restarted"
+
+
+_OWN = (
+    *(SaveManifests(), StopApiServers(), StopEtcd(), SwapData()),
+    *(StartEtcd(), StartApiServers(), StartControllers(), RestartKubelets()),
+)
 
 
 def reworded(steps: tuple[Step, ...]) -> tuple[Step, ...]:
-    """Return the steps with their descriptions for units."""
+    """Return the steps as they are for units."""
     own = {step.id(): step for step in _OWN}
     return tuple(own.get(step.id(), step) for step in steps)
