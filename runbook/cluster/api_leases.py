@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 
 from runbook.cluster.clients import etcdctl
 from runbook.model.network_address import url_address
@@ -13,7 +14,8 @@ PREFIX = "/registry/masterleases/"
 
 def question(n: Target) -> Command:
     """Return the question for these keys. It needs no quorum, and none of a run's tools."""
-    return etcdctl(n, "get", "--prefix", "--keys-only", "--consistency=s", PREFIX, timeout=5, early=True)
+    asked = etcdctl(n, "get", "--prefix", "--keys-only", "--consistency=s", PREFIX, timeout=5, early=True)
+    return replace(asked, decides=True)
 
 
 def addresses(keys: Iterable[str]) -> list[str]:

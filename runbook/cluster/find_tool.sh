@@ -5,7 +5,8 @@
 # are started where they lie, and nothing is mounted or copied. They run as root: only the kubelet's labels select the
 # container, never a process name, and only of a static pod, whose UID has no dashes.
 #
-# The script that follows sets ``manifests``, the kubelet's directory, and calls ``read_image`` first.
+# The script that follows sets ``manifests``, the kubelet's directory, and calls ``read_image`` first. If that is
+# empty, etcd has no image, and only the host's own programs count.
 # shellcheck disable=SC2154,SC2086,SC2034 # it also reads `tool`, `origin` and `version`; $labels has several words
 
 labels='--label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.container.name=etcd'
@@ -15,6 +16,7 @@ read_image() {
     2> /dev/null | head -n 1)
   series=$(printf '%s\n' "${image%%@*}" | sed -n -E 's/.*:v?([0-9]+\.[0-9]+)\.[^:/]*$/\1/p')
   searched=
+  [ -n "$manifests" ] || { image='' series='' directories='' searched=yes; }
 }
 in_layers() { while read -r layer; do printf '%s\n' "$layer/usr/local/bin" "$layer/opt/bitnami/etcd/bin"; done; }
 of_containerd() {
@@ -73,6 +75,7 @@ fitting() {
   path=$(command -v -- "$2") || return 1
   runs "$1" "$path"
   case $2 in /*) return 0 ;; esac
+  [ -n "$manifests" ] || return 0
   case $version in 3.5.[0-9]) return 1 ;; "${series:-none}".*) ;; *) return 1 ;; esac
 }
 # Arguments: etcdctl or etcdutl, and the plan's name or path for it. Sets ``tool``, ``origin`` and ``version``.

@@ -79,7 +79,7 @@ def early(n: Target, name: str, port: int | None = None) -> tuple[str, ...]:
 
     ``port``: etcdctl asks the host's own member, which listens there.
     """
-    return ("sh", "-c", RUN, "runbook", name, n.node.paths.manifests, str(port or ""), planned(n.plan, name))
+    return ("sh", "-c", RUN, "runbook", name, _manifests(n), str(port or ""), planned(n.plan, name))
 
 
 def staged(n: Target, name: str) -> str:
@@ -97,7 +97,7 @@ def directory(n: Target) -> str:
 def gather(n: Target) -> list[Command]:
     """Return the command that puts the tools which are not uploaded into the run's directory, if there are any."""
     names = of_hosts(n.plan, n.bound) if n.bound.gathers_tools else ()
-    words = (directory(n), n.node.paths.manifests, *_pairs(n, names))
+    words = (directory(n), _manifests(n), *_pairs(n, names))
     return [Command(("sh", "-c", GATHER, "runbook", *words), n.plan.timeouts.restore)] if names else []
 
 
@@ -110,7 +110,7 @@ def with_crictl(n: Target, command: Command) -> Command:
 
 def where(n: Target, names: Sequence[str] = ETCD_TOOLS) -> Command:
     """Return the question for the programs that a run would use on this host; see :func:`found`."""
-    return Command(("sh", "-c", WHERE, "runbook", n.node.paths.manifests, *_pairs(n, names)), 20.0, changes=False)
+    return Command(("sh", "-c", WHERE, "runbook", _manifests(n), *_pairs(n, names)), 20.0, changes=False)
 
 
 def found(result: Result) -> dict[str, Found]:
@@ -121,6 +121,10 @@ def found(result: Result) -> dict[str, Found]:
         for row in rows
         if len(row) == 4 and row[1] in ("host", "image", "unopened")
     }
+
+
+def _manifests(n: Target) -> str:
+    return "" if n.plan.runs_as.etcd_unit else n.node.paths.manifests
 
 
 def _pairs(n: Target, names: Sequence[str]) -> list[str]:

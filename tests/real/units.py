@@ -85,7 +85,7 @@ def test_kubespray(desk: RealDesk) -> None:
         sh(lab, second, "systemctl start etcd; systemctl restart etcd")
         lab.crash(third.name)
         lab.boot(third.name)
-        sh(lab, third, "systemctl start etcd-events")
+        sh(lab, third, "until systemctl is-active etcd-events; do sleep 1; done")
         assert {sh(lab, host, "systemctl show -p MainPID etcd") for host in lab.nodes} == {"MainPID=0\n"}
         desk.runbook("resume")
     desk.judge("resume")
@@ -122,6 +122,7 @@ def test_backup_of_units(desk: RealDesk) -> None:
     written = yaml.safe_load(plan.read_text())
     written["spec"]["store"]["url"] = f"file://{desk.home}/store"
     plan.write_text(yaml.safe_dump(written))
+    (desk.home / "store").mkdir()
     desk.runbook("snapshot", "save", plan)
     desk.runbook("snapshot", "verify", f"file://{desk.home}/store?latest")
     (command,) = json.loads(desk.runbook("triage", *desk.hosts(), "--output=json", code=3).stdout)["next"]
