@@ -55,6 +55,7 @@ spec:
       peerURLs: ["https://10.0.1.12:2380"]
   ssh:
     user: root
+  etcd: {runsAs: static-pod}    # or {runsAs: systemd, unit: etcd.service}
   tools:                        # on the hosts; else from etcd's image
     etcdctl: etcdctl
     etcdutl: etcdutl

@@ -124,7 +124,7 @@ def test_backup_of_units(desk: RealDesk) -> None:
     plan.write_text(yaml.safe_dump(written))
     (desk.home / "store").mkdir()
     desk.runbook("snapshot", "save", plan)
-    desk.runbook("snapshot", "verify", f"file://{desk.home}/store?latest")
+    desk.runbook("snapshot", "verify", f"file://{desk.home}/store?latest=verified")
     (command,) = json.loads(desk.runbook("triage", *desk.hosts(), "--output=json", code=3).stdout)["next"]
     assert command.startswith("runbook init ")
 

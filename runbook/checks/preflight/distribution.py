@@ -69,7 +69,7 @@ def _k3s_server(text: str) -> k3s_server.Server | None:
 
 
 class Distribution(Check, id="Distribution"):
-    """The hosts belong to no distribution that runs etcd in its own way."""
+    """No host belongs to a distribution that manages etcd."""
 
     advice = "Use the restore command of the host's distribution."
 

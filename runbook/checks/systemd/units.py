@@ -78,7 +78,7 @@ class UnitsUsable(OnUnits, id="Units"):
 
 
 class EtcdUnit(OnUnits, id="EtcdUnit"):
-    """Etcd's unit matches the plan, and no setting endangers the data."""
+    """Etcd's unit matches the plan, and does not endanger data."""
 
     advice = "Correct the plan, or the setting in the unit's files."
 

@@ -12,6 +12,7 @@ from runbook.model.plan import RunsAs
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.systemd import scripts, unit
 from tests.support import healthy_cluster as healthy
+from tests.support.check_cases import timeless
 from tests.support.discovered_hosts import IPS
 from tests.support.golden import golden
 from tests.support.units import FakeUnit, kubespray
@@ -47,7 +48,7 @@ def objections(
     patch.setattr(healthy, "healthy", answer)
     found = healthy.bad(healthy.findings(plan=PLAN, bound=replace(healthy.BOUND, absent=absent)))
     if found:
-        golden(*(f"{one.check} on {one.host}: {one.saw}; {one.do}" for one in found))
+        golden(*(timeless(f"{one.check} on {one.host}: {one.saw}; {one.do}") for one in found))
     return {one.check: one.severity.value for one in found}
 
 

@@ -18,6 +18,7 @@ from runbook.model.finding import Severity
 from runbook.model.plan import ApiServer, Paths
 from runbook.model.sequels import ask_whole
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.supervisors import dangers
 from runbook.supervisors.flags import Word, etcd_settings
 from runbook.supervisors.static_pods import etcd_pod, manifest_files
 from runbook.supervisors.static_pods.pod_manifest import Elsewhere, StaticPod, manifest
@@ -47,7 +48,7 @@ def read(root: Path, pod: dict[str, Any]) -> StaticPod:
 
 
 def same_as_kubeadms(pod: StaticPod) -> bool:
-    return not list(etcd_pod.unknown(pod)) and all(pod.flag(f) == manifest(KUBEADMS).flag(f) for f in etcd_pod.NEEDED)
+    return not list(etcd_pod.unknown(pod)) and all(pod.flag(f) == manifest(KUBEADMS).flag(f) for f in dangers.NEEDED)
 
 
 def test_a_configuration_file_overrides_flags_and_variables(tmp_path: Path) -> None:

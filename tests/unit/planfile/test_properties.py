@@ -364,6 +364,7 @@ SAFE = {
     "cron-or-empty": r"[A-Za-z0-9*?/, -]*",
     "namespace": r"[a-z0-9-]+",
     "object-name-or-empty": r"[a-z0-9.-]*",
+    "unit-or-empty": r"([A-Za-z0-9_@][A-Za-z0-9._@-]*)?",
     "program-or-empty": r"([A-Za-z0-9/][A-Za-z0-9./_+@:=,%-]*)?",
     "image-or-empty": r"([A-Za-z0-9][A-Za-z0-9._/:@-]*)?",
     "variable-or-empty": r"([A-Za-z_][A-Za-z0-9_]*)?",

@@ -11,9 +11,9 @@ from runbook.base.shell import Script
 from runbook.model.check import CheckStep
 from runbook.model.plan import RunsAs
 from runbook.model.step import NOTHING, Command, Step, Target
-from runbook.procedures.registry import RESTORE, for_plan
+from runbook.procedures.registry import RESTORE, for_plan, of_run
 from runbook.supervisors import registry
-from runbook.supervisors.base import Supervisor
+from runbook.supervisors.base import Editor
 from runbook.supervisors.static_pods import blank_host
 from tests.fake.sessions import BOUND, plan
 from tests.support import repair_plans
@@ -58,13 +58,13 @@ def test_a_check_asks_etcd_only_on_a_member_and_the_api_only_on_its_host() -> No
 
 @pytest.mark.parametrize("entries", ["", "restart: m1; renewCertificates: m1; replace: m2", "remove: m3"])
 def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    other, command = mock.create_autospec(Supervisor, instance=True), Command(("other",))
-    for name in Supervisor.__abstractmethods__:
-        returns = getattr(Supervisor, name).__annotations__["return"]
+    other, command = mock.create_autospec(Editor, instance=True), Command(("other",))
+    for name in Editor.__abstractmethods__:
+        returns = getattr(Editor, name).__annotations__["return"]
         answers = {"Command": command, "Probe": NOTHING}
         getattr(other, name).return_value = answers.get(returns, [command] if "Command" in returns else ["other"])
-    monkeypatch.setitem(registry.SUPERVISORS, "other", lambda _: other)
-    made = replace(repair_plans.plan(entries) if entries else plan(), runs_as=RunsAs("other", "other"))
+    monkeypatch.setattr(registry, "StaticPods", lambda _: other)
+    made = repair_plans.plan(entries) if entries else plan()
     targets = [Target(made, BOUND, node) for node in made.nodes]
     steps = [step for step in for_plan(made).steps if not isinstance(step, CheckStep)]
     sent = {word for step in steps for n in step.hosts(targets, ()) for word in words(step, n)}
@@ -74,3 +74,13 @@ def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch
     sent -= {value for value in vars(blank_host).values() if isinstance(value, Script)}
     about_pods = {getattr(word, "name", word) for word in sent if "crictl" in word or "etcd.yaml" in word}
     assert about_pods <= {"tools.RUN", "GATHER_TOOLS"}
+
+
+def test_a_restore_of_units_handles_no_pod_and_has_the_same_steps() -> None:
+    made = replace(plan(apis=1), runs_as=RunsAs("systemd", "systemd", "etcd.service"))
+    procedure, targets = for_plan(made), [Target(made, BOUND, node) for node in made.nodes]
+    assert [step.id() for step in procedure.steps] == [step.id() for step in RESTORE.steps]
+    assert of_run({"procedure": procedure.name}) is procedure is not RESTORE
+    sent = {word for step in procedure.steps for n in step.hosts(targets, ()) for word in words(step, n)}
+    assert "/etc/kubernetes/manifests" not in sent
+    assert not [word for word in sent if word.endswith(".yaml") and not word.endswith("plan.yaml")]

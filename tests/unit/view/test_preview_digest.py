@@ -12,11 +12,9 @@ import pytest
 from runbook.base.shell import Script
 from runbook.model.plan import OwnCheck, Plan, Recovery, Snapshot, Ssh, Tools, Verify, Worker
 from runbook.model.procedure import Procedure
-from runbook.model.services import STATIC_POD
 from runbook.model.step import Command, RunInputs, Step, Target
 from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.etcd.steps.prepare import LockHosts
-from runbook.supervisors.registry import SUPERVISORS
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
 from tests.fake.sessions import PROCEDURE, plan
@@ -83,8 +81,7 @@ def test_every_field_of_a_plan_is_mutated() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", [p for p in MUTATIONS if p != ".nodes[-1] dropped"])
-def test_the_digest_changes_with_the_plan(path: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(SUPERVISORS, f"{STATIC_POD}x", SUPERVISORS[STATIC_POD])
+def test_the_digest_changes_with_the_plan(path: str) -> None:
     assert preview.digest(MUTATIONS[path], BOUND, PROCEDURE) != preview.digest(full_plan(), BOUND, PROCEDURE)
 
 
