@@ -40,6 +40,9 @@ LOOK = k3s_server.before(load(__file__, "questions", "questions.LOOK"))
 MANIFESTS = "== manifests\n"
 """The line in the output of :data:`LOOK` after which the manifests follow."""
 
+UNITS = "units yes"
+"""The line that says that the host has no etcd.yaml, and that systemd runs it."""
+
 STAT = load(__file__, "file_facts", "questions.STAT")
 
 KIND = f"""
@@ -63,7 +66,7 @@ def first() -> list[Command]:
 def _elsewhere(result: Result) -> Command | None:
     head, _, tail = result.out.partition(MANIFESTS)
     pods = manifest_files.read_elsewhere(replace(result, out=tail))
-    if "\nunits yes\n" not in head:
+    if UNITS not in head.splitlines():
         return pods
     return in_turn(units.question(), pods) if pods else units.question()
 

@@ -9,11 +9,13 @@ import yaml
 
 from runbook.supervisors.systemd import unit
 from tests.faults.kit import begins
-from tests.real import kubespray
+from tests.real import kubespray, members
+from tests.real.api import Api
 from tests.real.desk import RealDesk
 from tests.real.judge import eventually, servers_not_ready, watches_end
 from tests.real.kubespray import UNITS, sh, write
 from tests.real.writer import Writer
+from tests.support.units import DEBIAN
 from tests.unit.supervisors.unit_texts import CASES
 
 pytestmark = [pytest.mark.real, pytest.mark.etcd_units]
@@ -162,3 +164,52 @@ def test_surviving_unit(desk: RealDesk) -> None:
     sh(lab, first, f"{edit}; sed -i '{servers}' $f; systemctl daemon-reload")
     desk.runbook("run", desk.plan, "--yes")
     assert writer.stored_on(first) == writer.acknowledged
+
+
+def test_member_beside_a_worker(desk: RealDesk) -> None:
+    """Two control planes and three members. The third host is off when the plan is written, and catches up later."""
+    lab, (*planes, third) = desk.lab, desk.lab.nodes
+    sh(lab, third, "rm /etc/kubernetes/manifests/* /etc/kubernetes/admin.conf; pkill -KILL kube-apiserver")
+    sh(lab, third, f"sed -i 's|server: .*|server: https://{planes[0].ip}:6443|' /etc/kubernetes/kubelet.conf")
+    api = Api(lab, planes[0])
+    api.kubectl("label", "node", third.name, "node-role.kubernetes.io/control-plane-")
+    with Writer(lab, planes[0]) as early:
+        early.wait_for(5)
+    lab.snapshot(desk.snapshot)
+    with Writer(lab, planes[0]) as late:
+        late.wait_for(5)
+    lab.crash(third.name)
+    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan)
+    hosts = yaml.safe_load(desk.plan.read_text())["spec"]["controlPlane"]["hosts"]
+    assert [one["host"] for one in hosts] == [host.ip for host in planes]
+    desk.runbook("run", desk.plan, "--yes", "--without", kubespray.member(third))
+    lab.boot(third.name)
+    sh(lab, third, "until systemctl is-active etcd-events; do sleep 1; done")
+    desk.runbook("resume")
+    assert len({members.status(lab, host).cluster_id for host in lab.nodes}) == 1
+    assert [(early.stored_on(host), late.stored_on(host)) for host in planes] == [(early.acknowledged, {})] * 2
+    desk.runbook("finish", "--yes")
+    lab.crash(third.name)  # the next scenario needs a new cluster
+
+
+@pytest.mark.nodes(1)
+def test_package_without_tls(desk: RealDesk) -> None:
+    """One member as Debian's package runs it: as another user, on its default URLs. Then etcd's data is lost."""
+    lab, (host,) = desk.lab, desk.lab.nodes
+    kubespray.control_plane_as_units(lab)
+    sh(lab, host, "systemctl stop etcd; mkdir /var/lib/etcd/default; mv /var/lib/etcd/member /var/lib/etcd/default")
+    write(
+        lab, host, f"{UNITS}/etcd.service", DEBIAN.replace("User=etcd", "User=daemon").replace("/usr/", "/usr/local/")
+    )
+    plain = r"s|--etcd-servers=[^ ]*|--etcd-servers=http://127.0.0.1:2379|; /--etcd-\(servers-overrides\|.*file\)/d"
+    sh(lab, host, f"sed -i '{plain}' {UNITS}/kube-apiserver.service; chown -R daemon: /var/lib/etcd")
+    sh(lab, host, "systemctl daemon-reload; systemctl start etcd; systemctl kill -s KILL kube-apiserver")
+    eventually("the API server answers", lambda: servers_not_ready(lab))
+    with Writer(lab) as writer:
+        writer.wait_for(5)
+    sh(lab, host, "etcdctl snapshot save /root/etcd.db; systemctl stop etcd; rm -r /var/lib/etcd/default/member")
+    desk.runbook("init", *desk.hosts(), "--snapshot", f"host://{host.name}/root/etcd.db", "-o", desk.plan)
+    desk.runbook("run", desk.plan, "--yes")
+    assert writer.stored() == writer.acknowledged
+    desk.runbook("finish", "--yes")
+    lab.crash(host.name)  # the next scenario needs a new cluster
