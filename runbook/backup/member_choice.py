@@ -192,7 +192,8 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
         found.why = f"users other than root can change programs that run as root in {path}: {', '.join(loose)}"
         found.do = workspace.MAKE_PRIVATE
     elif missing:
-        found.why = f"{' and '.join(missing)} not found, neither on the host nor in etcd's image"
+        where = " on the host" if target.plan.runs_as.etcd_unit else ", neither on the host nor in etcd's image"
+        found.why = f"{' and '.join(missing)} not found{where}"
         found.do = (
             "install the package etcd-client on the host, or set spec.tools.etcdctl and etcdutl, or spec.tools.upload"
         )

@@ -84,7 +84,8 @@ def tools(draft: Draft, seen: Sequence[HostSurvey]) -> None:
             )
     uploads = in_directory(Path(draft.upload)) if draft.upload else ()
     for s in (s for s in heard if s.inventory):
-        if lack := lacks(s.inventory, uploads, _version(s), s.looked.words.get("machine", "")):
+        machine = s.looked.words.get("machine", "")
+        if lack := lacks(s.inventory, uploads, _version(s), machine, has_image=not draft.runs_as.etcd_unit):
             draft.warn("upload", str(lack), s.name)
         etcdutl, server = found(s.inventory[-1]).get("etcdutl"), etcd_version(s)
         if etcdutl and etcdutl.version and "etcdutl" not in uploads:

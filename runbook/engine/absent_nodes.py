@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from runbook.base.errors import Halted
+from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.engine import changed_manifests
 from runbook.engine.executor import Executor
 from runbook.engine.lifecycle import StepRun
@@ -30,17 +30,43 @@ from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.states import FINISHED, StepState, Verdict, Views
 from runbook.model.step import Effect, Phase, Scope, Step, Target
 from runbook.procedures.replay import replay
+from runbook.runs.host_records import BACK
 
 if TYPE_CHECKING:
     from runbook.runs.journal import Journal
+    from runbook.runs.run_state import RunState
 
 
-def declare(plan: Plan, journal: Journal, names: Sequence[str]) -> None:
-    """Journal that the run continues without these nodes. Raises UsageError if one is unknown, or if too many."""
+def declare(plan: Plan, journal: Journal, names: Sequence[str], *, resumes: bool = False) -> None:
+    """Journal that the run continues without these nodes. Raises UsageError if the run cannot do without them."""
     past = replay(journal.lines)
     most_absent(plan, [*past.away, *names])
     if new := [name for name in dict.fromkeys(names) if name not in past.away]:
+        if resumes:
+            refuse_running_api(plan, past, new)
         journal.append(Event.ABSENT, {"hosts": new})
+
+
+def refuse_running_api(plan: Plan, past: RunState, names: Sequence[str]) -> None:
+    """Raise UsageError if one of these hosts has an API server that uses the other members, and may still run.
+
+    Until the hosts are locked, the first checks look for that. A rollback only brings back what that server had.
+    """
+    stopped = past.steps.get(past.step_that(Effect.BEGINS_OUTAGE)) in FINISHED
+    back = past.back.number or past.state in BACK or past.halted_from in BACK
+    if plan.is_stacked or stopped or back or not past.began(Effect.LOCKS):
+        return
+    if name := next((name for name in names if plan.node(name).is_api_host), ""):
+        raise UsageError(
+            f"--without {name}: this run has not stopped the API server there, and that server uses all members",
+            reference="node-needed",
+            true="this command changed nothing on any host",
+            means="that API server would write to the restored etcd before its data is verified",
+            next=(
+                NextStep(f"runbook resume {past.run}", f"once {name} answers again"),
+                NextStep(f"runbook rollback {past.run} --without {name}", f"or power {name} off, and begin a new run"),
+            ),
+        )
 
 
 class CatchUp:

@@ -126,7 +126,7 @@ def _engine(on: EngineSession, procedure: Procedure, progress: Progress) -> Iter
     journal.append(Event.ENGINE, {**said, "installed": program_source.origin()})
     if on.command != "run":
         builds.note_other_steps(run, journal, replay(journal.lines), procedure)
-    declare(plan, journal, on.without)
+    declare(plan, journal, on.without, resumes=on.command == "resume")
     fleet = connect(on.bound)
     hosts = Watched(fleet, progress.answered)
     try:

@@ -51,6 +51,8 @@ class Member:
     def status(self) -> Status:
         """Return the status of a member that is fit to be followed."""
         node, at = self._target.node, time.time()
+        if not node.has_tls:
+            raise Unreadable(f"{node.client_urls[0]} has no TLS, and runbook can follow only an etcd that has")
         access = (node.paths.etcd_ca, node.paths.etcd_cert, node.paths.etcd_key)
         result = self._run(STATUS, urlsplit(node.client_urls[0]).netloc, *access)
         try:

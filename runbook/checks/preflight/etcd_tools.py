@@ -70,7 +70,12 @@ class Lack:
 
 
 def lacks(
-    answers: Sequence[Result], uploads: Collection[str] = (), version: Version | None = None, machine: str = ""
+    answers: Sequence[Result],
+    uploads: Collection[str] = (),
+    version: Version | None = None,
+    machine: str = "",
+    *,
+    has_image: bool = True,
 ) -> Lack | None:
     """Judge the answers to :func:`inventory`; None if nothing is known to be missing.
 
@@ -85,7 +90,8 @@ def lacks(
     if "crictl" in gone:
         todo.append("or put crictl into a directory on this machine, and set spec.tools.upload to that directory")
     if etcd:
-        todo.append(f"etcd's image does not provide {listed(etcd)}: {_upload(version, machine)}")
+        why = "etcd's image does not provide" if has_image else "etcd is a unit, and the host has no"
+        todo.append(f"{why} {listed(etcd)}: {_upload(version, machine)}")
     return Lack(tuple(printable(name[:200]) for name in (*gone, *etcd)), "; ".join(todo)) if todo else None
 
 
@@ -111,6 +117,7 @@ class Tools(Check, id="Tools"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Missing tools block, unless they are uploaded or etcd's image has them."""
+        has_image = not plan.runs_as.etcd_unit
         for place, results in heard(answers, places(plan)):
             asked, version, machine = results[:3], None, ""
             if isinstance(place, Node) and place.is_member:
@@ -121,7 +128,7 @@ class Tools(Check, id="Tools"):
                 yield self.blocks(
                     place.name, saw, f"check the host's PATH: {ssh_command(place, 'sh', '-c', 'echo $PATH')}"
                 )
-            elif lack := lacks(asked, tools.uploaded(plan, bound), version, machine):
+            elif lack := lacks(asked, tools.uploaded(plan, bound), version, machine, has_image=has_image):
                 yield self.blocks(place.name, f"missing on the host: {listed(lack.programs)}", lack.do)
             else:
                 found = {name: it for r in asked[2:] for name, it in tools.found(r).items() if it.origin != "host"}

@@ -47,8 +47,10 @@ QUICK = 5.0
 """Seconds for one query to etcd: a running member answers at once, and a dead cluster must not delay the checks."""
 
 
-def take_in(bound: RunInputs, add: str) -> str:
+def take_in(plan: Plan, bound: RunInputs, add: str) -> str:
     """Return the advice for a running member outside the plan: ``add``, or in a rollback, to stop the member."""
+    if bound.back.number and (unit := plan.runs_as.etcd_unit):
+        return f"on that host, type `systemctl disable --now {unit}` and stop its API server; then repeat this rollback"
     return LEAVES if bound.back.number else add
 
 
@@ -150,7 +152,7 @@ class Members(Check, id="Members"):
         for id_, m in strangers.items():
             who = f"the etcd member {m.name or '(never started)'} at {listed(m.peer_urls)}"
             if id_ in living:
-                yield self.blocks("", f"{who} is running, but not in the plan", take_in(bound, ADD_MEMBER))
+                yield self.blocks("", f"{who} is running, but not in the plan", take_in(plan, bound, ADD_MEMBER))
             else:
                 saw = f"{who} does not answer, and is not in the plan, but is still in etcd's member list"
                 yield self.warns("", saw, NEVER_START)

@@ -107,8 +107,8 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
         do = (
             "restore only to undo a mistake, such as deleted objects. To get one object back without an outage: "
             "`runbook snapshot extract`. If only one member is broken, "
-            "`runbook triage` writes a plan that repairs it"
         )
+        do += "`runbook triage` writes a plan that repairs it" if plan.is_stacked else "replace that member instead"
         return self.warns("", saw, do, {"state": "healthy" if known else "unknown"})
 
 

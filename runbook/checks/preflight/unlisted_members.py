@@ -218,7 +218,7 @@ class Peers(Check, id="Peers"):
         for it in found:
             who = f"{it.known.shown} (named in {listed(it.by)})"
             if it.answers:
-                yield self.blocks("", f"{who} is running, but not in the plan", take_in(bound, ADD_MEMBER))
+                yield self.blocks("", f"{who} is running, but not in the plan", take_in(plan, bound, ADD_MEMBER))
             elif it.listens:
                 saw = f"{who} is not in the plan, but its peer port is open, so it may be running"
                 do = (
@@ -227,12 +227,12 @@ class Peers(Check, id="Peers"):
                 )
                 # Restored data may name members of another cluster. That alone must not prevent a rollback.
                 tell = self.warns if bound.back.number else self.blocks
-                yield tell("", saw, take_in(bound, do))
+                yield tell("", saw, take_in(plan, bound, do))
             elif it.known.unread and it.known.name not in names:
                 saw = f"{who} is not in the plan and may be running: its address is invalid, so runbook cannot ask it"
                 tell = self.warns if bound.back.number else self.blocks
                 do = "if this member is running, add it to spec.nodes; otherwise correct its address in that file"
-                yield tell("", saw, take_in(bound, do))
+                yield tell("", saw, take_in(plan, bound, do))
             elif it.known.name not in names and not set(it.sources) <= {LISTING}:  # the members check reports those
                 saw = f"{who} does not answer and is not in the plan"
                 yield self.warns("", saw, NEVER_START)

@@ -10,7 +10,7 @@ import shlex
 from collections.abc import Sequence
 
 from runbook.model import data_places
-from runbook.model.services import ETCD
+from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Target
 from runbook.procedures.etcd import new_directory
 from runbook.procedures.etcd.data import swap_back
@@ -24,9 +24,11 @@ def by_hand(n: Target) -> Sequence[str]:
     start, *more = supervisor(n).start_by_hand()
     if not n.runs(ETCD):
         return ["# only once etcd runs with its old data on every member:", start, *more]
+    shared = ["# this API server uses all members: type the rest only once every member has its old data back"]
     return [
         *supervisor(n).stop_by_hand(),
         *(_directory_back(n) if n.plan.moves else _data_back(n)),
+        *(shared if n.plan.runs_as.etcd_unit and n.runs(API_SERVER) else []),
         f"if {swapped}; then",
         f"  echo 'the data directory of etcd still has the {n.bound.back.incoming} data: STOP'",
         f"else {start}",

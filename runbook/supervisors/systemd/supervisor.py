@@ -139,7 +139,8 @@ class Units(Supervisor):
             f"mkdir -p -m 755 {hold.rpartition('/')[0]} && printf '[Unit]\\nConditionPathExists=!%s\\n' {hold} > {hold}"
             for hold in map(unit.hold_of, units)
         ]
-        return [*holds, f"systemctl daemon-reload && systemctl stop {' '.join(units)}   # must succeed"]
+        marks = [f"cp {unit.hold_of(name)} {shlex.quote(f'{self._saved}/.{name}.held')}" for name in units]
+        return [*holds, *marks, f"systemctl daemon-reload && systemctl stop {' '.join(units)}   # must succeed"]
 
     def start_by_hand(self) -> Sequence[str]:
         """Remove the drop-ins, and start the units."""

@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import replace
 from unittest import mock
 
 import pytest
 
+from runbook.base.errors import UsageError
 from runbook.base.shell import Script
+from runbook.engine.absent_nodes import refuse_running_api
 from runbook.model.check import CheckStep
 from runbook.model.plan import RunsAs
+from runbook.model.states import StepState
 from runbook.model.step import NOTHING, Command, Step, Target
 from runbook.procedures.registry import RESTORE, for_plan, of_run
+from runbook.runs.run_state import RunState
 from runbook.supervisors import registry
 from runbook.supervisors.base import Editor
 from runbook.supervisors.static_pods import blank_host
@@ -84,3 +89,20 @@ def test_a_restore_of_units_handles_no_pod_and_has_the_same_steps() -> None:
     sent = {word for step in procedure.steps for n in step.hosts(targets, ()) for word in words(step, n)}
     assert "/etc/kubernetes/manifests" not in sent
     assert not [word for word in sent if word.endswith(".yaml") and not word.endswith("plan.yaml")]
+
+
+@pytest.mark.parametrize(
+    ("stop", "state", "unit", "refused"),
+    [
+        (StepState.UNKNOWN, "halted", "etcd.service", True),
+        (StepState.PENDING, "halted", "etcd.service", True),
+        (StepState.DONE, "halted", "etcd.service", False),
+        (StepState.UNDOING, "stuck", "etcd.service", False),
+        (StepState.UNKNOWN, "halted", "", False),
+    ],
+)
+def test_a_resume_leaves_out_no_api_server_that_uses_the_other_members(stop, state, unit, refused) -> None:
+    made = replace(plan(), runs_as=RunsAs("systemd" if unit else "static-pod", etcd_unit=unit))
+    past = RunState(RESTORE.effects, "r", state, steps={"LockHosts": StepState.DONE, "StopApiServers": stop})
+    with pytest.raises(UsageError, match="has not stopped") if refused else contextlib.nullcontext():
+        refuse_running_api(made, past, ["m3"])

@@ -135,6 +135,15 @@ def test_the_saved_files_can_be_put_back_by_hand(tmp_path: Path) -> None:
     assert not os.listdir(tmp_path / "runs/r/manifests")
 
 
+def test_a_rollback_starts_a_unit_that_was_stopped_by_hand(tmp_path: Path) -> None:
+    host = Host(tmp_path)
+    card = "\n".join(host.units.stop_by_hand()).replace(unit.DIRECTORY, str(tmp_path / "units"))
+    assert host.run(Command(("sh", "-ec", card))).ok
+    assert not host.objects(host.units.stopped(ETCD))
+    assert host.run(host.units.undo_stop(ETCD)).ok
+    assert (tmp_path / "state").read_text() == "active\n"
+
+
 def test_all_files_of_a_unit_are_read(tmp_path: Path) -> None:
     host = Host(tmp_path)
     found = unit.units(host.run(host.units.read_config()).out)["etcd.service"]

@@ -37,8 +37,9 @@ read_unit() {
   } 2> /dev/null | say machine ''
   pid=$(fact MainPID)
   if [ "${pid:-0}" != 0 ]; then
-    { tr '\0' '\n' < "/proc/$pid/cmdline"; } 2> /dev/null | say arguments ''
     { tr '\0' '\n' < "/proc/$pid/environ"; } 2> /dev/null | grep '^ETCD_' | say environment ''
+    # Last: a process that has ended meanwhile has no arguments, and so does not count.
+    { tr '\0' '\n' < "/proc/$pid/cmdline"; } 2> /dev/null | say arguments ''
   fi
   say end "$unit" < /dev/null
 }
