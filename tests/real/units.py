@@ -9,6 +9,7 @@ import yaml
 
 from runbook.supervisors.systemd import unit
 from tests.faults.kit import begins
+from tests.lab.kit import BUMP
 from tests.real import kubespray, members
 from tests.real.api import Api
 from tests.real.desk import RealDesk
@@ -186,7 +187,7 @@ def test_member_beside_a_worker(desk: RealDesk) -> None:
     lab.boot(third.name)
     sh(lab, third, "until systemctl is-active etcd-events; do sleep 1; done")
     desk.runbook("resume")
-    assert len({members.status(lab, host).cluster_id for host in lab.nodes}) == 1
+    assert all(members.status(lab, host).revision > BUMP for host in lab.nodes)
     assert [(early.stored_on(host), late.stored_on(host)) for host in planes] == [(early.acknowledged, {})] * 2
     desk.runbook("finish", "--yes")
     lab.crash(third.name)  # the next scenario needs a new cluster
