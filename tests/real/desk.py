@@ -28,6 +28,7 @@ from tests.real import members
 from tests.real.api import Api, deployment, secret
 from tests.real.client import Client
 from tests.real.judge import eventually, judge, no_compacted_loop, watch_from, wrong_replicas
+from tests.real.writer import Writer
 
 RUN = "/var/lib/etcd-runbook"
 
@@ -82,6 +83,15 @@ class RealDesk(Keeper):
         eventually("the late Deployment has its pods", lambda: wrong_replicas(self.lab, self.api))
         self.seen = self.revision_shown()
         return revision
+
+    def snapshot_between_writers(self) -> tuple[Writer, Writer]:
+        """Take the snapshot. Return a writer whose writes it has, and one whose writes it lacks."""
+        with Writer(self.lab) as early:
+            early.wait_for(5)
+        self.take_snapshot()
+        with Writer(self.lab) as late:
+            late.wait_for(5)
+        return early, late
 
     def destroy(self) -> None:
         """Remove all etcd data on all hosts, and end etcd."""

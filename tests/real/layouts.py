@@ -9,7 +9,6 @@ import pytest
 from tests.faults.kit import begins
 from tests.real.desk import RealDesk
 from tests.real.judge import watches_end
-from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
 
@@ -18,11 +17,7 @@ pytestmark = pytest.mark.real
 def test_external_etcd(desk: RealDesk) -> None:
     """A restore that is killed and resumed, then its rollback. No host has etcd's tools, and none are uploaded."""
     before = desk.left()
-    with Writer(desk.lab) as early:
-        early.wait_for(5)
-    desk.take_snapshot()
-    with Writer(desk.lab) as late:
-        late.wait_for(5)
+    early, late = desk.snapshot_between_writers()
     login = desk.hosts()[-4:]
     one = ("--host", f"root@{desk.lab.nodes[1].ip}", *login, "--snapshot", desk.snapshot, "-o", desk.plan)
     (command,) = json.loads(desk.runbook("init", *one, "--output=json", code=3).stdout)["next"]

@@ -31,11 +31,7 @@ def left(desk: RealDesk) -> tuple[dict[str, str], list[str]]:
 
 def prepared(desk: RealDesk) -> tuple[Writer, Writer]:
     """Write a plan. Return the writers before and after its snapshot."""
-    with Writer(desk.lab) as early:
-        early.wait_for(5)
-    desk.take_snapshot()
-    with Writer(desk.lab) as late:
-        late.wait_for(5)
+    early, late = desk.snapshot_between_writers()
     desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan)
     assert "WARNING" not in desk.plan.read_text()
     return early, late
