@@ -1,6 +1,6 @@
 """Remove old snapshots that no tier of the plan keeps, and never a file that runbook did not write.
 
-The snapshot is removed before its sidecar. After an interruption the sidecar still names the cluster, and the next
+A snapshot is removed first, its sidecar last. After an interruption the sidecar still names the cluster, and the next
 prune removes it.
 """
 
@@ -13,7 +13,7 @@ from datetime import datetime, timedelta
 from runbook.base.text import plural
 from runbook.model.retention import Keep, Taken, reasons
 from runbook.snapshots.catalogue import Catalogue
-from runbook.snapshots.sidecar import SUFFIX, base_of, cluster_of
+from runbook.snapshots.sidecar import BUNDLE, SUFFIX, base_of, cluster_of
 from runbook.snapshots.stores.base import Store, StoreTrouble
 
 ACTIVE = timedelta(days=1)
@@ -40,6 +40,8 @@ class Pruning:
     segments: tuple[str, ...] = ()
     unreadable: tuple[str, ...] = ()
     """Snapshots that stay without a verdict, because the store did not deliver their sidecars."""
+    bundled: frozenset[str] = frozenset()
+    """The snapshots and orphans that have a bundle in the store."""
 
 
 def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
@@ -56,6 +58,9 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
         # After the loss of a cluster, its log stays the newest data for however long the outage lasts.
         if now - end < ACTIVE or not any(t.verified and t.at and t.at > end for t in taken):
             why[base.name].append("base of the followed log")
+    bundled = [sidecar for item, sidecar in judged if item.good and sidecar.bundle]
+    if bundled and not any(why[sidecar.name] for sidecar in bundled):
+        why[max(bundled, key=lambda sidecar: sidecar.order).name].append("has the newest bundle")
     verdicts = [Verdict(i.name, i.entry.size, i.sidecar.at, tuple(why.get(i.name, [i.why]))) for i in own if i.sidecar]
     orphans = tuple(s.name for s in found.orphans if s.cluster == cluster)
     goes = tuple(v for v in verdicts if not v.why)
@@ -63,7 +68,7 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
     baseless = (name for name in found.logs if cluster_of(name) == cluster and name not in stay)
     segments = tuple(segment for name in baseless for segment in found.segments(name))
     unreadable = tuple(item.name for item in found.unreadable(cluster))
-    return Pruning(tuple(v for v in verdicts if v.why), goes, orphans, segments, unreadable)
+    return Pruning(tuple(v for v in verdicts if v.why), goes, orphans, segments, unreadable, found.bundled)
 
 
 def carry_out(store: Store, pruning: Pruning, locked: list[str] | None = None) -> Iterator[str]:
@@ -87,15 +92,19 @@ def carry_out(store: Store, pruning: Pruning, locked: list[str] | None = None) -
             return False
         return True
 
+    def remove_rest(name: str) -> None:
+        if name not in pruning.bundled or removed(name + BUNDLE):
+            removed(name + SUFFIX)
+
     staying = set()
     for verdict in sorted(pruning.goes, key=lambda v: v.at):
         if removed(verdict.name):
-            removed(verdict.name + SUFFIX)
+            remove_rest(verdict.name)
             yield verdict.name
         else:
             staying.add(verdict.name)
     for name in pruning.orphans:
-        removed(name + SUFFIX)
+        remove_rest(name)
     for name in sorted(pruning.segments, reverse=True):  # from the end, so that an interruption leaves no gap
         if base_of(name) not in staying and not removed(name):
             staying.add(base_of(name))

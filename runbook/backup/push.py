@@ -64,6 +64,7 @@ def push(
             at.store, _pieces(file, proof), facts, keys, compress=backup.compress if backup else True, sign=key
         )
     warnings = [baseline.warning(made)] if made.suspect else []
+    warnings += ["a pushed snapshot has no bundle: `snapshot save` stores one"] * bool(backup and backup.bundle)
     # An old snapshot that is good says nothing about the cluster as it is now, so it does not end the alert.
     if backup and (made.suspect or new_cluster or not listed.suspects(name, made.taken)):
         warnings += metrics.record(backup, {"suspect": float(bool(made.suspect))})

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import shlex
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 
-from runbook.backup import metrics, pruning
+from runbook.backup import bundling, metrics, pruning
 from runbook.backup.capture import Order, Taking
 from runbook.backup.etcd_tools import Tool, brought
 from runbook.backup.member_choice import Chosen, choose, targets
 from runbook.backup.suspicion import Baseline
 from runbook.base import untrusted
-from runbook.base.errors import Refused
+from runbook.base.errors import NextStep, Refused
 from runbook.base.text import size
 from runbook.checks.commands import script
 from runbook.cluster import etcd, key_listing
@@ -25,7 +26,7 @@ from runbook.hosts.connecting import enter_lab
 from runbook.hosts.connection import Link
 from runbook.hosts.parallel import connect
 from runbook.model.backup_plan import Backup
-from runbook.model.step import Command, Result
+from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Claim
 from runbook.snapshots import catalogue, upload
 from runbook.snapshots.format import identity_keys
@@ -80,11 +81,20 @@ def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
         tell(f"saving on {chosen.target.name} ({chosen.node.host}): {about}")
         if bring:
             tell(f"uploading {' and '.join(t.name for t in bring)} from {backup.hosts.tools.upload}")
-        sidecar, unread = _taken(backup, store, baseline, chosen, bring, at, tell)
+        sidecar, unread, unbundled = _taken(backup, store, baseline, chosen, bring, at, tell)
         warnings += unread
         warnings += [baseline.warning(sidecar)] if sidecar.suspect else []
         values |= _success(sidecar, time.monotonic() - began)
         pruned = [] if wrong else _pruned(backup, store, tell, warnings)
+        if unbundled:
+            values["last_run_success"] = 0
+            raise Refused(
+                unbundled,
+                reference="bundle-not-stored",
+                true=f"the snapshot was stored as {sidecar.name}, without a bundle",
+                means="new machines would get the bundle of an earlier snapshot, if the store has one",
+                next=(NextStep(f"runbook snapshot save {shlex.quote(str(backup.file))}", "once the problem is fixed"),),
+            )
     except BaseException:
         warnings += metrics.record(backup, values)
         for text in warnings:  # the error does not include the warnings
@@ -110,8 +120,10 @@ def clock(store: Store, cluster: str, now: datetime) -> str:
 
 def _taken(
     backup: Backup, store: Store, baseline: Baseline, chosen: Chosen, bring: tuple[Tool, ...], at: datetime, tell: Tell
-) -> tuple[Sidecar, list[str]]:
-    """Return the stored snapshot's sidecar, and warnings about what could not be read."""
+) -> tuple[Sidecar, list[str], str]:
+    """Return the stored snapshot's sidecar, warnings about what could not be read, and why a bundle is missing."""
+    files = bundling.read(chosen.target, partial(_ask, chosen.target)) if backup.bundle else bundling.Read()
+    unbundled = [files.why]
     key = load_key(backup.sign) if backup.sign else None
     order = Order(chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, bring, chosen.tools)
     with Taking(Link(Address.of(chosen.target)), order) as taking:
@@ -135,11 +147,24 @@ def _taken(
             return baseline.judged(replace(facts, kinds=kinds, identity=identity), counted=not uncounted)
 
         sidecar = upload.ship(
-            store, taking.pieces(), facts, backup.recipients, compress=backup.compress, late=completed, sign=key
+            *(store, taking.pieces(), facts, backup.recipients),
+            compress=backup.compress,
+            late=completed,
+            sign=key,
+            bundle=files.bundle,
+            refused=unbundled.append,
         )
     identity, _, uncounted = reading.result()
     unknown = f"etcd on {chosen.target.name} did not say which Kubernetes cluster it holds"
-    return sidecar, [text for text in (uncounted, "" if identity else unknown) if text]
+    return sidecar, [text for text in (uncounted, "" if identity else unknown, *files.warnings) if text], unbundled[-1]
+
+
+def _ask(n: Target, commands: Sequence[Command]) -> Sequence[Result]:
+    link = Link(Address.of(n))
+    try:
+        return remote_command.ask(link, commands)
+    finally:
+        link.drop()
 
 
 def _status(text: str, chosen: Chosen) -> etcd.SnapshotStatus:
@@ -176,11 +201,7 @@ def _content(chosen: Chosen, program: str, revision: int) -> tuple[Identity | No
         for words in identity_keys.questions(chosen.prefix, revision)
     ]
     ask = script(key_listing.LIST, url, "", str(LISTING), str(revision), "all", *etcdctl, timeout=LISTING + 30)
-    link = Link(Address.of(n))
-    try:
-        *got, listing = remote_command.ask(link, [*gets, replace(ask, large=True)])
-    finally:
-        link.drop()
+    *got, listing = _ask(n, [*gets, replace(ask, large=True)])
     return (identity_keys.answered(got), *_kinds(listing))
 
 

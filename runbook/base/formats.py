@@ -42,6 +42,7 @@ HOST_DIRECTORY = Format("runbook/host-directory")
 HOST_LOCK = Format("runbook/lock")
 SIDECAR = Format("runbook")
 SEGMENT = Format("runbook/segment")
+BUNDLE = Format("runbook/bundle")
 EVIDENCE = Format("runbook/evidence")
 EVENTS = Format("runbook/events")
 

@@ -36,6 +36,7 @@ from runbook.model.login_options import LoginOptions
     help="Kind of plan: to restore a snapshot, to take snapshots, or to test them.",
 )
 @click.option("--snapshot", metavar="FILE|URL", help="The snapshot: a local file, host://NODE/PATH, or a store's URL.")
+@click.option("--fresh-hosts", is_flag=True, help="The hosts are new machines, to be built from the snapshot's bundle.")
 @click.option(
     "--tools",
     type=click.Path(path_type=Path),
@@ -51,6 +52,7 @@ def init(
     hosts: tuple[str, ...],
     kind: str,
     snapshot: str | None,
+    fresh_hosts: bool,
     tools: Path | None,
     login_options: LoginOptions,
     out: Path | None,
@@ -61,13 +63,15 @@ def init(
 
     Hosts that are down are filled in from the others. Nothing is changed on any host.
     """
+    if fresh_hosts and kind != "restore":
+        raise click.UsageError(f"--fresh-hosts is for restore plans only, not for --kind {kind}")
     if kind == "drill":
         _drill(snapshot, tools, out, force, output)
         return
     if not hosts:
         raise click.MissingParameter(param_hint="'--host'", param_type="option")
     ssh, upload = login(login_options), tools_in(tools)
-    asked = Request(hosts, ssh, snapshot or "", out, upload, kind)
+    asked = Request(hosts, ssh, snapshot or "", out, upload, kind, fresh_hosts=fresh_hosts)
     if kind == "backup" and snapshot:
         raise UsageError(
             "--snapshot is for restore plans only: a backup plan takes snapshots",

@@ -58,6 +58,12 @@ def kubectl_words(n: Target, seconds: float) -> tuple[str, ...]:
     )
 
 
+def kubectl_at_endpoint(n: Target, *args: str) -> Command:
+    """Return the one exception: a question to the server that the kubeconfig names, to see whether that answers."""
+    words = ("kubectl", "--kubeconfig", n.node.paths.kubeconfig, "--cache-dir", "/dev/null", "--request-timeout", "8s")
+    return Command((*words, *args), 10.0, changes=False)
+
+
 def _question(within: Callable[[float], tuple[str, ...]], timeout: float) -> Command:
     """Return a command that has its own time limit. ``within`` returns its arguments for a limit in seconds."""
     more = timeout * SECOND_CHANCE

@@ -124,6 +124,9 @@ def found(result: Result) -> dict[str, Found]:
 
 
 def _manifests(n: Target) -> str:
+    """The directory whose etcd.yaml names the image. A new machine has that file only in the run's directory."""
+    if n.plan.fresh_hosts:
+        return f"{n.run_dir}/manifests"
     return "" if n.plan.runs_as.etcd_unit else n.node.paths.manifests
 
 

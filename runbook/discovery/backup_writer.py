@@ -14,6 +14,8 @@ from runbook.planfile.writer import Noted, document
 STORE = "file:///var/backups/etcd"
 """Placeholder: ``snapshot save`` could use it, but a store on the responder's machine is rarely what is wanted."""
 
+BUNDLE = "true also stores the CAs, so that new machines can replace lost ones"
+
 
 def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime, name: str) -> str:
     """Return the plan's text. ``version`` is the program's, ``name`` that of the file, quoted for a shell."""
@@ -32,6 +34,7 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
         "encrypt": {
             "recipients": Noted([], ["public keys; to create a key pair: age-keygen -o backup.key"]),
         },
+        **({} if any(s.etcd_only or s.runs_as.etcd_unit for s in seen) else {"bundle": Noted(False, behind=BUNDLE)}),
         "schedule": {
             "pace": Noted("production", behind="busy: every hour, production: every six hours, staging: every day"),
             "etcdImage": Noted(images.pop() if len(images) == 1 else "", behind="the image of the cluster's etcd"),

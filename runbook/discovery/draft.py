@@ -16,7 +16,7 @@ from runbook.cluster import kubernetes
 from runbook.cluster.member_database import Written
 from runbook.discovery.observations import HostSurvey, host_of
 from runbook.model.network_address import is_loopback, url_address
-from runbook.model.plan import ApiServer, Node, Paths, RunsAs, Ssh, Worker, default_client_urls
+from runbook.model.plan import ApiServer, FreshHosts, Node, Paths, RunsAs, Ssh, Worker, default_client_urls
 from runbook.model.services import SYSTEMD
 from runbook.planfile.locations import etcd_url
 from runbook.planfile.locations import host as host_fault
@@ -64,6 +64,7 @@ class Draft:
     name: str = "restore"
     owner: str = "keep"
     start_kubelet: bool = False
+    fresh: FreshHosts | None = None
     source: Source = field(default_factory=Source)
     bump: int = 1_000_000_000
     tools: dict[str, str] = field(default_factory=dict)

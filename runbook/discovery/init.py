@@ -20,7 +20,7 @@ from runbook import __version__
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, command
 from runbook.base.text import visible
 from runbook.cluster.tools import in_directory
-from runbook.discovery import backup_writer, worker_logins
+from runbook.discovery import backup_writer, fresh_hosts, worker_logins
 from runbook.discovery.draft import StoredNodes, preview_command, run_command
 from runbook.discovery.duplicate_hosts import refuse_twins, twice
 from runbook.discovery.observations import survey
@@ -139,6 +139,7 @@ class Request:
     verb: str = "init"
     start_kubelet: bool = False
     """Set by triage, which alone knows that the cluster is down. `init` has no option for it."""
+    fresh_hosts: bool = False
     node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
 
     def typed(self) -> str:
@@ -150,7 +151,8 @@ class Request:
             "--tools": self.tools,
             "-o": str(self.out or ""),
         }
-        words = ["runbook", self.verb, *(w for h in self.hosts for w in ("--host", h))]
+        words = ["runbook", self.verb, *["--fresh-hosts"] * self.fresh_hosts]
+        words += [w for h in self.hosts for w in ("--host", h)]
         return f"{command(words, options)}{' --force' if self.out else ''}"
 
     def to(self, hosts: Sequence[str]) -> str:
@@ -160,7 +162,17 @@ class Request:
 
 def make(asked: Request) -> Made:
     """Ask the hosts, judge the answers, write the plan, and parse it again. Raises UsageError, Refused, HostLocked."""
-    return plan_from(asked, *ask_hosts(asked))
+    return _for_fresh_hosts(asked) if asked.fresh_hosts else plan_from(asked, *ask_hosts(asked))
+
+
+def _for_fresh_hosts(asked: Request) -> Made:
+    """The store comes first: from a lab's network, none can be reached."""
+    url = named(asked.snapshot, lambda other: replace(asked, snapshot=other).typed()).url
+    backup = fresh_hosts.read(url, asked.typed())
+    seen, found = ask_hosts(asked)
+    draft = fresh_hosts.draft(backup, seen, found, asked.typed())
+    draft.workers, draft.upload = worker_logins.configured(draft.workers, seen, asked.hosts), asked.tools
+    return _read_back(draft, seen, asked)
 
 
 def ask_hosts(asked: Request) -> tuple[tuple[HostSurvey, ...], Source]:

@@ -12,7 +12,7 @@ from runbook.discovery.draft import Draft, Source, preview_command, run_command
 from runbook.discovery.observations import NO_TOOL, HostSurvey
 from runbook.discovery.settings import etcd_version
 from runbook.model.durations import format_duration
-from runbook.model.plan import ApiServer, Node, Worker
+from runbook.model.plan import ApiServer, FreshHosts, Node, Worker
 from runbook.model.snapshot_url import is_reference
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.schema import RESTORE, path_of
@@ -49,6 +49,7 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
         "restore": {
             "owner": Noted(draft.owner, notes("owner")),
             **({"startKubelet": True} if draft.start_kubelet else {}),
+            **({"freshHosts": _fresh_hosts(draft, draft.fresh)} if draft.fresh else {}),
         },
         "timeouts": {
             "stop": "120s",
@@ -74,6 +75,15 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
             "spec": spec,
         }
     )
+
+
+def _fresh_hosts(draft: Draft, how: FreshHosts) -> dict[str, Any]:
+    return {
+        "endpoint": Noted(how.endpoint, draft.notes("endpoint")),
+        "oldEndpoint": how.old_endpoint,
+        "removeNodes": Noted(list(how.remove_nodes), behind="the lost control planes"),
+        "files": Noted(list(how.files), behind="from the bundle"),
+    }
 
 
 def nodes(draft: Draft, seen: Sequence[HostSurvey]) -> Noted:

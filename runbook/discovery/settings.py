@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from runbook.base.text import listed
@@ -128,17 +128,22 @@ def verify(draft: Draft, seen: Sequence[HostSurvey]) -> None:
         draft.rbac = ["clusterrole/cluster-admin"]
     else:
         draft.note("rbac", "no API server with RBAC in --authorization-mode was found")
-    secrets = {n: r for s in seen for n, r in s.secrets.items() if n.count("/") == 1 and not _fades(n)}
-    if not secrets:
+    secrets = {name: revision for s in seen for name, revision in s.secrets.items()}
+    if not (oldest := oldest_secret(secrets)):
         draft.note("secrets", "no etcd could list the Secrets; add one that is in the snapshot, as namespace/name")
         return
-    oldest = min(secrets, key=lambda name: (secrets[name], name))
     if draft.source.revision is not None and secrets[oldest] <= draft.source.revision:
         draft.secrets = [oldest]
         draft.note("secrets", f"created at revision {secrets[oldest]}, before the snapshot, and still in the cluster")
     else:
         when = "the snapshot's revision is unknown" if draft.source.revision is None else "all Secrets found are newer"
         draft.note("secrets", f"add a Secret that is in the snapshot, as namespace/name, perhaps {oldest}; {when}")
+
+
+def oldest_secret(revisions: Mapping[str, int]) -> str:
+    """Return the lasting Secret with the lowest revision, as ``namespace/name``; "" if there is none."""
+    lasting = (name for name in revisions if name.count("/") == 1 and not _fades(name))
+    return min(lasting, key=lambda name: (revisions[name], name), default="")
 
 
 def _fades(name: str) -> bool:

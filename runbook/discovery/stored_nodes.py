@@ -19,6 +19,7 @@ from runbook.base.text import duration
 from runbook.base.untrusted import Untrusted
 from runbook.base.waits import WAITS
 from runbook.cluster import kubernetes
+from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import StoredNodes
 from runbook.discovery.observations import HostSurvey, target
@@ -109,20 +110,21 @@ def _source(seen: Sequence[HostSurvey], url: str) -> tuple[list[tuple[str, _Read
 
 def _local(path: Path) -> _Nodes:
     with path.open("rb") as file:
-        return _nodes_in(file)
+        return nodes_in(file)
 
 
 def _on_host(s: HostSurvey, path: str) -> _Nodes:
     with scratch.room(0) as file, contextlib.closing(HostDisk(target(s, 1))) as disk:
         disk.download(path, file)
-        return _nodes_in(file)
+        return nodes_in(file)
 
 
 def _in_store(url: str) -> _Nodes:
     with downloaded(url) as file:
-        return _nodes_in(file)
+        return nodes_in(file)
 
 
-def _nodes_in(file: IO[bytes]) -> _Nodes:
-    index = Index("the database", opened(file), Wanted(prefix=b"/registry/minions/"), ())
+def nodes_in(file: IO[bytes], prefix: str = ETCD_PREFIX) -> _Nodes:
+    """Return the Nodes in a database. Raises Refused and NotBolt."""
+    index = Index("the database", opened(file), Wanted(prefix=f"{prefix}/minions/".encode()), ())
     return tuple(kubernetes.node(Untrusted(index.object(key).body, "Node")) for key in sorted(index.live))

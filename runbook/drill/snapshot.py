@@ -14,6 +14,7 @@ from runbook.base.age_keys import IDENTITY, NoKey, identities_of
 from runbook.base.errors import Refused, UsageError
 from runbook.base.text import duration, plural, size, utc
 from runbook.cluster.identity import described
+from runbook.drill import bundle
 from runbook.drill.record import Record
 from runbook.model.drill_plan import Drill
 from runbook.model.snapshot_url import Reference
@@ -72,6 +73,7 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
             _unzip(path, found.name, record)
     with record.phase("verify"):
         verified = _verified(drill, path, found, record)
+    bundle.judge(store, found.sidecar, keys, verified.path, verified.content, record)
     # A file without a sidecar has only the time of its last copy, which says nothing about its data.
     renewed = verified.content.renewed
     taken = found.taken if found.sidecar else datetime.fromtimestamp(renewed, UTC) if renewed else None
@@ -145,7 +147,9 @@ def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, reco
     record.snapshot |= {"name": name, "taken": rfc3339(end), "bytes": path.stat().st_size}
     record.rpo = max(0, round((record.began - end).total_seconds()))
     with record.phase("verify"):
-        return _verified(drill, path, Found(name), record)
+        verified = _verified(drill, path, Found(name), record)
+    bundle.judge(store, found.sidecar, keys, verified.path, verified.content, record)
+    return verified
 
 
 def _chosen(drill: Drill, store: Store, record: Record) -> tuple[Found, datetime | None]:

@@ -28,7 +28,7 @@ class Counting:
     def begin(self) -> None:
         """Start to count, unless that is under way or done. Call it only after the outage."""
         live = self._live
-        if self._result or not live.context.count or live.back.number or live.plan.repair:
+        if self._result or not live.context.count or live.back.number or live.plan.repair or live.plan.fresh_hosts:
             return
         past = live.past
         if not past.loss or past.loss.get("failed"):

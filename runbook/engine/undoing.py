@@ -51,7 +51,10 @@ def undo(live: LiveRun, begun: Sequence[StepRun]) -> None:
     """Undo these steps in reverse order. Raises Halted if one cannot be undone now."""
     for current in reversed(begun):
         # Without a quorum, etcd's member list cannot change. The restore that is then needed must find no lock.
-        if not current.take_back() and not (current.step.on is Scope.WITNESS and live.past.given_up):
+        spare = current.step.on is Scope.WITNESS and live.past.given_up
+        # A lost worker must not keep the keys of the CAs on new machines.
+        spare |= current.step.on is Scope.WORKERS and live.past.fresh_hosts
+        if not current.take_back() and not spare:
             stuck(live, f"cannot undo {current.step.title()!r}: {next_steps.objections(current.views)}", current)
 
 

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Any
 
-from runbook.guidance import repairs
+from runbook.guidance import fresh_hosts, repairs
 from runbook.guidance.outage import last_seen, serving, stopped
 from runbook.guidance.run_commands import awaited, catch_up_command
 from runbook.model.states import FINISHED, StepState
@@ -62,7 +62,7 @@ def _pending(past: RunState) -> list[str]:
 
 def absent_node_notes(past: RunState) -> list[str]:
     """Return notes on the absent nodes, one sentence each."""
-    pending = [] if past.repairs else _pending(past)
+    pending = [] if past.repairs or past.fresh_hosts else _pending(past)
     if not pending or _only_checks_pending(past):
         return pending
     names = ", ".join(past.absent)
@@ -113,6 +113,8 @@ def statements(past: RunState) -> list[str]:
         return ["this run never started: no host was changed, and there is nothing to resume"]
     if past.repairs:
         return [*repairs.statements(past), *_unreached(past)]
+    if past.fresh_hosts:
+        return [*fresh_hosts.statements(past), *_unreached(past)]
     ended = _ended(past)
     if ended:
         left = [f"the run's files are still on {', '.join(past.left)}"] if past.left else []
@@ -132,7 +134,7 @@ def statements(past: RunState) -> list[str]:
 
 
 def _unreached(past: RunState) -> list[str]:
-    """The statements of a repair about hosts that do not answer."""
+    """The statements of a run that has no catching up, about hosts that do not answer."""
     said = {"the run's files are still on": past.left, "the run needs an answer from": awaited(past)}
     said["the run's lock may still be on"] = [] if past.closed else list(past.absent)
     return [f"{text} {', '.join(hosts)}" for text, hosts in said.items() if hosts]

@@ -15,6 +15,7 @@ from runbook import __version__
 from runbook.base import formats
 from runbook.base.errors import NextStep, UsageError
 from runbook.guidance import next_steps, repairs, run_commands
+from runbook.model.absent import refuse_for_fresh_hosts
 from runbook.model.events import Event
 from runbook.model.generation import OLD, RESTORED
 from runbook.runs import first_release, program_source
@@ -92,9 +93,11 @@ def _has_undo(past: RunState, run: str, *, give_up: bool) -> None:
 
 
 def may_do_without(past: RunState, run: str, names: Sequence[str]) -> None:
-    """Raise UsageError if a repair that goes on still has a step on one of these nodes."""
-    forward = past.repairs and past.state not in ("rolling-back", "stuck", "rolled-back")
-    if forward and repairs.needs(past, names):
+    """Raise UsageError if a repair or a restore on new machines goes on, and still needs one of these nodes."""
+    forward = past.state not in ("rolling-back", "stuck", "rolled-back")
+    if forward and past.fresh_hosts:
+        refuse_for_fresh_hosts(names)
+    if forward and past.repairs and repairs.needs(past, names):
         raise UsageError(
             f"--without {', '.join(names)}: the repair has steps left that need this; this command changed nothing",
             reference="node-needed",

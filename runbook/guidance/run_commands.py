@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep
-from runbook.guidance import host_facts, repairs
+from runbook.guidance import fresh_hosts, host_facts, repairs
 from runbook.model.generation import OLD, RESTORED
 from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
 from runbook.model.states import StepState
@@ -77,7 +77,8 @@ def _advice(past: RunState, run: str) -> tuple[NextStep, ...]:
 
 
 def _has_acted(past: RunState) -> bool:
-    return repairs.changed(past) if past.repairs else past.began(Effect.BEGINS_OUTAGE)
+    first = Effect.REPLACES_DATA if past.fresh_hosts else Effect.BEGINS_OUTAGE
+    return repairs.changed(past) if past.repairs else past.began(first)
 
 
 def without_finish(steps: Iterable[str]) -> tuple[NextStep, ...]:
@@ -89,7 +90,8 @@ def without_finish(steps: Iterable[str]) -> tuple[NextStep, ...]:
 def _open(past: RunState, run: str) -> tuple[NextStep, ...]:
     """The next steps for a run that has started, belongs to this machine, and is not being closed."""
     report = NextStep(f"runbook report {run}", "shows the timeline, for the post-mortem")
-    removes = "removes the old data, so a rollback is no longer possible"
+    old = "the run's files" if past.fresh_hosts else "the old data"
+    removes = f"removes {old}, so a rollback is no longer possible"
     if past.absent and past.state in ("complete", "rolled-back"):
         names, complete = ", ".join(past.absent), past.state == "complete"
         gives = NextStep(
@@ -171,7 +173,7 @@ def _forward(past: RunState, run: str) -> tuple[NextStep, ...]:
                 past, run, "if a host's address changed: write the new address into that file before you type this"
             ),
         )
-        if not (past.repairs and repairs.needs(past, silent)):
+        if not (past.fresh_hosts or (past.repairs and repairs.needs(past, silent))):
             other = (*other, *without(past, f"runbook resume {run}", silent))
     elif past.current == past.step_that(Effect.STARTS_CONTROLLERS) and past.steps[past.current] in (
         StepState.BLOCKED,
@@ -186,7 +188,7 @@ def _forward(past: RunState, run: str) -> tuple[NextStep, ...]:
         return first, NextStep(f"runbook resume {run}")
     backs = [back(past, run)]
     if silent:
-        does = "ends the repair" if past.repairs else "back to the old data"
+        does = "ends the repair" if past.repairs else "ends the run" if past.fresh_hosts else "back to the old data"
         backs = [NextStep(backs[0], f"{does}, once all hosts answer")]
         backs += without(past, backs[0].command, silent, f"{does} on the other hosts now")
     return NextStep(f"runbook resume {run}", on), *other, *backs, *_approval(past, run)
@@ -221,6 +223,8 @@ def back(past: RunState, run: str) -> NextStep:
     """The rollback command, with the consent that it needs if the restored cluster has taken writes."""
     if past.repairs:
         return repairs.back(past, run)
+    if past.fresh_hosts:
+        return fresh_hosts.back(past, run)
     if past.back.to == OLD:
         thrown = "back to the restored data: discards writes since the rollback"
         return NextStep(f"runbook rollback {run} --to-restored --discard-writes", thrown)

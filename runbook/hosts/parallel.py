@@ -112,7 +112,7 @@ class Fleet:
                     break
                 content = said.out.encode()
                 filled[name][at] = replace(
-                    action, sha256=sha256(content).hexdigest(), content=content, source_node=None
+                    action, sha256=sha256(content).hexdigest(), content=content, source_node=None, secret=True
                 )
         return {name: each for name, each in filled.items() if name not in failed}, failed
 
@@ -248,7 +248,7 @@ class Fleet:
         if own:
             return transfer.deliver(link, what, None, call.stop)
         if upload.content is not None:
-            if len(upload.content) <= transfer.SMALL and b"\0" not in upload.content and not upload.printed_by:
+            if len(upload.content) <= transfer.SMALL and b"\0" not in upload.content and not upload.secret:
                 text = upload.content.decode("utf-8", "surrogateescape")
                 return transfer.deliver(link, what, None, call.stop, inline=text)
             return transfer.deliver(link, what, transfer.Bytes(upload.content), call.stop)

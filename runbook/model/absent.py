@@ -19,6 +19,18 @@ def may_be_absent(plan: Plan, names: Collection[str]) -> bool:
     return members >= set(names) and 2 * len(names) < len(members)
 
 
+def refuse_for_fresh_hosts(names: Sequence[str]) -> None:
+    """Raise UsageError if a restore on new machines is to go on without some of them."""
+    if names:
+        raise UsageError(
+            f"--without {names[0]}: a restore on new machines needs all of them",
+            reference="node-needed",
+            true="nothing was changed",
+            means="a machine that fails has no data yet, so another one can take its place in a new plan",
+            next=(NextStep("if a run has begun, roll it back with that option; then write a plan for other machines"),),
+        )
+
+
 def most_absent(
     plan: Plan, names: Sequence[str], way_out: Callable[[Plan, Sequence[Node]], Sequence[NextStep]] = on_survivors
 ) -> None:

@@ -66,6 +66,7 @@ class Backup:
     store: StoreLocation
     hosts: Plan
     compress: bool = True
+    bundle: bool = False
     recipients: tuple[str, ...] = ()
     keep: Keep = KEEP
     schedule: Schedule = Schedule()

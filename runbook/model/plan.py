@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Literal, Self
 from urllib.parse import urlsplit
 
+from runbook.model.bundle import Bundle
 from runbook.model.network_address import host_key
 from runbook.model.repair import Repair
 from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD, STATIC_POD, SYSTEMD
@@ -238,6 +239,8 @@ class Snapshot:
     """Once the snapshot is built: ``runbook.snapshots.recovery.account.RecoveryReport`` as JSON."""
     warnings: tuple[ChoiceWarning, ...] = ()
     """Once the snapshot is selected from a store."""
+    bundle: Bundle | None = None
+    """Once the snapshot is fetched for new machines."""
 
     @property
     def supplied(self) -> bool:
@@ -265,7 +268,7 @@ class Snapshot:
         """Return the snapshot as the plan describes it, before anything was fetched."""
         if not self.supplied:
             return self
-        return replace(self, path=NOWHERE, name="", trouble="", fingerprints=(), account="", warnings=())
+        return replace(self, path=NOWHERE, name="", trouble="", fingerprints=(), account="", warnings=(), bundle=None)
 
 
 BY_TRIAGE = "`runbook triage` chose this source after reading the disks."
@@ -281,6 +284,21 @@ class Cluster:
     token: str = "$RUN"  # noqa: S105 - an etcd cluster token is a name, not a secret
     bump_revision: int = 1_000_000_000
     mark_compacted: bool = True
+
+
+@dataclass(frozen=True)
+class FreshHosts:
+    """A restore on new machines. An endpoint is ``HOST:PORT``. ``files`` are the paths of the bundle's files there."""
+
+    endpoint: str
+    old_endpoint: str
+    files: tuple[str, ...]
+    remove_nodes: tuple[str, ...] = ()
+
+    @property
+    def moves(self) -> bool:
+        """Whether the cluster gets another endpoint."""
+        return self.endpoint != self.old_endpoint
 
 
 @dataclass(frozen=True)
@@ -387,6 +405,18 @@ class Plan:
         return ()
 
     @property
+    def fresh_hosts(self) -> FreshHosts | None:
+        """Only a :class:`RestorePlan` for new machines has this."""
+        return None
+
+    @property
+    def rebuild(self) -> FreshHosts:
+        """The same, for code that only such a restore reaches. Raises TypeError for any other plan."""
+        if not self.fresh_hosts:
+            raise TypeError(f"the plan {self.name} is not for new machines")
+        return self.fresh_hosts
+
+    @property
     def moves(self) -> bool:
         """True if restored data gets a new directory; see ``runbook.model.data_places``."""
         return False
@@ -468,6 +498,7 @@ class RestorePlan(Plan):
     owner: str = "keep"
     strategy: Literal["swap", "new-directory"] = "swap"
     start_kubelet: bool = False
+    fresh_hosts: FreshHosts | None = None
 
     @property
     def moves(self) -> bool:
@@ -493,13 +524,15 @@ class RestorePlan(Plan):
         plain = super()._digested()
         if self.strategy == "swap":
             del plain["strategy"]
-        if not self.start_kubelet:
-            del plain["start_kubelet"]
+        for key in ("start_kubelet", "fresh_hosts"):
+            if not plain[key]:
+                del plain[key]
         if (recovery := plain["snapshot"]["recovery"]) and not recovery["member_dir"]:
             del recovery["member_dir"]
-        if (base := plain["snapshot"]["base"]) and not base["warnings"]:
-            del base["warnings"]
-        for key in ("signed_by", "recovery", "base", "account", "warnings"):
+        for key in ("warnings", "bundle"):
+            if (base := plain["snapshot"]["base"]) and not base[key]:
+                del base[key]
+        for key in ("signed_by", "recovery", "base", "account", "warnings", "bundle"):
             if not plain["snapshot"][key]:
                 del plain["snapshot"][key]
         return plain

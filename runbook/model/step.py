@@ -10,7 +10,7 @@ from __future__ import annotations
 import inspect
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, auto
 from typing import ClassVar
 
@@ -132,13 +132,15 @@ class Upload:
     sha256: str
     source: str = ""
     source_node: str | None = None
-    content: bytes | None = None
+    content: bytes | None = field(default=None, repr=False)
     mode: int = 0o600
     timeout: float = 1800.0
     named: str = ""
     printed_by: Command | None = None
     """A read-only command on ``source_node`` whose output is the file. It passes through memory only, and ``source``
     describes it. The checksum is taken on the way."""
+    secret: bool = False
+    """The content has keys, so it is never part of a command."""
 
 
 Action = Command | Upload

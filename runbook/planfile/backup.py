@@ -13,10 +13,11 @@ from runbook.model.backup_plan import KEEP, Backup, Follow, Schedule, StoreLocat
 from runbook.model.durations import parse_age, parse_duration
 from runbook.model.plan import Plan, Timeouts
 from runbook.model.retention import Keep
+from runbook.model.services import SYSTEMD
 from runbook.planfile.builder import Values, built_node, built_runs_as, built_tools, local
 from runbook.planfile.layout import needless_unit
 from runbook.planfile.problems import shown
-from runbook.planfile.rules import SPEC, Complaint, View, choice, host_errors, node_names, warn_sudo
+from runbook.planfile.rules import ETCD_RUNS_AS, SPEC, Complaint, View, choice, host_errors, node_names, warn_sudo
 
 STORE = (*SPEC, "store")
 _SCHEDULE = {"etcdImage": "etcd_image"}
@@ -26,6 +27,7 @@ def errors(view: View) -> Iterator[Complaint]:
     """Yield the errors of a backup plan that its schema cannot express."""
     yield from host_errors(view)
     yield from needless_unit(view)
+    yield from _bundle(view)
     url = view.get((*STORE, "url"))
     if isinstance(url, str) and url.startswith("host://"):
         node, names = url.removeprefix("host://").partition("/")[0], node_names(view)
@@ -39,6 +41,15 @@ def errors(view: View) -> Iterator[Complaint]:
             (*SPEC, "keep"),
             "every key is 0; to keep only the newest verified snapshot, set last: 1",
         )
+
+
+def _bundle(view: View) -> Iterator[Complaint]:
+    if not view.get(where := (*SPEC, "bundle")):
+        return
+    if view.get((*SPEC, "encrypt", "recipients"), []) == []:
+        yield where, "a bundle has the keys of all CAs, so it is always encrypted; add a key to spec.encrypt.recipients"
+    if view.get(ETCD_RUNS_AS) == SYSTEMD:
+        yield where, "a bundle needs kubeadm's static pod of etcd, and this etcd is a unit; remove the key"
 
 
 def _options(view: View, scheme: str) -> Iterator[Complaint]:
@@ -89,6 +100,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
         store=place,
         hosts=_hosts(data, file, text, base),
         compress=spec.get("compress", True),
+        bundle=spec.get("bundle", False),
         recipients=tuple(spec.get("encrypt", {}).get("recipients", ())),
         keep=Keep(**{f: spec.get("keep", {}).get(f, getattr(KEEP, f)) for f in Keep.__dataclass_fields__}),
         schedule=_schedule(spec.get("schedule", {})),

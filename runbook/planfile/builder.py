@@ -15,6 +15,7 @@ from runbook.model.plan import (
     NOWHERE,
     ApiServer,
     Cluster,
+    FreshHosts,
     Node,
     OwnCheck,
     Paths,
@@ -45,6 +46,9 @@ FIELDS = {
     "knownHostsFile": "known_hosts_file",
     "connectTimeout": "connect_timeout",
     "startKubelet": "start_kubelet",
+    "freshHosts": "fresh_hosts",
+    "oldEndpoint": "old_endpoint",
+    "removeNodes": "remove_nodes",
     "dataDir": "data_dir",
     "walDir": "wal_dir",
     "etcdCA": "etcd_ca",
@@ -94,9 +98,11 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     if "repair" in spec:
         return RepairPlan(**shared, repair=tuple(map(built_repair, spec["repair"])))
     cluster = Cluster(**_fields(spec.get("cluster", {})))
-    return RestorePlan(
-        **shared, snapshot=snapshot_of(spec["snapshot"], base), cluster=cluster, **_fields(spec.get("restore", {}))
-    )
+    how = _fields(spec.get("restore", {}))
+    if fresh := how.pop("fresh_hosts", None):
+        lists = {"files": tuple(fresh["files"]), "remove_nodes": tuple(fresh.get("removeNodes", ()))}
+        how["fresh_hosts"] = FreshHosts(**_fields(fresh) | lists)
+    return RestorePlan(**shared, snapshot=snapshot_of(spec["snapshot"], base), cluster=cluster, **how)
 
 
 def built_runs_as(spec: Values) -> RunsAs:

@@ -271,6 +271,8 @@ FORMATS: dict[str, Format] = {
     "member-name": Format(f"{_NAME}", member_name),
     "member-or-place": Format("local, all, or a node's name", MEMBER),
     "host": Format("a host name or an IP address", host),
+    "endpoint": Format("HOST:PORT", lambda text: etcd_url(f"https://{text}")),
+    "object-name": Format("a DNS subdomain: a-z, 0-9, . and -", object_name),
     "etcd-url": Format("https://HOST:PORT or http://HOST:PORT, without a path", etcd_url),
     "user": Format("letters, digits and . _ - @ + :, at most 128 characters", LOGIN),
     "jump": Format("[user@]host[:port]", jump),

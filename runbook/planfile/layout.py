@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from runbook.model.recovery_url import snapshot_part
 from runbook.model.services import STATIC_POD, SYSTEMD
+from runbook.model.snapshot_url import is_reference
+from runbook.planfile.formats import object_name
 from runbook.planfile.problems import shown
 from runbook.planfile.rules import API_HOSTS, ETCD_RUNS_AS, NODES, SPEC, Complaint, View
 from runbook.planfile.schema import REPAIR
 
 CONTROL_PLANE = (*SPEC, "controlPlane", "runsAs")
+FRESH_HOSTS = (*SPEC, "restore", "freshHosts")
 
 
 def errors(view: View) -> Iterator[Complaint]:
@@ -26,6 +30,8 @@ def errors(view: View) -> Iterator[Complaint]:
     yield from needless_unit(view)
     if view.get(API_HOSTS):
         yield from _external(view)
+    if view.get(FRESH_HOSTS):
+        yield from _on_new_machines(view)
 
 
 def needless_unit(view: View) -> Iterator[Complaint]:
@@ -48,3 +54,19 @@ def _external(view: View) -> Iterator[Complaint]:
     for at in view.entries(NODES):
         if view.given(where := (*at, "apiServer")):
             yield where, "with spec.controlPlane.hosts, a node runs no API server; move the key to that list"
+
+
+def _on_new_machines(view: View) -> Iterator[Complaint]:
+    usual = {ETCD_RUNS_AS: STATIC_POD, API_HOSTS: [], (*SPEC, "restore", "strategy"): "swap"}
+    for where, value in {**usual, (*SPEC, "restore", "startKubelet"): False}.items():
+        if view.get(where, value) not in (value, None):
+            yield where, "with freshHosts, each node gets kubeadm's stacked control plane; remove the key"
+    source = view.get(where := (*SPEC, "snapshot", "from"))
+    if source and (source.startswith("host://") or not is_reference(snapshot_part(source))):
+        yield (
+            where,
+            f"found {shown(source)}, but freshHosts needs a bundle; allowed: a store, such as s3://…?latest",
+        )
+    for at in view.entries(NODES):
+        if (name := view.get(where := (*at, "name"))) and (fault := object_name(name)):
+            yield where, f"found {shown(name)}, which {fault}; with freshHosts, this is also the name of the Node"

@@ -12,6 +12,7 @@ _KEYS = {field: key for key, field in FIELDS.items()}
 _PLACES = {
     "name": "metadata.name",
     "ticket": "metadata.ticket",
+    "fresh_hosts": "spec.restore.freshHosts",
     "owner": "spec.restore.owner",
     "strategy": "spec.restore.strategy",
 }

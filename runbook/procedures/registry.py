@@ -11,7 +11,7 @@ from runbook.model import repair
 from runbook.model.check import Check
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
-from runbook.procedures.etcd.procedure import PROCEDURE, WITH_UNITS
+from runbook.procedures.etcd.procedure import ON_FRESH_HOSTS, PROCEDURE, WITH_UNITS
 from runbook.procedures.etcd.repair import sequence
 
 RESTORE = PROCEDURE
@@ -20,14 +20,14 @@ RESTORE = PROCEDURE
 def for_plan(plan: Plan, absent: Collection[str] = ()) -> Procedure:
     """Return the procedure for a new run of this plan. An existing run keeps the procedure that its journal names."""
     present = tuple(node.name for node in plan.nodes if node.name not in absent)
-    restore = WITH_UNITS if plan.runs_as.etcd_unit else RESTORE
+    restore = ON_FRESH_HOSTS if plan.fresh_hosts else WITH_UNITS if plan.runs_as.etcd_unit else RESTORE
     return _of_repairs(plan.repair, present) if plan.repair else restore
 
 
 def of_run(header: Mapping[str, Any]) -> Procedure:
     """Return the procedure that the first line of a journal names; a restore's if it names none. Raises UsageError."""
     repairs = repair.of_header(header)
-    restore = WITH_UNITS if header.get("procedure") == WITH_UNITS.name else RESTORE
+    restore = next((one for one in (WITH_UNITS, ON_FRESH_HOSTS) if one.name == header.get("procedure")), RESTORE)
     found = _of_repairs(repairs, tuple(header.get("nodes", ()))) if repairs else restore
     if (name := str(header.get("procedure", found.name))) != found.name:
         raise UsageError(
@@ -42,7 +42,7 @@ def of_run(header: Mapping[str, Any]) -> Procedure:
 
 def operations() -> tuple[Procedure, ...]:
     """Return one procedure of each operation. That of a repair has only the steps that all repairs share."""
-    return RESTORE, _of_repairs((), ())
+    return RESTORE, _of_repairs((), ()), ON_FRESH_HOSTS
 
 
 @cache

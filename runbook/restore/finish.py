@@ -55,7 +55,8 @@ def _question(plan: Plan, past: RunState) -> str:
     names = ", ".join(n.name for n in plan.nodes if n.name not in past.away)
     if plan.repair:
         return f"Remove what the repair has kept (old data, old files, the snapshot) from {names}?"
-    kept = "the discarded restored data" if past.state == "rolled-back" else "the old data"
+    old = "the files that were in the way" if plan.fresh_hosts else "the old data"
+    kept = "the discarded restored data" if past.state == "rolled-back" else old
     said = f"Remove {kept}, the snapshot copies and the run's directory from {names}?"
     if past.only_copy:
         said = f"The old data on {', '.join(past.only_copy)} may be the only copy of some writes.\n{said}"

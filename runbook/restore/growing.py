@@ -33,7 +33,9 @@ def write_plan(run: Run, past: RunState, plan: Plan) -> None:
     """
     found = (line.get("data") for line in (newest(past.lines) if aftercare.restored(past) else ()))
     outside = next((data[OUTSIDE] for data in found if isinstance(data, dict) and data.get(OUTSIDE)), None)
-    if not isinstance(outside, dict) or plan.moves or not plan.is_stacked or run.growing_path.exists():
+    if not isinstance(outside, dict) or plan.moves or plan.fresh_hosts or not plan.is_stacked:
+        return
+    if run.growing_path.exists():
         return
     file, base = run.plan_path, past.header["plan_base"]
     if past.settings_base:

@@ -182,7 +182,8 @@ def way_out(plan: Plan, bound: RunInputs, found: Sequence[Finding]) -> Sequence[
     """Return the commands that restore without the silent nodes: on the others, or on the survivors alone."""
     silent = [n.name for n in plan.nodes if any(f.host == n.name and f.code in SILENT for f in found)]
     left = [n for n in plan.members if n.name not in {*silent, *bound.absent}]
-    if not isinstance(plan, RestorePlan) or not silent or not left or any(n.name in silent for n in plan.api_only):
+    needed = plan.nodes if plan.fresh_hosts else plan.api_only
+    if not isinstance(plan, RestorePlan) or not silent or not left or any(n.name in silent for n in needed):
         return ()
     if 2 * len(left) <= len(plan.members):
         return save_and_restore(plan, left)

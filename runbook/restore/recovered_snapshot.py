@@ -51,8 +51,8 @@ def built(
         with host_disks(nodes, member_dir=how.member_dir) as disks:
             account = _on_snapshot(base, disks, how, out) if base else sources.from_members(disks, how, out)
     told = json.dumps({**asdict(account), "base": base.name if base else ""})
-    fingerprints = base.fingerprints if base else ()
-    return replace(plan, snapshot=replace(plan.snapshot, path=path, account=told, fingerprints=fingerprints))
+    made = replace(plan.snapshot, path=path, account=told, fingerprints=base.fingerprints if base else ())
+    return replace(plan, snapshot=replace(made, bundle=base.bundle if base else None))
 
 
 def _on_snapshot(base: Snapshot, disks: Sequence[HostDisk], how: Recovery, out: IO[bytes]) -> RecoveryReport:

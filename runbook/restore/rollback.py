@@ -26,6 +26,10 @@ if TYPE_CHECKING:
     from runbook.runs.journal import Journal
     from runbook.view.progress.listener import Progress
 
+EMPTY = """End the restored cluster, and empty the new machines?
+There is no other control plane to go back to. Their pods are stopped, and their certificates removed.
+etcd's data is kept on each host until `runbook finish`."""
+
 
 @dataclass(frozen=True)
 class GoBack:
@@ -74,6 +78,8 @@ def rollback(
         _check_source(past, back, run.id)
     if confirm and past.shown and past.back.to != back.to:
         confirm(_thrown_away(past, discarded_writes.counted(*bound_plan(run, past, back.typed(run.id)), past)))
+    elif confirm and past.fresh_hosts and past.served and not past.consented:
+        confirm(EMPTY)
     with run.locked() as journal:
         past = replay(journal.lines)
         if journal.lines[-1:] != asked:

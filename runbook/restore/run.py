@@ -129,6 +129,7 @@ def _begin(
         "nodes": [n.name for n in plan.nodes],
         **({"api_hosts": [n.name for n in plan.api_only]} if plan.api_only else {}),
         **_unit_fields(plan),
+        **({"fresh_hosts": True} if plan.fresh_hosts else {}),
         "workers": [w.name for w in plan.workers],
     }
     absent = bound.absent

@@ -32,7 +32,7 @@ from runbook.model.step import Effect, RunInputs
 from runbook.restore import recovered_snapshot
 from runbook.runs import directory as runs
 from runbook.runs.run_state import FOUND, RECOVERED
-from runbook.snapshots import catalogue, choice_warnings, scratch
+from runbook.snapshots import bundles, catalogue, choice_warnings, scratch
 from runbook.snapshots.download import Coming, bring
 from runbook.snapshots.followed import restoring
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_source
@@ -196,7 +196,8 @@ class Supply:
         if inspect_source(found.snapshot).sha256 != self.sha256:
             back = NextStep(f"runbook rollback {self.past.run}", "then start a new run")
             raise SnapshotUnavailable("the members' data has changed since the run began", "start a new run", (back,))
-        return replace(plan, snapshot=replace(source, path=found.snapshot.path, account=json.dumps(account)))
+        own = replace(source, path=found.snapshot.path, account=json.dumps(account), bundle=found.snapshot.bundle)
+        return replace(plan, snapshot=own)
 
 
 @contextlib.contextmanager
@@ -363,6 +364,9 @@ def _fetched(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | Non
         with waiting.notices(stream, lambda: str(coming)) if stream else contextlib.nullcontext():
             bring(store, found, identities, file, str(path.parent), coming)
             facts = inspect_source(mine)
+        if plan.fresh_hosts:
+            stored = bundles.nearest(store, found.sidecar, source.signed_by)
+            mine = replace(mine, bundle=bundles.read(store, stored, identities))
     _same(where, facts.sha256, bound)
     return replace(plan, snapshot=mine)
 

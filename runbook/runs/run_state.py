@@ -125,6 +125,11 @@ class RunState:
         return of_header(self.header)
 
     @property
+    def fresh_hosts(self) -> bool:
+        """True for a restore on new machines."""
+        return self.header.get("fresh_hosts") is True
+
+    @property
     def api_hosts(self) -> list[str]:
         """The nodes with an API server, but no member. There are none unless etcd is external."""
         return list(self.header.get("api_hosts", ()))
@@ -272,9 +277,11 @@ class RunState:
     def shown(self) -> bool:
         """True if clients may have seen the newest generation's data: it is in place on all hosts, and was served.
 
-        A host's report of a started API server is not enough: data that was never swapped in was never seen.
+        A host's report of a started API server is not enough: data that was never swapped in was never seen. New
+        machines have no old data that would have to come back above what clients have seen.
         """
-        return self.served and self.steps.get(self.step_that(Effect.REPLACES_DATA)) in FINISHED
+        in_place = self.steps.get(self.step_that(Effect.REPLACES_DATA)) in FINISHED
+        return self.served and in_place and not self.fresh_hosts
 
     @property
     def undoing(self) -> bool:

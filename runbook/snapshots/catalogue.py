@@ -9,6 +9,7 @@ from datetime import UTC, datetime, timedelta
 
 from runbook.cluster.identity import described
 from runbook.snapshots.sidecar import (
+    BUNDLE,
     MAX_BYTES,
     SUFFIX,
     LaterSidecar,
@@ -69,6 +70,8 @@ class Catalogue:
     foreign: tuple[str, ...] = ()
     logs: Mapping[str, Sequence[Entry]] = field(default_factory=dict)
     """The segments of each followed log, oldest first, by the name of its base snapshot."""
+    bundled: frozenset[str] = frozenset()
+    """The names of the snapshots and orphans whose bundles are there."""
 
     def segments(self, base: str) -> list[str]:
         """Return the names of a snapshot's segments, oldest first."""
@@ -127,13 +130,16 @@ def read(store: Store, now: datetime) -> Catalogue:
     items = _items(store, ours, sizes, now)
     orphans = [s for name in lone if (s := _orphan(store, name))]
     known = {e.name for e in ours} | theirs | {o.name + SUFFIX for o in orphans}
+    named = (*(e.name for e in ours), *(o.name for o in orphans))
+    bundled = frozenset(name for name in named if name + BUNDLE in sizes)
+    known |= {name + BUNDLE for name in bundled}
     logs: dict[str, list[Entry]] = {}
     for entry in sorted(entries, key=lambda e: e.name):
         if base := base_of(entry.name):
             logs.setdefault(base, []).append(entry)
             known.add(entry.name)
     foreign = [e.name for e in entries if e.name not in known and EVIDENCE not in e.name]
-    return Catalogue(tuple(_sorted(items)), tuple(orphans), tuple(foreign), logs)
+    return Catalogue(tuple(_sorted(items)), tuple(orphans), tuple(foreign), logs, bundled)
 
 
 def _dated(name: str) -> datetime:

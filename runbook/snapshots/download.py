@@ -67,11 +67,22 @@ def bring(store: Store, found: Found, identities: Sequence[Any], into: IO[bytes]
 @contextlib.contextmanager
 def downloaded(url: str) -> Iterator[IO[bytes]]:
     """Yield a store's snapshot as an unnamed file. Without a plan, credentials and keys are the environment's."""
+    with fetched(*located(url), age_keys.of_environment()) as file:
+        yield file
+
+
+def located(url: str) -> tuple[Store, Found]:
+    """Return the store of a URL, with the environment's credentials, and the snapshot that the URL means now."""
     reference = parse_reference(url)
     store = open_store(StoreLocation(reference.place_url), None)
-    found = find(store, reference, datetime.now(UTC))
+    return store, find(store, reference, datetime.now(UTC))
+
+
+@contextlib.contextmanager
+def fetched(store: Store, found: Found, identities: Sequence[Any]) -> Iterator[IO[bytes]]:
+    """Yield that snapshot as an unnamed file."""
     with room(found.plain_size) as file:
-        bring(store, found, age_keys.of_environment(), file, place(), Coming(found.name, found.size))
+        bring(store, found, identities, file, place(), Coming(found.name, found.size))
         yield file
 
 

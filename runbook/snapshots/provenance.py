@@ -17,10 +17,13 @@ SIGNED = ("at", "cluster", "cluster_id", "fingerprints", "name", "revision", "sh
 def payload(sidecar: Sidecar) -> bytes:
     """Return the bytes that are signed: compact JSON with sorted keys.
 
-    The mark of a suspect snapshot is signed too, so that removing it breaks the signature.
+    The mark of a suspect snapshot is signed too, so that removing it breaks the signature. So is a bundle's checksum.
     """
     keys = (*SIGNED, "suspect") if sidecar.suspect else SIGNED
-    return json.dumps({key: getattr(sidecar, key) for key in keys}, sort_keys=True, separators=(",", ":")).encode()
+    bundle = {"bundle": sidecar.bundle.sha256} if sidecar.bundle else {}
+    return json.dumps(
+        {key: getattr(sidecar, key) for key in keys} | bundle, sort_keys=True, separators=(",", ":")
+    ).encode()
 
 
 def signed(sidecar: Sidecar, key: sshsig.Key) -> Sidecar:

@@ -24,6 +24,7 @@ KIND = "EtcdSnapshot"
 MAX_BYTES = 1 << 20
 """More than any sidecar has: 2,000 kinds of objects take 100 KiB."""
 SUFFIX = ".json"
+BUNDLE = ".bundle"
 _STAMP = "%Y%m%dt%H%M%Sz"
 CLUSTER = r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?"
 _NAME = re.compile(rf"(?P<cluster>{CLUSTER})-(?P<at>\d{{8}}t\d{{6}}z)-[0-9a-f]{{4}}\.db(\.zst)?(\.age)?")
@@ -92,6 +93,15 @@ class Stored:
 
 
 @dataclass(frozen=True)
+class StoredBundle:
+    """A snapshot's bundle in the store: its name, its size in bytes, and the SHA-256 of the encrypted file."""
+
+    name: str
+    size: int
+    sha256: str
+
+
+@dataclass(frozen=True)
 class Sidecar:
     """The metadata of a snapshot. ``sha256`` (hex) and ``size`` (bytes) are the plain file's, including the trailer.
 
@@ -124,18 +134,20 @@ class Sidecar:
     """Which Kubernetes cluster the snapshot is of; None if that was not recorded."""
     suspect: str = ""
     """Why it is not of the cluster of the store's good snapshots: see :func:`runbook.cluster.identity.mismatch`."""
+    bundle: StoredBundle | None = None
     read: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
     """The document that this was read from, which may have keys of a later release."""
 
     def document(self) -> dict[str, Any]:
         """Return the keys that this program knows."""
-        return {key: value for key, value in asdict(replace(self, read={})).items() if key != "read"}
+        left_out = ("read",) if self.bundle else ("read", "bundle")
+        return {key: value for key, value in asdict(replace(self, read={})).items() if key not in left_out}
 
     def json(self) -> str:
         """Return the text of the sidecar, with the unknown keys that it was read with."""
         whole = {**self.read, "apiVersion": VERSION, "kind": KIND, **self.document()}
-        for key in ("stored", "identity"):
-            if whole[key] and self.read.get(key):
+        for key in ("stored", "identity", "bundle"):
+            if whole.get(key) and self.read.get(key):
                 whole[key] = self.read[key] | whole[key]
         return json.dumps(whole, indent=2, sort_keys=False) + "\n"
 
@@ -174,6 +186,10 @@ class Sidecar:
         own = _known(value, _FIELDS) | {"stored": Stored(**_known(stored, _STORED, "stored."))}
         if isinstance(own.get("identity"), dict):
             own["identity"] = Identity(**_known(own["identity"], _IDENTITY, "identity."))
+        if isinstance(own.get("bundle"), dict):
+            own["bundle"] = StoredBundle(**_known(own["bundle"], _BUNDLE, "bundle."))
+            if own["bundle"].name != own["name"] + BUNDLE:
+                raise NoSidecar("invalid value: bundle.name is not that of this snapshot's bundle")
         return Sidecar(**own, read=value)
 
 
@@ -234,6 +250,7 @@ _FIELDS: Mapping[str, tuple[Test, bool]] = {
     "signature": (_text, False),
     "identity": (lambda value: value is None or isinstance(value, dict), False),
     "suspect": (_text, False),
+    "bundle": (lambda value: value is None or isinstance(value, dict), False),
 }
 """The test for each key, and whether the key is required."""
 _STORED: Mapping[str, tuple[Test, bool]] = {
@@ -242,6 +259,7 @@ _STORED: Mapping[str, tuple[Test, bool]] = {
     "compressed": (lambda value: value in ("", "zstd"), False),
     "recipients": (lambda value: isinstance(value, list) and all(_text(v) for v in value), False),
 }
+_BUNDLE: Mapping[str, tuple[Test, bool]] = {"name": (_text, True), "size": (_number, True), "sha256": (_sum, True)}
 _IDENTITY: Mapping[str, tuple[Test, bool]] = {
     "kube_system": (lambda value: isinstance(value, bool), True),
     "kubeadm_config": (lambda value: isinstance(value, bool), True),

@@ -10,10 +10,12 @@ from datetime import UTC, datetime
 from runbook import __version__
 from runbook.base.sshsig import Key
 from runbook.cluster.identity import Identity
+from runbook.model.bundle import Bundle
+from runbook.snapshots import bundles
 from runbook.snapshots.format.trailer import Proven
 from runbook.snapshots.provenance import signed
 from runbook.snapshots.sealing import Sealed
-from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, Sidecar, Stored, new_name
+from runbook.snapshots.sidecar import BUNDLE, MAX_BYTES, SUFFIX, Sidecar, Stored, StoredBundle, new_name
 from runbook.snapshots.stores.base import AlreadyThere, Store, StoreTrouble
 
 
@@ -48,12 +50,15 @@ def ship(
     compress: bool = True,
     late: Callable[[], Facts] | None = None,
     sign: Key | None = None,
+    bundle: Bundle | None = None,
+    refused: Callable[[str], object] = str,
 ) -> Sidecar:
     """Write a snapshot and its sidecar, and return the sidecar. Nothing incomplete is left in the store.
 
     A snapshot that has arrived stays, whichever request fails afterwards: it may be the last one of its cluster.
     ``late`` returns the facts after the upload, if it takes that long to collect them. Raises NotASnapshot if the
-    snapshot is not intact, NoKey, StoreTrouble, and any error from ``plain``.
+    snapshot is not intact, NoKey, StoreTrouble, and any error from ``plain``. If the store does not take the
+    ``bundle``, ``refused`` is called with the reason, and the sidecar names none.
     """
     name = new_name(facts.cluster, facts.at, compressed=compress, encrypted=bool(recipients))
     proven = Proven(plain)
@@ -65,6 +70,7 @@ def ship(
             sealed.close()
         unlisted = _is_unlisted(store, name, sealed.stored.size)
         facts = late() if late else facts
+        ours += [name + BUNDLE] * bool(bundle)
         sidecar = Sidecar(
             name=name,
             at=rfc3339(facts.at),
@@ -73,6 +79,7 @@ def ship(
             stored=Stored(sealed.stored.size, sealed.stored.sha256, "zstd" if compress else "", tuple(recipients)),
             verified=rfc3339(datetime.now(UTC)),
             runbook=__version__,
+            bundle=_with_bundle(store, name, bundle, recipients, refused) if bundle else None,
             **{key: value for key, value in vars(facts).items() if key != "at"},
         )
         sidecar = signed(sidecar, sign) if sign else sidecar
@@ -82,6 +89,16 @@ def ship(
         what = f"{store.url} accepted {name} and its sidecar file, but does not list the snapshot"
         raise StoreTrouble(what, f"check the store: {store.typed('list')}")
     return sidecar
+
+
+def _with_bundle(
+    store: Store, name: str, bundle: Bundle, recipients: Sequence[str], refused: Callable[[str], object]
+) -> StoredBundle | None:
+    try:
+        return bundles.write(store, name, bundle, recipients)
+    except StoreTrouble as error:
+        refused(f"cannot store the bundle: {error}")
+        return None
 
 
 def _is_unlisted(store: Store, name: str, size: int) -> bool:

@@ -126,7 +126,7 @@ def text(document: Mapping[str, Any], past: RunState) -> str:
         *_labelled("waiting", silent_hosts(document["engine"], past)),
         ("step", _step(document, past)),
         *_labelled("repair", [str(repair) for repair in past.repairs]),
-        *_labelled("outage", [] if past.repairs else [_outage(document, past)]),
+        *_labelled("outage", [] if past.repairs or past.fresh_hosts else [_outage(document, past)]),
         *((f"on {', '.join(hosts)}", said) for said, hosts in _by_state(document, past).items()),
         *_labelled("absent", explanation.absent_node_notes(past)),
         *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),

@@ -15,7 +15,10 @@ from tests.real.lab import NAME, check_machine, down
 from tests.real.releases import DEFAULT
 from tests.targets import REAL
 
-FILES = ("recoveries.py", "repairs.py", "schedules.py", "stock_hosts.py", "scenarios.py", "layouts.py", "units.py")
+FILES = (
+    *("recoveries.py", "repairs.py", "schedules.py", "stock_hosts.py", "scenarios.py"),
+    *("layouts.py", "units.py", "fresh_hosts.py"),
+)
 SCENARIOS = [str(Path(__file__).with_name(name)) for name in FILES]
 
 

@@ -23,7 +23,7 @@ from runbook.lab.layout import GUEST, OPERATOR_IP, Host, make_hosts
 from tests.real import external_etcd, kubespray
 from tests.real.api import Api, is_ready
 from tests.real.building import COMPONENTS, PAUSE_IMAGE, Parts, ensure, etcd_image
-from tests.real.lab import boot, check_machine, start_beside, wait
+from tests.real.lab import Part, boot, check_machine, start_beside, wait
 from tests.real.releases import DEFAULT
 
 SOCKET = "unix:///run/containerd/containerd.sock"
@@ -37,6 +37,9 @@ IGNORED += ["ExternalEtcdVersion"]
 LONGEST = 900.0
 """Seconds for one kubeadm command; it takes 10 to 40 where nothing else runs."""
 
+TOOK = "seconds-of-kubeadm"
+"""The file in the lab's directory that has the time of `kubeadm init` and the joins of the other control planes."""
+
 
 def up(
     *,
@@ -46,19 +49,24 @@ def up(
     kubernetes: str = DEFAULT,
     etcd: str = "",
     units: bool = False,
+    spares: int = 0,
 ) -> Lab:
     """Build what is missing, boot the hosts, and make a cluster of them. Raises Missing or LabError.
 
-    `units`: etcd runs as Kubespray installs it.
+    `units`: etcd runs as Kubespray installs it. `spares`: further machines behind the load balancer, which have only
+    the programs and the images. The lab that is returned does not show them.
     """
     check_machine()
     parts = ensure(kubernetes, etcd)
     tools = toolchain.ensure("3.6" if parts.etcd_version.startswith("3.6.") else "")
     with said("the hosts boot"):
-        lab = boot(parts, tools, make_hosts(nodes, workers, api_hosts=api_hosts))
+        lab = boot(parts, tools, make_hosts(nodes + spares, workers, api_hosts=api_hosts))
     start_beside(lab, "tests.real.balancer", "6443", *(h.ip for h in lab.api_hosts))
     with said("containerd has the images"), ThreadPoolExecutor(2) as pool:
         list(pool.map(lambda host: load_images(lab, host), lab.hosts))
+    if spares:
+        lab = Part(lab, lab.nodes[:nodes])
+    begun = time.monotonic()
     key, token = secrets.token_hex(32), f"{secrets.token_hex(3)}.{secrets.token_hex(8)}"
     first, *others = lab.api_hosts
     config = first_config(parts, first, token, key)
@@ -76,6 +84,7 @@ def up(
             kubeadm(lab, host, "join", join_config(host, token, key))
             # Older kubeadm does not wait for the new API server, which would refuse the next host's token.
             wait(f"the API server on {host.name} is ready", functools.partial(is_serving, lab, host), 180)
+    (lab.dir / TOOK).write_text(str(time.monotonic() - begun))
     for host in (host for host in lab.hosts if host.worker):
         with said(f"kubeadm join on {host.name}"):
             kubeadm(lab, host, "join", join_config(host, token, ""))

@@ -29,7 +29,8 @@ def desk(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealDesk]:
     nodes = marker.args[0] if marker else 3
     api_hosts = 2 if request.node.get_closest_marker("external_etcd") else 0
     units = bool(request.node.get_closest_marker("etcd_units"))
-    if wrong := unusable(lab, nodes, api_hosts, units) or (
+    spares = 3 if request.node.get_closest_marker("spare_machines") else 0
+    if wrong := ("new machines are wanted" * bool(spares) or unusable(lab, nodes, api_hosts, units)) or (
         request.node.get_closest_marker("never_restored") and restored(lab)
     ):
         print(f"real: a new cluster is made, because {wrong}")
@@ -40,6 +41,7 @@ def desk(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealDesk]:
             workers=0 if nodes == 1 else 1,
             api_hosts=api_hosts,
             units=units,
+            spares=spares,
             kubernetes=kubernetes,
             etcd=series,
         )

@@ -11,7 +11,7 @@ import os
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from runbook.base.sshsig import new_key
@@ -28,6 +28,18 @@ NAME = "real"
 DISK = "12g"
 USER = "ops"
 TOP = Path(__file__).parents[2]
+
+
+class Part(Lab):
+    """The same lab, as if it had only these nodes and its workers."""
+
+    def __init__(self, whole: Lab, nodes: Sequence[Host]) -> None:
+        super().__init__(whole.name)
+        self._nodes = nodes
+
+    @property
+    def hosts(self) -> tuple[Host, ...]:
+        return tuple(host for host in super().hosts if host.worker or host in self._nodes)
 
 
 def check_machine() -> None:

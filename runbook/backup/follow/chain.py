@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 
+from runbook.backup import bundling
 from runbook.backup.follow.member import Member, Status
 from runbook.base import formats
 from runbook.base.errors import Refused
@@ -91,8 +92,8 @@ def begin(
     status: Status,
     described: tuple[str, dict[str, str]],
     admit: Admit,
-) -> Chain:
-    """Store a new base. Unlike `snapshot save`, this needs no file on the host.
+) -> tuple[Chain, list[str]]:
+    """Store a new base, without a file on the host. Return it, and warnings about its bundle.
 
     ``described`` is from :meth:`Member.describe`.
     Raises the errors of the member, of the store and of ``admit``, and Refused for an empty database.
@@ -114,5 +115,13 @@ def begin(
         admit(facts)
         file.seek(0)
         pieces = iter(lambda: file.read(PIECE), b"")
-        base = upload.ship(store, pieces, facts, backup.recipients, compress=backup.compress, sign=key)
-    return Chain(store, key, base, head)
+        files = member.bundle() if backup.bundle else bundling.Read()
+        warnings = [files.why, *files.warnings]
+        base = upload.ship(
+            *(store, pieces, facts, backup.recipients),
+            compress=backup.compress,
+            sign=key,
+            bundle=files.bundle,
+            refused=warnings.append,
+        )
+    return Chain(store, key, base, head), list(filter(None, warnings))

@@ -206,7 +206,9 @@ class Follower:
         if self.chain:  # snapshots are ordered by their second, so a new base needs a later one
             time.sleep(max(0.0, min(1.0, int(self.chain.base.taken.timestamp()) + 1 - time.time())))
         admit = partial(self._admit, needs_proof)
-        self.chain = chains.begin(self._backup, self._store, self._key, tail.member, status, described, admit)
+        self.chain, warnings = chains.begin(self._backup, self._store, self._key, tail.member, status, described, admit)
+        for warning in warnings:
+            self._tell(f"warning: {warning}")
         self._intended = False
         self._tell(f"stored {self.chain.base.name} at revision {self.chain.base.revision}")
         return self.chain

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from typing import IO
 from urllib.parse import urlsplit
 
+from runbook.backup import bundling
 from runbook.backup.member_choice import described, require_unlocked
 from runbook.base.shell import load
 from runbook.hosts import remote_command
@@ -91,6 +92,10 @@ class Member:
     def describe(self, backup: Backup) -> tuple[str, dict[str, str]]:
         """Return the Kubernetes version and the CAs' fingerprints. Raises HostLocked during a restore."""
         return described(backup, self._target, self._ask)
+
+    def bundle(self) -> bundling.Read:
+        """Read the host's bundle."""
+        return bundling.read(self._target, self._ask)
 
     def require_unlocked(self, backup: Backup) -> None:
         """Raise HostLocked during a restore."""

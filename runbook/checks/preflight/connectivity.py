@@ -75,7 +75,7 @@ def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequen
 
 def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] = ()) -> Iterator[Finding]:
     silent, most = _silent(plan, answers), (len(plan.members) - 1) // 2
-    if not isinstance(check, Reachable) or plan.repair:
+    if not isinstance(check, Reachable) or plan.repair or plan.fresh_hosts:
         silent = []
     without: dict[str, str] = {}
     if len(silent) + len(absent) <= most:

@@ -180,7 +180,7 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
             yield from self._versions(plan, version, answers)
         theirs = {m.name for m in content.members} | {url for m in content.members for url in m.peer_urls}
         ours = {n.name for n in plan.members} | {url for n in plan.members for url in n.peer_urls}
-        if theirs and not theirs & ours:
+        if theirs and not theirs & ours and not plan.fresh_hosts:
             members = listed(f"{m.name} ({listed(m.peer_urls)})" for m in content.members)
             saw = f"the snapshot is from other etcd members than those in the plan: {members}"
             yield self.warns("", saw, "make sure that the snapshot is from this cluster")

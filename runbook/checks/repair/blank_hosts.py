@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError
@@ -19,10 +19,16 @@ from runbook.model.repair import Verb
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import blank_host, pod_manifest
 
-KUBEADMS_OWN = "/etc/kubernetes"
 BY_HAND = "remove the member if etcd still lists it, and use `kubeadm join --control-plane`"
 SKEW = {"kubeadm": range(2), "kubelet": range(-3, 1)}
 """By how many minor versions each may be newer than the API server, in Kubernetes' version skew policy."""
+PROGRAMS = (
+    ask("kubeadm", "version", "-o", "short"),
+    ask("systemctl", "show", "kubelet", "-p", "LoadState"),
+    ask("ip", "-o", "addr"),
+    ask("kubelet", "--version"),
+)
+"""The questions to a host that kubeadm is to set up."""
 
 
 class BlankHosts(Check, id="BlankHosts"):
@@ -42,13 +48,7 @@ class BlankHosts(Check, id="BlankHosts"):
             each = (blank_host.adapting(n.plan, n.node, at) for at in newcomers.values())
             return [script(blank_host.DONOR_LACKS, *places, *words, *kubectl) for words in each]
         if n.name in newcomers:
-            return [
-                script(blank_host.IS_BLANK, *places),
-                ask("kubeadm", "version", "-o", "short"),
-                ask("systemctl", "show", "kubelet", "-p", "LoadState"),
-                ask("ip", "-o", "addr"),
-                ask("kubelet", "--version"),
-            ]
+            return [script(blank_host.IS_BLANK, *places), *PROGRAMS]
         return ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -64,12 +64,21 @@ class BlankHosts(Check, id="BlankHosts"):
                 continue
             node, given = plan.node(name), asked[donor][index]
             faults = [*_of_newcomer(node, kubeadm, unit, addresses)] or [*_of_donor(plan, donor, node, given)]
-            faults = faults or [*_of_versions(given, kubeadm=kubeadm, kubelet=kubelet)]
+            if not faults:
+                version = pod_manifest.manifest(_parts(given)[3]).version
+                faults = [*_of_versions(version, SKEW, kubeadm=kubeadm, kubelet=kubelet)]
             yield from (self.blocks(name, f"the host has none of kubeadm's files, and {saw}", do) for saw, do in faults)
             if not faults:
                 more = "".join(f", {printable(file)}" for file in _parts(given)[1].splitlines())
                 saw = f"the host has none of kubeadm's files: it gets the CAs with their keys{more} and the manifests"
                 yield self.warns(name, f"{saw} from {donor}", "if you give the repair up, remove those keys there")
+
+
+def unfit(node: Node, answers: Sequence[Result], version: str) -> list[tuple[str, str]]:
+    """Judge the answers to :data:`PROGRAMS` for a new cluster of this version. A newer kubeadm may need other roles."""
+    kubeadm, unit, addresses, kubelet = answers
+    versions = _of_versions(version, SKEW | {"kubeadm": range(1)}, kubeadm=kubeadm, kubelet=kubelet)
+    return [*_of_newcomer(node, kubeadm, unit, addresses), *versions]
 
 
 def _parts(result: Result) -> list[str]:
@@ -84,8 +93,8 @@ def _of_newcomer(node: Node, kubeadm: Result, kubelet: Result, addresses: Result
         )
     if "not-found" in kubelet.out:
         yield "it has no kubelet", "install the kubelet in the cluster's version"
-    if blank_host.places(node)[-1] != KUBEADMS_OWN:
-        yield f"the cluster's certificates are not below {KUBEADMS_OWN}", BY_HAND
+    if blank_host.places(node)[-1] != blank_host.KUBEADMS_OWN:
+        yield f"the cluster's certificates are not below {blank_host.KUBEADMS_OWN}", BY_HAND
     wanted = url_address(blank_host.address(node))
     if wanted is None:
         yield "kubeadm needs an IP address", "write the host's address into peerURLs"
@@ -97,12 +106,12 @@ def _minor(version: str) -> int | None:
     return int(found[1]) if (found := re.search(r"(?<![\d.])1\.(\d{1,3})\.\d", version)) else None
 
 
-def _of_versions(given: Result, **programs: Result) -> Iterator[tuple[str, str]]:
+def _of_versions(version: str, skew: Mapping[str, range], **programs: Result) -> Iterator[tuple[str, str]]:
     """A version that does not show is not judged: an image may have only a digest."""
-    cluster = _minor(pod_manifest.manifest(_parts(given)[3]).version)
+    cluster = _minor(version)
     for name, said in programs.items():
         own = _minor(said.out)
-        if cluster is not None and own is not None and own - cluster not in SKEW[name]:
+        if cluster is not None and own is not None and own - cluster not in skew[name]:
             yield f"its {name} is 1.{own}, but the cluster has Kubernetes 1.{cluster}", f"install {name} 1.{cluster}"
 
 
@@ -119,12 +128,12 @@ def _of_donor(plan: Plan, donor: str, node: Node, given: Result) -> Iterator[tup
     except ParseError as error:
         yield f"the manifests of {donor} cannot be copied: {error}", BY_HAND
         return
-    unfit = (
+    wrong = (
         ["its etcd has a configuration file"] if etcd.config_file else [*manifests.differences(node, etcd, alone=False)]
     )
     if etcd.flag("initial-cluster-state") != "existing" and not etcd.config_file:
-        unfit.append("its etcd.yaml cannot be edited")
+        wrong.append("its etcd.yaml cannot be edited")
     if api.flag("advertise-address") not in ("", blank_host.address(node)):
-        unfit.append("its API server has another address than its etcd")
-    if unfit:
-        yield f"those of {donor} do not fit: {'; '.join(unfit)}", f"correct the plan, or {BY_HAND}"
+        wrong.append("its API server has another address than its etcd")
+    if wrong:
+        yield f"those of {donor} do not fit: {'; '.join(wrong)}", f"correct the plan, or {BY_HAND}"

@@ -142,12 +142,15 @@ def wake_kubelet(n: Target) -> Command:
 def kubelet_restarted(n: Target) -> Probe:
     """The kubelet was restarted by this run and is active."""
     marker = Command(("test", "-e", in_generation(n, "kubelet-restarted")), n.plan.timeouts.command)
-    active = Command(("systemctl", "is-active", "kubelet"), n.plan.timeouts.command)
     done = probe(
         "this run restarted the kubelet", marker, lambda r: "" if r.ok else "the kubelet was not restarted yet"
     )
-    if not _needs_kubelet(n):
-        return done
-    return done & probe(
+    return done & kubelet_active(n) if _needs_kubelet(n) else done
+
+
+def kubelet_active(n: Target) -> Probe:
+    """The kubelet is active."""
+    active = Command(("systemctl", "is-active", "kubelet"), n.plan.timeouts.command)
+    return probe(
         "the kubelet is active", active, lambda r: "" if r.ok else f"the kubelet is {r.out.strip() or 'not active'}"
     )

@@ -97,8 +97,29 @@ def _of_sha256(n: Target, sha256: str, text: str, path: str, *words: str, slow: 
 
 def absent(n: Target, *names: str) -> Probe:
     """None of these files is in this generation's directory."""
-    paths = [in_generation(n, name) for name in names]
-    return look(f"{', '.join(names)} removed", scripts.ABSENT, *paths, timeout=n.plan.timeouts.command)
+    return gone(n, f"{', '.join(names)} removed", *(in_generation(n, name) for name in names))
+
+
+def gone(n: Target, says: str, *paths: str) -> Probe:
+    """None of these files exists."""
+    return look(says, scripts.ABSENT, *paths, timeout=n.plan.timeouts.command)
+
+
+def marker(n: Target, step: str) -> str:
+    """Return the file that says that a step is done, for a step that leaves no other sign."""
+    return in_run(n, f"{step}.done")
+
+
+def mark(n: Target, step: str) -> Command:
+    """Return the command that creates that file."""
+    return script(scripts.MARK, marker(n, step), timeout=n.plan.timeouts.command)
+
+
+def marked(n: Target, step: str, *, there: bool = True) -> Probe:
+    """That file exists, or does not."""
+    ask = Command(("test", *(() if there else ("!",)), "-e", marker(n, step)), n.plan.timeouts.command)
+    says, otherwise = ("has ended", "has not ended") if there else ("was undone", "was not undone")
+    return probe(f"the step {says}", ask, lambda result: "" if result.ok else f"the step {otherwise}")
 
 
 def remove(n: Target, *names: str) -> Command:

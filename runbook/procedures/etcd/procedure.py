@@ -9,8 +9,10 @@ from runbook.model.procedure import Procedure
 from runbook.model.services import ETCD
 from runbook.model.step import NOTHING, Probe, Target
 from runbook.procedures.etcd import data, manual, old_data, serving
+from runbook.procedures.etcd.fresh import steps as fresh
 from runbook.procedures.etcd.steps import BACK_STEPS, STEPS
 from runbook.procedures.etcd.steps.units import reworded
+from runbook.supervisors.kubeadm import new_machine
 from runbook.supervisors.registry import supervisor
 
 
@@ -57,3 +59,16 @@ PROCEDURE = Procedure(
 
 WITH_UNITS = replace(PROCEDURE, name="systemd", steps=reworded(STEPS), rollback_steps=reworded(BACK_STEPS))
 """For etcd as a unit. With its own name, a release that knows only static pods refuses to touch such a run."""
+
+ON_FRESH_HOSTS = Procedure(
+    name="fresh-hosts",
+    steps=fresh.STEPS,
+    may_roll_back=may_roll_back,
+    may_return=may_return,
+    sweep=lambda n: [*([new_machine.remove_hidden(n)] if n.runs(ETCD) else []), *data.sweep(n)],
+    swept=data.swept,
+    emptied=data.emptied,
+    serves=serving.serves,
+    data_is_from_this_run=_mine,
+)
+"""For new machines. They have no old data, so a rollback has no generations."""

@@ -47,13 +47,13 @@ class EncryptionKey:
         return value
 
 
-def providers_in(config: Path) -> list[dict[str, Any]]:
+def providers_in(config: Path | bytes) -> list[dict[str, Any]]:
     """Return the providers of an EncryptionConfiguration, for all of its resources.
 
     Raises ValueError with the cause, which never quotes the file: it holds keys.
     """
     try:
-        text = decoded(config.read_bytes())
+        text = decoded(config if isinstance(config, bytes) else config.read_bytes())
         document: Any = next(filter(None, yaml.safe_load_all(text)), None)  # an API server reads only the first one
     except OSError as error:
         raise ValueError(error.strerror) from None
@@ -81,9 +81,14 @@ def _odd(text: str) -> str:
 def load_keys(config: Path) -> list[EncryptionKey]:
     """Return the keys of an EncryptionConfiguration, for all of its resources. Raises UsageError."""
     try:
-        return [key for provider in providers_in(config) for key in _keys_of(provider)]
+        return keys_in(config)
     except ValueError as error:
         raise UsageError(f"--encryption-config {config}: {error}", reference="encryption-config-invalid") from None
+
+
+def keys_in(config: Path | bytes) -> list[EncryptionKey]:
+    """The same for a file or its content. Raises ValueError."""
+    return [key for provider in providers_in(config) for key in _keys_of(provider)]
 
 
 def _keys_of(provider: dict[str, Any]) -> Iterator[EncryptionKey]:

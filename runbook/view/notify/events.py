@@ -103,5 +103,6 @@ class Events:
         seconds = self._past.outage_seconds(at(line))
         down = f"; API outage {'so far ' if self._past.in_outage else ''}{duration(seconds)}" if seconds else ""
         means = MEANS | OF_REPAIR if self._past.repairs else MEANS
+        means = means | {"rolled-back": "the new machines were emptied again"} if self._past.fresh_hosts else means
         message = f"{self._plan}: {means[event]}{down}. Details: runbook status {self._run}"
         return Notification(event, self._plan, self._run, str(line["at"]), seconds, message)

@@ -21,7 +21,7 @@ from runbook.guidance import measured_outage
 from runbook.guidance.host_facts import together
 from runbook.snapshots import changes
 from runbook.snapshots.changes import EFFECTS, VERBS
-from runbook.view.preview import estimate
+from runbook.view.preview import estimate, fresh_hosts
 
 if TYPE_CHECKING:
     from runbook.model.finding import Finding
@@ -102,6 +102,7 @@ def _circumstances(
     octets = estimate.snapshot_bytes(findings)
     room = together((f.host, f.saw) for f in findings if f.check == DiskSpace.id() and f.severity == "ok")
     built = [f.saw for f in findings if f.check == WhatIsLost.id() and f.severity == "ok" and "note" in f.data]
+    times = [("Time", estimate.words(estimate.measured(plan), octets, rate)), ("API outage", OUTAGE)]
     return [
         *(("Snapshot", text) for text in (note, *built) if text),
         ("Hosts", there),
@@ -109,9 +110,12 @@ def _circumstances(
         ("Checks", f"{passed} passed"),
         *(("Room", text) for text in room or ["not measured"]),
         ("To copy", f"{size(octets)} to each host, before the outage" if octets else "not measured"),
-        ("Time", estimate.words(estimate.measured(plan), octets, rate)),
-        ("API outage", OUTAGE),
+        *(_of_fresh_hosts(plan) if plan.fresh_hosts else times),
     ]
+
+
+def _of_fresh_hosts(plan: Plan) -> list[tuple[str, str]]:
+    return [(label[0].upper() + label[1:], text) for label, text in fresh_hosts.rows(plan)]
 
 
 def _age(data: Mapping[str, Any]) -> str:

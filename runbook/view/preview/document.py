@@ -13,7 +13,7 @@ from runbook.model.services import COMPONENTS
 from runbook.model.step import Action, Command, Effect, Irreversible, Probe, RunInputs, Upload
 from runbook.supervisors.systemd.unit import hold_of
 from runbook.view.preview import collect as outlook
-from runbook.view.preview import repair
+from runbook.view.preview import fresh_hosts, repair
 from runbook.view.preview.follow_up import follow_up
 from runbook.view.preview.quoting import Scripts
 
@@ -46,6 +46,11 @@ def digest(plan: Plan, bound: RunInputs, procedure: Procedure) -> str:
     return outlook.digest(outlook.gather(plan, bound, procedure))
 
 
+def never_restored(*, fresh: bool) -> tuple[str, ...]:
+    """Return what a restore does not bring back; ``fresh``: on new machines."""
+    return fresh_hosts.NEVER_RESTORED if fresh else NEVER_RESTORED
+
+
 def holding(plan: Plan) -> list[str]:
     """Return the drop-ins that keep the plan's units stopped during the outage."""
     return [hold_of(unit) for name in COMPONENTS if (unit := plan.runs_as.unit_of(name))]
@@ -59,7 +64,7 @@ def document(plan: Plan, bound: RunInputs, procedure: Procedure) -> dict[str, An
     unlock = {host: _actions(actions, scripts) for host, actions in whole.unlock.items()}
     rollback = {host: _probe(p, scripts) for host, p in whole.may_roll_back.items()}
     finish = {host: _actions(commands, scripts) for host, commands in whole.sweep.items()}
-    covers = repair.service(plan) if plan.repair else list(OUTAGE_COVERS)
+    covers = repair.service(plan) if plan.repair else [] if plan.fresh_hosts else list(OUTAGE_COVERS)
     return {
         "program": f"runbook {__version__}",
         "plan": _plan(whole),
@@ -75,7 +80,7 @@ def document(plan: Plan, bound: RunInputs, procedure: Procedure) -> dict[str, An
         "finish": finish,
         "follow_up": follow_up(plan, whole.bound),
         "scripts": scripts.used,
-        "never_restored": [] if plan.repair else list(NEVER_RESTORED),
+        "never_restored": [] if plan.repair else list(never_restored(fresh=bool(plan.fresh_hosts))),
         "digest": outlook.digest(whole),
     }
 
@@ -114,6 +119,7 @@ def _plan(whole: RunOutline) -> dict[str, Any]:
         ],
         **({"api_hosts": [{"name": n.name, "host": n.host} for n in plan.api_only]} if plan.api_only else {}),
         **({"drop_ins": holding(plan)} if holding(plan) else {}),
+        **({"fresh_hosts": fresh_hosts.document(plan)} if plan.fresh_hosts else {}),
         "workers": [w.host for w in plan.workers],
     }
 

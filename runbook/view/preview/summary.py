@@ -12,10 +12,10 @@ from runbook.base.layout import Screen
 from runbook.base.text import columns, listed, printable, visible
 from runbook.model import data_places
 from runbook.model.step import Phase, Target
-from runbook.view.preview import collect, repair
-from runbook.view.preview.document import NEVER_RESTORED, OUTAGE_COVERS, holding
+from runbook.view.preview import collect, fresh_hosts, repair
+from runbook.view.preview.document import OUTAGE_COVERS, holding, never_restored
 from runbook.view.preview.estimate import UNKNOWN
-from runbook.view.preview.text import head
+from runbook.view.preview.text import head, phases
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
@@ -47,14 +47,14 @@ def render(
     whole = collect.gather(plan, bound, procedure)
     verdict = [*checked.lines(whole=False), ""] if checked else []
     screen = Screen.current()
+    outage = [f"Time: {estimate}.", "During the outage:", *(f"  - {line}" for line in OUTAGE_COVERS)]
     restores = [
-        f"Time: {estimate}.",
-        "During the outage:",
-        *(f"  - {line}" for line in OUTAGE_COVERS),
+        *([] if plan.fresh_hosts else outage),
         "A snapshot never restores:",
-        *(f"  - {line}" for line in NEVER_RESTORED),
+        *(f"  - {line}" for line in never_restored(fresh=bool(plan.fresh_hosts))),
     ]
-    kept = repair.KEPT if plan.repair else "The old data is kept until `runbook finish`."
+    kept = fresh_hosts.KEPT if plan.fresh_hosts else "The old data is kept until `runbook finish`."
+    kept = repair.KEPT if plan.repair else kept
     notes = [
         *(["During the repair:", *(f"  - {line}" for line in repair.service(plan))] if plan.repair else restores),
         "",
@@ -87,7 +87,8 @@ def _hosts(whole: RunOutline) -> list[str]:
     new = listed(sorted({data_places.new_directory(Target(whole.plan, whole.bound, n)) for n in whole.plan.members}))
     moves = [f"  the data moves to {new}; etcd.yaml is edited; a file blocks the old path"] if whole.plan.moves else []
     holds = [f"  during the outage, there is {path}" for path in holding(whole.plan)]
-    return [*columns([tuple(map(printable, row)) for row in rows], "  "), *missing, *moves, *holds]
+    files = [f"  writes {line}" for line in fresh_hosts.files(whole.plan)] if whole.plan.fresh_hosts else []
+    return [*columns([tuple(map(printable, row)) for row in rows], "  "), *missing, *moves, *holds, *files]
 
 
 def _steps(whole: RunOutline, screen: Screen) -> Iterator[str]:
@@ -99,7 +100,7 @@ def _steps(whole: RunOutline, screen: Screen) -> Iterator[str]:
     before: Phase | None = None
     for s, line in zip(whole.steps, lines, strict=True):
         if s.step.phase is not before:
-            phase = f"  {(repair.PHASES if whole.plan.repair else PHASES)[s.step.phase]}"
+            phase = f"  {phases(whole.plan, PHASES)[s.step.phase]}"
             both = [f"{phase}  {BARRIER}"]
             barred = both if screen.rows(both) == 1 else [f"  {BARRIER}", phase]
             yield from ("", *heading, phase) if before is None else barred

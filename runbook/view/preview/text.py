@@ -15,7 +15,7 @@ from runbook.model.step import Action, Command, Effect, Irreversible, Phase, Pro
 from runbook.model.webhook import EVENTS
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
-from runbook.view.preview import repair
+from runbook.view.preview import fresh_hosts, repair
 from runbook.view.preview.follow_up import follow_up, sentence
 from runbook.view.preview.quoting import Scripts, action_line, grouped, in_order
 
@@ -120,11 +120,17 @@ def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
         asked = "The hosts were asked, and nothing was changed" if checked.asked else asked
         asked += f": {checked.counted}"
     screen, does = Screen.current(), "repair etcd" if plan.repair else "restore etcd from a snapshot"
+    does = "build a control plane from a snapshot and its bundle" if plan.fresh_hosts else does
     return [
         *screen.wrapped(f"PREVIEW: {does} on {count}. {asked}."),
         "",
         *(line for label, said in rows for line in screen.labelled(f"  {label}", said, 12)),
     ]
+
+
+def phases(plan: Plan, usual: Mapping[Phase, str]) -> Mapping[Phase, str]:
+    """Return the headings of the phases; ``usual`` are those of an ordinary restore."""
+    return repair.PHASES if plan.repair else fresh_hosts.PHASES if plan.fresh_hosts else usual
 
 
 def _restore_rows(whole: RunOutline, note: str, checked: Checked | None) -> list[tuple[str, str]]:
@@ -138,6 +144,7 @@ def _restore_rows(whole: RunOutline, note: str, checked: Checked | None) -> list
         *([("", printable(note))] if note and not seen else []),
         *([("", fetches(plan))] if plan.snapshot.node or plan.snapshot.supplied else []),
         ("cluster", f"token {cluster.token}; {bump}; {marked}"),
+        *(fresh_hosts.rows(plan) if plan.fresh_hosts else ()),
     ]
 
 
@@ -190,13 +197,14 @@ def _hosts(plan: Plan, absent: Sequence[str]) -> list[str]:
 def _covers(plan: Plan) -> list[str]:
     if plan.repair:
         return ["", "DURING THE REPAIR", *(f"  - {line}" for line in repair.service(plan))]
+    fresh = bool(plan.fresh_hosts)
     return [
         "",
-        "DURING THE OUTAGE",
-        *(f"  - {line}" for line in preview.OUTAGE_COVERS),
+        "FILES THAT EACH NODE GETS" if fresh else "DURING THE OUTAGE",
+        *(f"  - {line}" for line in (fresh_hosts.files(plan) if fresh else preview.OUTAGE_COVERS)),
         "",
         "WHAT A SNAPSHOT NEVER RESTORES",
-        *(f"  - {line}" for line in preview.NEVER_RESTORED),
+        *(f"  - {line}" for line in preview.never_restored(fresh=fresh)),
     ]
 
 
@@ -211,7 +219,7 @@ def _steps(whole: RunOutline, scripts: Scripts) -> list[str]:
         if before is not None and (phase is not before or phase is Phase.OUTAGE):
             lines += ["", BARRIER]
         if phase is not before:
-            lines += ["", f"── {repair.PHASES[phase] if whole.plan.repair else PHASES[phase]} ──"]
+            lines += ["", f"── {phases(whole.plan, PHASES)[phase]} ──"]
         if Effect.BEGINS_OUTAGE in s.step.effects:
             parks = "removes the first manifest from a kubelet's directory"
             does = "stops the first unit" if whole.plan.runs_as.unit_of(API_SERVER) else parks

@@ -327,7 +327,8 @@ class Tracker:
         host = str(line.get("host", ""))
         self.lost[host] = at(line)
         nodes = [n.name for n in self.plan.members] if self.plan else []
-        few = host in nodes and not self.past.repairs and len({host, *self.past.absent}) <= (len(nodes) - 1) // 2
+        needed = self.past.repairs or self.past.fresh_hosts
+        few = host in nodes and not needed and len({host, *self.past.absent}) <= (len(nodes) - 1) // 2
         again = (
             f"; to continue without this host, press Ctrl-C, then type: runbook resume --without {host}" if few else ""
         )

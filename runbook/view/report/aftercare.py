@@ -155,6 +155,8 @@ def _wrapped(label: str, said: str) -> list[str]:
 
 def _kept(found: Mapping[str, Any], past: RunState, plan: Plan | None) -> str:
     """Say where the lost changes are until `runbook finish`; "" if nothing is known to be lost."""
+    if past.fresh_hosts:
+        return ""
     if not past.back.number:
         there = found["created"] or found["changed"] or found["beside"]
         which = "the counted ones" if found["at_least"] else "them"

@@ -102,6 +102,8 @@ def _beside(one: Mapping[str, Any]) -> dict[str, Any]:
 def _what(past: RunState) -> str:
     if past.repairs:
         return REPAIR
+    if past.fresh_hosts:  # there is no old data, whatever becomes of the run
+        return SINCE_SNAPSHOT
     if past.state == "rolled-back" and not past.back.number:
         return SINCE_RESTORE if past.discarded_on else NOTHING
     swapped = past.steps.get(past.step_that(Effect.REPLACES_DATA)) in FINISHED

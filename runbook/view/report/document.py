@@ -17,7 +17,7 @@ from runbook.procedures.registry import of_run
 from runbook.runs import program_source
 from runbook.runs.journal import head
 from runbook.runs.signing import MECHANICS, PUBLIC
-from runbook.view.preview.document import NEVER_RESTORED
+from runbook.view.preview.document import never_restored
 from runbook.view.progress.tracker import Tracker
 from runbook.view.report.aftercare import to_do, warnings
 from runbook.view.report.attempts import Attempt, Ran, read
@@ -86,7 +86,7 @@ def document(lines: Sequence[Line], past: RunState, plan: Plan | None = None) ->
         "timeline": timeline(lines, past),
         "follow_up": to_do(past, plan),
         "open_warnings": warnings(past),
-        "never_restored": [] if past.repairs else list(NEVER_RESTORED),
+        "never_restored": [] if past.repairs else list(never_restored(fresh=past.fresh_hosts)),
         "next": [step.command for step in run_commands.advice(past, past.run) if step.verb != "report"],
         "journal": {"lines": len(lines), "head": head(lines), "unsigned": past.unsigned},
     }
@@ -174,6 +174,8 @@ def remains(past: RunState, plan: Plan | None) -> list[str]:
             left.append(
                 f"{of_run}/discarded.db on {past.discarded_on}: a snapshot of the restored data, if etcd still answered"
             )
+    elif past.fresh_hosts:
+        left.append(f"{of_run}/in-the-way: the files that the bundle's have replaced, if any")
     elif past.began(Effect.REPLACES_DATA):
         left.append(f".{run}.old in {data_dirs}: the old data, complete")
     elif past.began(Effect.RESTORES_DATA) and past.steps[past.step_that(Effect.RESTORES_DATA)] != StepState.UNDONE:

@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import ClassVar
 
-from runbook.cluster.commands import in_run, script
 from runbook.model import repair_order
 from runbook.model.repair import Repair
-from runbook.model.step import Command, Phase, Probe, Scope, Step, Target, probe
-from runbook.procedures.etcd.repair import scripts
+from runbook.model.step import Command, Phase, Probe, Scope, Step, Target
+from runbook.procedures.etcd import host
 
 
 class RepairStep(Step, base=True):
@@ -41,14 +40,12 @@ class RepairStep(Step, base=True):
 
     def marker(self, n: Target) -> str:
         """Return the file that says that this step is done, for a step that leaves no other sign."""
-        return in_run(n, f"{self.id()}.done")
+        return host.marker(n, self.id())
 
     def mark(self, n: Target) -> Command:
         """Return the command that creates that file."""
-        return script(scripts.MARK, self.marker(n), timeout=n.plan.timeouts.command)
+        return host.mark(n, self.id())
 
     def marked(self, n: Target, *, there: bool = True) -> Probe:
         """That file exists, or does not."""
-        ask = Command(("test", *(() if there else ("!",)), "-e", self.marker(n)), n.plan.timeouts.command)
-        says, otherwise = ("has ended", "has not ended") if there else ("was undone", "was not undone")
-        return probe(f"the step {says}", ask, lambda result: "" if result.ok else f"the step {otherwise}")
+        return host.marked(n, self.id(), there=there)

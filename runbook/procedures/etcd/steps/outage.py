@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import ClassVar
 
 from runbook.cluster import ports
 from runbook.model.services import API_SERVER, COMPONENTS, CONTROLLERS, ETCD
@@ -215,7 +216,7 @@ class StartApiServers(Step, id="StartApiServers"):
     changes_short = "1 manifest is back"
     undo_short = "restore the old data (discards new writes)"
     phase, service = Phase.OUTAGE, API_SERVER
-    effects = (Effect.EXPOSES_DATA, Effect.ENDS_OUTAGE)
+    effects: ClassVar[tuple[Effect, ...]] = (Effect.EXPOSES_DATA, Effect.ENDS_OUTAGE)
     lasts = ("done",)
     after = "etcd and the API server were started with the {new} data; the controllers are stopped"
     after_alone = "the API server was started; the controllers are stopped"

@@ -17,16 +17,29 @@ def _script(name: str, functions: str = "") -> Script:
     return Script(f"repair.{name}", functions + load(__file__, name))
 
 
-_FUNCTIONS, _TAKE_BACK = EDITED + load(__file__, "blank_host"), load(__file__, "take_back")
+FUNCTIONS, _TAKE_BACK = EDITED + load(__file__, "blank_host"), load(__file__, "take_back")
 
 CONFIGURE_KUBELET = _script("CONFIGURE_KUBELET")
-DONOR_LACKS = _script("DONOR_LACKS", _FUNCTIONS)
-HAS_FILES = _script("HAS_FILES", _FUNCTIONS)
-IS_BLANK = Script("repair.IS_BLANK", f"{_FUNCTIONS}is_blank\n")
-ISSUE_FILES = _script("ISSUE_FILES", _FUNCTIONS + _TAKE_BACK)
-PACK_FILES = _script("PACK_FILES", _FUNCTIONS)
-REGISTER = _script("REGISTER")
+DONOR_LACKS = _script("DONOR_LACKS", FUNCTIONS)
+HAS_FILES = _script("HAS_FILES", FUNCTIONS)
+IS_BLANK = Script("repair.IS_BLANK", f"{FUNCTIONS}is_blank\n")
+ISSUE_FILES = _script("ISSUE_FILES", FUNCTIONS + _TAKE_BACK)
+PACK_FILES = _script("PACK_FILES", FUNCTIONS)
+MARK_NODE = _script("MARK_NODE")
+REGISTER = Script("repair.REGISTER", MARK_NODE + load(__file__, "finalize_kubelet"))
 UNISSUE = _script("UNISSUE", _TAKE_BACK)
+
+KUBEADMS_OWN = "/etc/kubernetes"
+"""Where kubeadm writes the kubeconfigs, whatever its configuration says."""
+OF_KUBELET = tuple(f"/var/lib/kubelet/{name}" for name in ("config.yaml", "instance-config.yaml", "kubeadm-flags.env"))
+
+
+def issued(pki: str) -> list[str]:
+    """Return the files that kubeadm issues, for a preview. A test compares them with the scripts' ``issued_files``."""
+    stems = ["apiserver", "apiserver-etcd-client", "apiserver-kubelet-client", "front-proxy-client"]
+    stems += ("etcd/server", "etcd/peer", "etcd/healthcheck-client")
+    configs = (f"{KUBEADMS_OWN}/{name}.conf" for name in ("admin", "kubelet", "controller-manager", "scheduler"))
+    return [*(f"{pki}/{stem}.{ending}" for stem in stems for ending in ("crt", "key")), *configs]
 
 
 def places(node: Node) -> tuple[str, ...]:

@@ -63,3 +63,25 @@ config_map() {
   shift 2
   "$@" get configmap "$name" -n kube-system --ignore-not-found -o "jsonpath={.data.$key}"
 }
+lacking() {
+  { shared_files; for pod in $PODS; do printf '%s\n' "$manifests/$pod"; done; } | while IFS= read -r file; do
+    [ -s "$file" ] || printf '%s\n' "$file"
+  done
+}
+# Arguments: kind and path. Prints the input as a line for issue_files.sh.
+line() { printf '%s :%s %s\n' "$1" "$(base64 -w 0)" "$2"; }
+# Arguments: a host's address, its API server's port, its name, its runtime's socket, and the texts of the ConfigMaps.
+kubeadm_config() {
+  cat << CONFIG
+$(printf '%s\n' "$5" | grep '^apiVersion:')
+kind: InitConfiguration
+localAPIEndpoint: {advertiseAddress: "$1", bindPort: $2}
+nodeRegistration:
+  name: "$3"
+  criSocket: "$4"
+---
+$5${6:+
+---
+$6}
+CONFIG
+}

@@ -5,9 +5,7 @@
 own=$1 address=$2 node=$3 members=$4
 shift 4
 end() { printf '\n#runbook\n'; }
-{ shared_files; for pod in $PODS; do printf '%s\n' "$manifests/$pod"; done; } | while IFS= read -r file; do
-  [ -s "$file" ] || printf '%s\n' "$file"
-done
+lacking
 if ! said=$(config_map kubeadm-config ClusterConfiguration "$@" 2>&1); then
   printf 'an API server that answers (%s)\n' "$(printf '%s\n' "$said" | tail -n 1)"
 elif ! printf '%s\n' "$said" | grep -q '^apiVersion:'; then

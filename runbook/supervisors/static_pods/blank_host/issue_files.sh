@@ -37,6 +37,7 @@ while read -r kind data path; do
   (umask 077 && printf %s "${data#:}" | base64 -d > "$file.part")
   # On the donor, a directory may be all that protects a file.
   case $file in "$pki"/*.crt | "$of_etcd"/*.crt) chmod 644 -- "$file.part" ;; esac
+  [ "$kind" != public ] || chmod 644 -- "$file.part"
   mv -T -- "$file.part" "$file"
   [ "$kind" != manifest ] || sync -d -- "$manifests"
 done < "$pack"

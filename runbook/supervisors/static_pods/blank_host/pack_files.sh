@@ -6,7 +6,6 @@
 set -eu
 own=$1 address=$2 node=$3 members=$4
 shift 4
-line() { printf '%s :%s %s\n' "$1" "$(base64 -w 0)" "$2"; }
 files() {
   while IFS= read -r file; do
     content=$(base64 -w 0 < "$file")
@@ -26,18 +25,7 @@ pack() {
     [ -n "$text" ]
     printf '%s\n' "$text" | line manifest "$pod"
   done
-  line config kubeadm.yaml << CONFIG
-apiVersion: $version
-kind: InitConfiguration
-localAPIEndpoint: {advertiseAddress: "$address", bindPort: ${port:-6443}}
-nodeRegistration:
-  name: "$node"
-  criSocket: "$socket"
----
-$cluster${kubelet:+
----
-$kubelet}
-CONFIG
+  kubeadm_config "$address" "${port:-6443}" "$node" "$socket" "$cluster" "$kubelet" | line config kubeadm.yaml
   { shared_files; named_files; } | files equal
   mounted_files | files mounted
 }

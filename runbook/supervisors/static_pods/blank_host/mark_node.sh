@@ -1,6 +1,5 @@
 # Arguments: the directory of issue_files.sh, seconds to wait, the node's name, then kubectl with its flags. If the host
-# was blank, this does what is left of `kubeadm init`: the Node gets its role, and the kubelet's kubeconfig names the
-# certificate that the kubelet rotates.
+# was blank, its Node gets the role of a control plane, as in `kubeadm init`.
 
 set -u
 work=$1 end=$(( $(cut -d. -f1 /proc/uptime) + $2 )) name=$3
@@ -18,8 +17,3 @@ case $node in
     [ -z "$socket" ] || "$@" annotate --overwrite node "$name" "kubeadm.alpha.kubernetes.io/cri-socket=$socket" || exit 1
     kubeadm init phase mark-control-plane --config "$work/kubeadm.yaml" || exit 1 ;;
 esac
-grep -q '^rotateCertificates: true' /var/lib/kubelet/config.yaml 2> /dev/null || exit 0
-until [ -e /var/lib/kubelet/pki/kubelet-client-current.pem ]; do
-  again "the kubelet has no certificate of its own: see its log, and kubectl get csr"
-done
-exec kubeadm init phase kubelet-finalize all --config "$work/kubeadm.yaml"

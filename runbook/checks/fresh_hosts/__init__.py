@@ -1,0 +1,1 @@
+"""Checks before a restore on new machines."""

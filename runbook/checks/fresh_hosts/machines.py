@@ -1,0 +1,100 @@
+"""Check that the hosts are new machines, with the programs and the images that a control plane needs."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+
+from runbook.base.text import listed, printable
+from runbook.base.untrusted import ParseError, Untrusted, from_json
+from runbook.checks.commands import ask, is_node, script
+from runbook.checks.fresh_hosts.bundle import plane_of
+from runbook.checks.preflight import etcd_tools
+from runbook.checks.repair import blank_hosts
+from runbook.checks.scripts import shell
+from runbook.cluster import ports, tools
+from runbook.model.check import Answers, Check, heard, places
+from runbook.model.finding import LATER, Finding
+from runbook.model.plan import Node, Plan
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.supervisors.kubeadm import new_machine
+
+ABSENT = shell("absent_paths", "fresh.ABSENT")
+
+
+class NewMachines(Check, id="NewMachines"):
+    """Each host is empty, and has the volumes that the manifests expect."""
+
+    advice = "Use a new machine, or empty this one with `kubeadm reset`."
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """Files of a cluster, pods, open ports, and missing volumes."""
+        if not is_node(n):
+            return ()
+        plane = plane_of(n.plan)
+        expected = script(ABSENT, *(plane.expected if plane else ()))
+        return [new_machine.in_the_way(n), new_machine.ready_pods(), ask("ss", "-Hltn"), expected]
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A rollback removes all pods, so the host must have none of its own."""
+        for node, (files, pods, sockets, absent) in heard(answers, plan.nodes):
+            found = [self.blocks(node.name, *fault) for fault in _used(Target(plan, bound, node), files, pods, sockets)]
+            if paths := absent.out.split():
+                saw = f"the manifests mount {printable(listed(paths))}, which neither the host nor the bundle has"
+                found.append(self.blocks(node.name, saw, "create them on the host"))
+            yield from found or [self.ok(node.name, "the host has no file and no pod of a cluster")]
+
+
+def _used(n: Target, files: Result, pods: Result, sockets: Result) -> Iterator[tuple[str, str]]:
+    if names := files.out.splitlines():
+        do = "if the cluster's hosts still exist, type `runbook triage`; to empty this one, type `kubeadm reset` there"
+        yield f"this is not a new machine: it has {printable(listed(names[:3]))}{' and more' * bool(names[3:])}", do
+    elif not files.ok:
+        yield f"cannot look at the files: {files.tail()}", "check the host"
+    elif pods.ok and pods.out.strip():
+        yield "the container runtime has pods", "remove them, or use another machine"
+    elif not pods.ok and pods.code != 127:  # another check reports a missing crictl
+        yield f"the container runtime does not answer: {pods.tail(1)}", "start it, and enable it"
+    wanted = {*map(str, ports.etcd_ports(n)), str(n.node.api_server.secure_port)}
+    rows = (line.split() for line in sockets.out.splitlines())
+    if taken := sorted(wanted & {row[3].rpartition(":")[2] for row in rows if row[3:]}):
+        yield f"another program listens on port {listed(taken)}", "stop it"
+
+
+class MachinePrograms(Check, id="MachinePrograms"):
+    """Each host has kubeadm and a kubelet of the cluster's version, the other programs, and the images."""
+
+    advice = "Install what the message names."
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The programs of any restore, and those of a newcomer. A run takes etcd's own from its image."""
+        own = [*blank_hosts.PROGRAMS, ask("systemctl", "is-enabled", "kubelet"), new_machine.images()]
+        return [*etcd_tools.inventory(n)[:2], *(own if is_node(n) else ())]
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A missing image only warns, because the kubelet may be able to pull it."""
+        plane = plane_of(plan)
+        for place, (missing, options, *own) in heard(answers, places(plan)):
+            found = []
+            if lack := etcd_tools.lacks((missing, options), tools.uploaded(plan, bound)):
+                found.append(self.blocks(place.name, f"missing on the host: {listed(lack.programs)}", lack.do))
+            if isinstance(place, Node) and plane:
+                *programs, enabled, images = own
+                faults = blank_hosts.unfit(place, programs, plane.api.version)
+                found += [self.blocks(place.name, *fault) for fault in faults]
+                if enabled.out.strip() == "disabled":
+                    do = "type `systemctl enable kubelet` there"
+                    found.append(self.warns(place.name, "the kubelet does not start at a boot", do, LATER))
+                if lacking := _lacking(plane.images, images):
+                    do = "pull them with `crictl pull IMAGE`: the run takes etcdctl and etcdutl from etcd's image"
+                    found.append(self.warns(place.name, f"the host lacks the images {printable(listed(lacking))}", do))
+            yield from found or [self.ok(place.name, "all programs are installed")]
+
+
+def _lacking(wanted: Sequence[str], images: Result) -> list[str]:
+    """The runtime lists an image with its registry, and by its tag or by its digest."""
+    with contextlib.suppress(ParseError):
+        there = Untrusted(from_json(images.out, "images"), "images").children("images")
+        names = [name for image in there for key in ("repoTags", "repoDigests") for name in image.texts(key)]
+        return [one for one in wanted if not any(name.endswith(one.rpartition("@")[2]) for name in names)]
+    return []

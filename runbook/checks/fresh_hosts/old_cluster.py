@@ -1,0 +1,58 @@
+"""Check that the cluster which is restored on new machines does not run any more."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from runbook.base.text import listed
+from runbook.base.untrusted import ParseError
+from runbook.checks.commands import script
+from runbook.checks.fresh_hosts.bundle import plane_of
+from runbook.checks.scripts import shell
+from runbook.cluster import certificates
+from runbook.model.check import Answers, Check, heard, places
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.step import Command, Result, RunInputs, Target
+
+SERVED = shell("served_certificate", "fresh.SERVED")
+
+
+def _doors(plan: Plan) -> list[str]:
+    plane = plane_of(plan)
+    return list(dict.fromkeys([plan.rebuild.old_endpoint, *([plane.own_endpoint] if plane else [])]))
+
+
+class OldClusterGone(Check, id="OldClusterGone"):
+    """No API server of the old cluster answers.
+
+    Two copies of a cluster would both act on its workers, volumes and load balancers, and both hold its virtual IP.
+    """
+
+    advice = "Turn the old control planes off, or repair them instead."
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The certificates at the old endpoint, and at the address of the bundle's host."""
+        return [replace(script(SERVED, door), parallel=True) for door in _doors(n.plan)]
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Only a certificate of the cluster's CA counts: another cluster may have got the address since."""
+        if not (plane := plane_of(plan)):
+            return
+        ca = plane.bundle.content(f"{plane.pki}/ca.crt").decode(errors="replace")
+        asked = (
+            pair for _, results in heard(answers, places(plan)) for pair in zip(_doors(plan), results, strict=True)
+        )
+        if alive := list(dict.fromkeys(door for door, result in asked if _is_of(ca, result))):
+            do = "type `runbook triage` with the old hosts, which may have newer data; or turn all of them off for good"
+            yield self.blocks("", f"an API server of this cluster still answers at {listed(alive)}", do)
+        else:
+            yield self.ok("", f"no API server of this cluster answers at {listed(_doors(plan))}")
+
+
+def _is_of(ca: str, served: Result) -> bool:
+    with contextlib.suppress(ParseError):
+        return certificates.issued(served.out, ca)
+    return False

@@ -1,0 +1,146 @@
+"""``runbook init --fresh-hosts``: the draft of a plan for new machines, from a snapshot and its bundle."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from runbook.base import age_keys
+from runbook.base.errors import NextStep, Refused, UsageError
+from runbook.base.text import listed
+from runbook.base.untrusted import ParseError
+from runbook.cluster.kubernetes import KubeNode
+from runbook.discovery import draft as drafting
+from runbook.discovery import settings, stored_nodes, worker_logins
+from runbook.discovery.draft import Draft, Source, StoredNodes
+from runbook.discovery.observations import HostSurvey, host_of
+from runbook.discovery.output_file import NO_PLAN
+from runbook.model.network_address import url_address
+from runbook.model.plan import ApiServer, FreshHosts
+from runbook.planfile.builder import snapshot_of
+from runbook.snapshots import bundles
+from runbook.snapshots.download import UNAVAILABLE, fetched, located
+from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.objects.index import Index, Wanted
+from runbook.snapshots.recovery.rebuild import opened
+from runbook.snapshots.sealing import Locked
+from runbook.supervisors.kubeadm import control_plane
+from runbook.supervisors.kubeadm.control_plane import ControlPlane
+
+
+@dataclass(frozen=True)
+class Backup:
+    """What a store says of the lost cluster. ``secrets`` has a revision for each ``namespace/name``."""
+
+    cluster: str
+    plane: ControlPlane
+    nodes: tuple[KubeNode, ...]
+    secrets: dict[str, int]
+    unread: str = ""
+    """Why the Nodes could not be read."""
+
+
+def read(url: str, again: str) -> Backup:
+    """Download the snapshot and its bundle. ``again`` is the command to type again. Raises UsageError and Refused."""
+    source = snapshot_of({"from": url}, Path.cwd()) if url else None
+    source = source.base if source and source.recovery else source
+    if not (source and source.store) or source.store.url.startswith("host://"):
+        raise UsageError(
+            "--fresh-hosts needs --snapshot with the URL of a store, such as s3://BUCKET/PREFIX?latest",
+            reference="snapshot-argument-invalid",
+            true=NO_PLAN,
+            means="new machines need a bundle, which a backup plan with `bundle: true` keeps beside each snapshot",
+            next=("runbook init --help",),
+        )
+    try:
+        store, found = located(source.source)
+        stored, keys = bundles.nearest(store, found.sidecar), age_keys.of_environment()
+        if not keys:
+            raise Locked(f"{stored.name} is encrypted, and {age_keys.IDENTITY} names no private key")
+        plane = control_plane.of(bundles.read(store, stored, keys))
+        if obstacles := list(plane.obstacles()):
+            raise ParseError(f"the manifests in {stored.name} do not work on other machines: {'; '.join(obstacles)}")
+        with fetched(store, found, keys) as file:
+            prefix = f"{plane.api.etcd_prefix}/secrets/"
+            index = Index("the snapshot", opened(file), Wanted(prefix=prefix.encode()), ())
+            secrets = {key.decode(errors="replace").removeprefix(prefix): index.stored(key)[0] for key in index.live}
+            backup = Backup(found.sidecar.cluster if found.sidecar else "", plane, (), secrets)
+            try:
+                return replace(backup, nodes=stored_nodes.nodes_in(file, plane.api.etcd_prefix))
+            except Refused as error:
+                return replace(backup, unread=error.message)
+    except (NotBolt, *UNAVAILABLE) as error:
+        key = NextStep(f"export {age_keys.IDENTITY}=FILE", "FILE has the private key of one of the backup's recipients")
+        raise Refused(
+            f"--snapshot {url}: {getattr(error, 'message', error)}",
+            reference="bundle-unavailable",
+            true=NO_PLAN,
+            means="a plan for new machines is made from a snapshot and its bundle",
+            next=(*[key] * isinstance(error, Locked), NextStep(again, "after fixing the problem")),
+        ) from error
+
+
+def draft(backup: Backup, seen: Sequence[HostSurvey], source: Source, again: str) -> Draft:
+    """Return the content of the plan. Raises Refused unless all hosts are new machines that answer."""
+    _refuse(backup, seen, again)
+    plane, made = backup.plane, Draft(source=source, name=backup.cluster)
+    for s in seen:
+        address, *others = _addresses(s, plane)
+        node = plane.on(replace(s.place, name=s.hostname.lower()), address)
+        made.nodes.append(node)
+        if others:
+            which = f"the host also has {listed(others)}: check that the cluster should use {address}"
+            made.warn(f"node {node.name}", which, node.name)
+    made.ssh, made.paths = Counter(n.ssh for n in made.nodes).most_common(1)[0][0], made.nodes[0].paths
+    stored = StoredNodes({"the snapshot": backup.nodes}, [backup.unread] * bool(backup.unread))
+    drafting.add_workers(made, seen, (), worker_logins.known(seen, stored), stored)
+    old = [node for node in backup.nodes if node.control_plane]
+    made.fresh = FreshHosts(_endpoint(made, plane, old), plane.endpoint, plane.files, tuple(n.name for n in old))
+    if (user := plane.member.user) is not None:
+        made.owner = f"{user}:{user if plane.member.group is None else plane.member.group}"
+    settings.bump(made, seen)
+    made.rbac = ["clusterrole/cluster-admin"] * ("RBAC" in plane.api.urls("authorization-mode"))
+    made.secrets = [name for name in [settings.oldest_secret(backup.secrets)] if name]
+    return made
+
+
+def _refuse(backup: Backup, seen: Sequence[HostSurvey], again: str) -> None:
+    names = Counter(s.hostname.lower() for s in seen)
+    for s in seen:
+        why = s.silent
+        if not why and (s.member or s.api or s.looked.files):
+            why = "it has a control plane or static pods; for a cluster whose hosts still exist, type `runbook triage`"
+        elif not why and not _addresses(s, backup.plane):
+            why = f"it has no address of the same family as the old {backup.plane.address}"
+        elif not why and names[s.hostname.lower()] > 1:
+            why = f"another host has the name {s.hostname} too, and each Node needs its own"
+        if why:
+            raise Refused(
+                f"{s.word} cannot be used as a new machine: {why}",
+                reference="host-not-fresh",
+                true=NO_PLAN,
+                means="every host must answer, and have nothing of a cluster",
+                next=(NextStep(again, "after fixing the problem"),),
+            )
+
+
+def _addresses(s: HostSurvey, plane: ControlPlane) -> list[str]:
+    """Return the typed address if the host has it, and else all that it has in the cluster's family."""
+    family = getattr(url_address(plane.address), "version", 0)
+    own = [one for text in s.looked.many.get("address", ()) if (one := url_address(text)) and one.version == family]
+    return [str(one) for one in [one for one in own if one == url_address(s.place.host)] or own]
+
+
+def _endpoint(made: Draft, plane: ControlPlane, old: Sequence[KubeNode]) -> str:
+    """A name or a virtual IP stays. The address of a lost machine cannot."""
+    lost = {plane.address, *(place for node in old for place in (node.name, *node.addresses))}
+    new = {place for node in made.nodes for place in (node.name, host_of(node.peer_urls[0]))}
+    if host_of(plane.endpoint) not in lost - new:
+        made.note("endpoint", "point this address to the new machines before the run, or write another one here")
+        return plane.endpoint
+    first = ApiServer(host_of(made.nodes[0].peer_urls[0]), plane.listens.secure_port).socket
+    said = f"the old endpoint {plane.endpoint} was a lost machine, so this plan uses {first}"
+    made.warn("endpoint", f"{said}; if you have a load balancer, write its address into the plan")
+    return first

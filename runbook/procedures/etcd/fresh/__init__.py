@@ -1,0 +1,1 @@
+"""Restore a cluster on new machines, from a snapshot and a bundle."""

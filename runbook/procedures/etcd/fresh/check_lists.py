@@ -1,0 +1,31 @@
+"""The checks of a restore on new machines, in the order of their table."""
+
+from __future__ import annotations
+
+from runbook.checks.fresh_hosts.bundle import BundleFits
+from runbook.checks.fresh_hosts.machines import MachinePrograms, NewMachines
+from runbook.checks.fresh_hosts.old_cluster import OldClusterGone
+from runbook.checks.preflight.cluster_token import Token
+from runbook.checks.preflight.connectivity import Clocks, Reachable
+from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.disk_space import DiskSpace
+from runbook.checks.preflight.etcd_tools import EtcdTools
+from runbook.checks.preflight.host_locks import Locks
+from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
+from runbook.checks.preflight.peer_network import PeerPorts
+from runbook.checks.preflight.revision_bump import Bump
+from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
+from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.preflight.webhooks import Webhooks
+from runbook.checks.preflight.workspace import WorkspaceOwner
+from runbook.model.check import CheckList
+
+PREFLIGHT = CheckList(
+    "fresh-hosts",
+    (
+        *(Reachable(), Locks(), Clocks(), NewMachines(), MachinePrograms(), EtcdTools(), PeerPorts(), OldClusterGone()),
+        *(FollowedLogEnd(), SnapshotChoice(), SnapshotWhole(), SnapshotContent(), KnownObjects(), BundleFits()),
+        *(Token(), Bump(), WhatIsLost(), DiskSpace(), WorkspaceOwner(), Webhooks()),
+    ),
+)
+"""Before anything is changed."""

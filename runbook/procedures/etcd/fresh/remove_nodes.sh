@@ -1,0 +1,6 @@
+# Further arguments: the names of Nodes in one word, then kubectl with its flags.
+# shellcheck disable=SC2086 # the names are single words
+
+names=$1
+shift
+patiently "$@" delete node --ignore-not-found --wait=false $names

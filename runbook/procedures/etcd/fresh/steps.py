@@ -1,0 +1,261 @@
+"""The steps of a restore on new machines. There is nothing to stop, so a rollback only undoes them in reverse order."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.base.shell import Script, load
+from runbook.cluster import clients
+from runbook.cluster.commands import in_run, script
+from runbook.model.services import API_SERVER
+from runbook.model.step import Action, Command, Effect, Phase, Probe, Step, Target, Upload, probe
+from runbook.procedures.etcd import cluster, data, host
+from runbook.procedures.etcd.fresh import check_lists
+from runbook.procedures.etcd.steps import outage, prepare, verify
+from runbook.supervisors.kubeadm import new_machine
+from runbook.supervisors.kubeadm.capture import ASKING
+
+_PATIENTLY = load(__file__, "patiently")
+MOVE_ENDPOINT = Script("fresh.MOVE_ENDPOINT", _PATIENTLY + load(__file__, "move_endpoint"))
+REMOVE_NODES = Script("fresh.REMOVE_NODES", _PATIENTLY + load(__file__, "remove_nodes"))
+POINT_KUBELET = load(__file__, "point_kubelet", "fresh.POINT_KUBELET")
+UNPOINT_KUBELET = load(__file__, "unpoint_kubelet", "fresh.UNPOINT_KUBELET")
+SERVES = "etcd and the API server were started with the restored data"
+
+
+class CheckMachines(prepare.CheckEverything, id="CheckMachines"):
+    """Check the new machines, the snapshot and its bundle, before anything is changed."""
+
+    checks = check_lists.PREFLIGHT
+
+
+class LockHosts(prepare.LockHosts, id="LockHosts"):  # noqa: D101
+    __doc__ = prepare.LockHosts.__doc__
+    after = "locked for this run"
+
+
+class WriteFiles(Step, id="WriteFiles"):
+    """Write the bundle's files, and let kubeadm issue the certificates for each host's name and address.
+
+    A file that is in the way moves into the run's directory. The manifests stay hidden, so nothing starts.
+    """
+
+    short, changes_short, undo_short = "Write kubeadm's files", "the files listed above", "remove them"
+    phase, effects, lasts = Phase.PREPARE, (Effect.SAVES_CONFIG,), ("undone",)
+    after = "the host has kubeadm's files; nothing was started"
+    doing = "runbook was writing kubeadm's files"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        plan = Upload(in_run(n, "plan.yaml"), n.plan.text_sha256, content=n.plan.text)
+        return [plan, *new_machine.write_files(n)]
+
+    def done(self, n: Target) -> Probe:
+        return new_machine.has_files(n)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return new_machine.remove_files(n)
+
+    def undone(self, n: Target) -> Probe:
+        return host.absent(n, *new_machine.TRACES)
+
+
+class StageSnapshot(prepare.StageSnapshot, id="StageSnapshot"):
+    """Copy the snapshot to every host and verify its SHA-256. The tools are put next to it."""
+
+    after = "the host has kubeadm's files and the snapshot; nothing was started"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [*host.stage_tools(n), host.bring_snapshot(n), data.keep_figures(n)]
+
+
+class RestoreAside(prepare.RestoreAside, id="RestoreAside"):
+    """Restore the snapshot into a hidden child of the data directory, for members with the new names and addresses."""
+
+    short = "Restore the snapshot"
+    after = "the host has kubeadm's files and the restored data; nothing was started"
+
+
+class PlaceData(outage.SwapData, id="PlaceData"):
+    """Put the restored data where etcd reads it. Undo: rename it to `discarded`, which `finish` removes."""
+
+    short, undo_short = "Put the data in place", "set it aside"
+    after = "etcd's data directory has the restored data; nothing runs"
+    doing, undoing = "runbook was putting the data in place", "runbook was setting the data aside"
+
+
+class StartKubelets(Step, id="StartKubelets"):
+    """Let kubeadm configure the kubelet, and start it. Undo: stop it, and remove its pods and its files."""
+
+    short, changes_short, undo_short = "Start the kubelets", "the kubelet runs", "stop it, remove its pods"
+    phase = Phase.OUTAGE
+    after = "the kubelet was started; etcd's data directory has the restored data"
+    doing, undoing = "runbook was starting the kubelet", "runbook was removing the kubelet's pods and files"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return new_machine.start_kubelet(n)
+
+    def done(self, n: Target) -> Probe:
+        return (new_machine.kubelet_configured(n) & cluster.kubelet_active(n)).within(n.plan.timeouts.command)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [new_machine.empty_kubelet(n)]
+
+    def undone(self, n: Target) -> Probe:
+        return host.absent(n, new_machine.KUBELET_FOUND)
+
+
+class StartEtcd(outage.StartEtcd, id="StartEtcd"):  # noqa: D101
+    __doc__ = outage.StartEtcd.__doc__
+    changes_short = "etcd.yaml is written"
+
+
+class StartOtherPods(Step, id="StartOtherPods"):
+    """Start the bundle's other static pods, which may hold the endpoint or a KMS plugin."""
+
+    short, changes_short, undo_short = "Start the other static pods", "manifests are written", "remove them"
+    phase = Phase.OUTAGE
+    after = "etcd and the other static pods were started; the API server is stopped"
+
+    def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
+        return tuple(n for n in nodes if new_machine.other_pods(n.plan))
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [new_machine.start_other_pods(n)]
+
+    def done(self, n: Target) -> Probe:
+        return new_machine.other_pods_enabled(n)
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        return [new_machine.remove_other_pods(n)]
+
+    def undone(self, n: Target) -> Probe:
+        paths = [f"{n.node.paths.manifests}/{name}.yaml" for name in new_machine.other_pods(n.plan)]
+        return host.gone(n, "their manifests are removed", *paths)
+
+
+class StartApiServers(outage.StartApiServers, id="StartApiServers"):
+    """Start the API server on every host and wait until all are ready.
+
+    From the first one on, the cluster takes writes. A rollback discards them, so it needs consent.
+    """
+
+    changes_short, undo_short = "1 manifest is written", "stop them (discards new writes)"
+    effects = (Effect.EXPOSES_DATA,)
+
+
+class _Once(Step, base=True):
+    """A step that leaves no other sign on the host than a marker."""
+
+    phase = Phase.OUTAGE
+
+    def commands(self, n: Target) -> Sequence[Command]:
+        """Return what the step does."""
+        raise NotImplementedError
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [*self.commands(n), host.mark(n, self.id())]
+
+    def done(self, n: Target) -> Probe:
+        return host.marked(n, self.id())
+
+
+def _through_api(n: Target, text: str, *words: str) -> Command:
+    wait = n.plan.timeouts.api_server
+    argv = (str(int(wait)), *words, *clients.kubectl_words(n, ASKING))
+    return script(text, *argv, timeout=wait + n.plan.timeouts.command)
+
+
+class MoveEndpoint(_Once, id="MoveEndpoint"):
+    """Write the new endpoint into kubeadm-config, cluster-info and kube-proxy's ConfigMap, and restart kube-proxy."""
+
+    short, changes_short = "Announce the new endpoint", "3 ConfigMaps, kube-proxy"
+    after = f"{SERVES}; the ConfigMaps have the new endpoint"
+
+    def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
+        return tuple(n for n in nodes[:1] if n.plan.rebuild.moves)
+
+    def commands(self, n: Target) -> Sequence[Command]:
+        return [_through_api(n, MOVE_ENDPOINT, n.plan.rebuild.old_endpoint, n.plan.rebuild.endpoint)]
+
+
+class RemoveOldNodes(_Once, id="RemoveOldNodes"):
+    """Delete the Nodes of the lost control planes. The controllers then delete their pods."""
+
+    short, changes_short = "Delete the old Nodes", "the Nodes listed above"
+    after = f"{SERVES}; the old Nodes were deleted"
+
+    def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
+        return tuple(n for n in nodes[:1] if n.plan.rebuild.remove_nodes)
+
+    def commands(self, n: Target) -> Sequence[Command]:
+        return [_through_api(n, REMOVE_NODES, " ".join(n.plan.rebuild.remove_nodes))]
+
+
+class RegisterNodes(_Once, id="RegisterNodes"):
+    """Let each kubelet register through the endpoint, and mark its Node as a control plane before a scheduler runs.
+
+    A kubelet registers only once after its start, so it is restarted: the deleted Node may have had its name.
+    """
+
+    short, changes_short = "Register the new Nodes", "a Node for each host"
+    effects = (Effect.REFRESHES,)
+    after = f"{SERVES}; the Node is registered; the controllers are stopped"
+
+    def ready(self, n: Target) -> Probe:
+        endpoint = n.plan.rebuild.endpoint
+        ask = clients.kubectl_at_endpoint(n, "get", "--raw", "/readyz")
+        no = f"no API server answers at {endpoint}; point that address to the new machines"
+        answers = probe(f"an {API_SERVER} answers at {endpoint}", ask, lambda r: "" if r.ok else f"{no}: {r.tail(1)}")
+        return answers.within(n.plan.timeouts.api_server)
+
+    def commands(self, n: Target) -> Sequence[Command]:
+        return [cluster.restart_kubelet(n), new_machine.register(n)]
+
+
+class StartControllers(outage.StartControllers, id="StartControllers"):  # noqa: D101
+    __doc__ = outage.StartControllers.__doc__
+    changes_short, keeps = "2 manifests are written", ""
+
+
+class MoveWorkers(verify.RestartWorkerKubelets, id="MoveWorkers"):
+    """Restart the kubelets of the workers, with the new endpoint if there is one. Their pods keep running."""
+
+    changes_short, undo_short = "kubelet.conf's server", "name the old endpoint"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        how = n.plan.rebuild
+        words = (how.old_endpoint, how.endpoint, in_run(n, "kubelet.conf"))
+        *before, restart = super().do(n)
+        return [*before, *[script(POINT_KUBELET, *words, timeout=n.plan.timeouts.command)] * how.moves, restart]
+
+    def undo(self, n: Target) -> Sequence[Action]:
+        how = n.plan.rebuild
+        words = (POINT_KUBELET, how.endpoint, how.old_endpoint, in_run(n, "kubelet.conf"))
+        return [host.make_run_dir(n), script(UNPOINT_KUBELET, *words, timeout=n.plan.timeouts.command)] * how.moves
+
+    def undone(self, n: Target) -> Probe:
+        return host.absent(n, "kubelet.conf") if n.plan.rebuild.moves else Probe()
+
+
+class FinalizeKubelets(_Once, id="FinalizeKubelets"):
+    """Let each new kubelet use the certificate that it rotates, as `kubeadm init` does at its end."""
+
+    short, changes_short = "Let the kubelets rotate certificates", "kubelet.conf"
+    phase = Phase.VERIFY
+    after = "the control plane was started with the restored data, and the kubelet rotates its certificate"
+
+    def commands(self, n: Target) -> Sequence[Command]:
+        return [new_machine.finalize_kubelet(n)]
+
+
+class VerifyCluster(verify.VerifyCluster, id="VerifyCluster"):  # noqa: D101
+    __doc__ = verify.VerifyCluster.__doc__
+    keeps = ""
+
+
+STEPS: tuple[Step, ...] = (
+    *(CheckMachines(), LockHosts(), WriteFiles(), StageSnapshot(), RestoreAside()),
+    *(PlaceData(), StartKubelets(), StartEtcd(), StartOtherPods(), StartApiServers()),
+    *(MoveEndpoint(), RemoveOldNodes(), RegisterNodes(), StartControllers()),
+    *(MoveWorkers(), FinalizeKubelets(), VerifyCluster()),
+)

@@ -1,0 +1,114 @@
+"""A bundle in a store: ``SNAPSHOT.bundle``, a tar archive that age has encrypted. The snapshot's sidecar names it."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import json
+import tarfile
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+import pyrage
+
+from runbook.base import formats
+from runbook.base.age_keys import recipient
+from runbook.base.untrusted import load
+from runbook.model.bundle import Bundle, File
+from runbook.planfile.locations import host_path
+from runbook.snapshots import catalogue
+from runbook.snapshots.provenance import is_signed
+from runbook.snapshots.sealing import Locked, Unsealable
+from runbook.snapshots.sidecar import BUNDLE, Sidecar, StoredBundle
+from runbook.snapshots.stores.base import NotThere, Store, StoreTrouble
+
+MAX_BYTES = 16 << 20
+"""Of the stored file. kubeadm's own files take about 60 KiB."""
+_ABOUT, _CLUSTER, _KUBELET, _FILES = "bundle.json", "ClusterConfiguration.yaml", "KubeletConfiguration.yaml", "files"
+
+
+class NoBundle(StoreTrouble):
+    """The store has no bundle for a snapshot."""
+
+
+def write(store: Store, snapshot: str, bundle: Bundle, recipients: Sequence[str]) -> StoredBundle:
+    """Encrypt and store the bundle of that snapshot. Raises StoreTrouble, and NoKey for an invalid recipient."""
+    stored = pyrage.encrypt(_archive(bundle), [recipient(text) for text in recipients])
+    if len(stored) > MAX_BYTES:
+        raise StoreTrouble(f"the bundle has more than {MAX_BYTES} bytes", "move large files out of the pods' volumes")
+    store.write(snapshot + BUNDLE, [stored])
+    return StoredBundle(snapshot + BUNDLE, len(stored), hashlib.sha256(stored).hexdigest())
+
+
+def read(store: Store, stored: StoredBundle, identities: Sequence[Any]) -> Bundle:
+    """Return a sidecar's bundle. Raises StoreTrouble, and Unsealable, which may be Locked."""
+    try:
+        data = store.read_small(stored.name, MAX_BYTES)
+    except NotThere:
+        raise Unsealable(f"{stored.name} is missing from the store") from None
+    if hashlib.sha256(data).hexdigest() != stored.sha256:
+        raise Unsealable(f"{stored.name} does not have the SHA-256 that the sidecar file names")
+    try:
+        return _opened(stored.name, pyrage.decrypt(data, list(identities)))
+    except pyrage.DecryptError as error:
+        raise Locked(f"{stored.name} cannot be decrypted with the given private key: {error}") from None
+
+
+def nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str] = ()) -> StoredBundle:
+    """Return the snapshot's own bundle, or else that of the cluster's good snapshot that is nearest in time.
+
+    The files rarely change, and the caller checks that they fit. Raises StoreTrouble, which may be NoBundle.
+    """
+    if sidecar and sidecar.bundle:
+        return sidecar.bundle
+    items = catalogue.read(store, datetime.now(UTC)).items if sidecar else ()
+    others = [
+        (abs(one.taken - sidecar.taken), one.bundle)
+        for item in items
+        if sidecar and item.good and (one := item.sidecar) and one.bundle and one.cluster == sidecar.cluster
+        if not signed_by or is_signed(one, signed_by)
+    ]
+    if not others:
+        do = "only a backup plan with `bundle: true` stores one; without it, new machines need the CAs from elsewhere"
+        raise NoBundle(f"{store.url} has no {'signed ' * bool(signed_by)}bundle of this snapshot's cluster", do)
+    return min(others, key=lambda pair: pair[0])[1]
+
+
+def _archive(bundle: Bundle) -> bytes:
+    about = {formats.KEY: str(formats.BUNDLE), "host": bundle.host, "manifests": bundle.manifests}
+    texts = {_ABOUT: json.dumps(about), _CLUSTER: bundle.cluster_configuration, _KUBELET: bundle.kubelet_configuration}
+    own = (File(name, text.encode()) for name, text in texts.items())
+    out = io.BytesIO()
+    with tarfile.open(fileobj=out, mode="w") as archive:
+        for file in (*own, *(File(_FILES + one.path, one.content, one.public) for one in bundle.files)):
+            entry = tarfile.TarInfo(file.path)
+            entry.size, entry.mode = len(file.content), 0o644 if file.public else 0o600
+            archive.addfile(entry, io.BytesIO(file.content))
+    return out.getvalue()
+
+
+def _opened(name: str, data: bytes) -> Bundle:
+    """Nothing is unpacked to a disk, and only regular files count. Raises Unsealable."""
+    try:
+        with tarfile.open(fileobj=io.BytesIO(data), mode="r:") as archive:
+            found = {
+                entry.name: File(entry.name.removeprefix(_FILES), stream.read(), bool(entry.mode & 0o004))
+                for entry in archive
+                if entry.isreg() and not entry.issparse() and (stream := archive.extractfile(entry))
+            }
+        about = load(found[_ABOUT].content)
+        if later := formats.BUNDLE.later(about[formats.KEY]):
+            raise StoreTrouble(f"{name} is {later}", formats.UPGRADE, "later-release")
+        return _bundle(name, about, found)
+    except (tarfile.TarError, KeyError, TypeError, ValueError) as error:
+        raise Unsealable(f"{name} is not a bundle: {type(error).__name__}: {str(error)[:200]}") from None
+
+
+def _bundle(name: str, about: Mapping[str, Any], found: Mapping[str, File]) -> Bundle:
+    files = tuple(file for key, file in found.items() if key.startswith(f"{_FILES}/"))
+    for path in (str(about["manifests"]), *(file.path for file in files)):
+        if fault := host_path(path):
+            raise ValueError(f"the path {path!r} {fault}")
+    cluster, kubelet = (found[key].content.decode() for key in (_CLUSTER, _KUBELET))
+    return Bundle(str(about["host"]), about["manifests"], files, cluster, kubelet, name)

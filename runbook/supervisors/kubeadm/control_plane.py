@@ -1,0 +1,164 @@
+"""What a bundle's manifests and kubeadm's configuration say, and what they become on a new machine. Pure."""
+
+from __future__ import annotations
+
+import base64
+import posixpath
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from runbook.base.untrusted import ParseError, Untrusted, from_yaml
+from runbook.cluster.host_config import ApiServerConfig, MemberConfig
+from runbook.model.bundle import Bundle
+from runbook.model.network_address import host_and_port, is_loopback, url_address
+from runbook.model.plan import ApiServer, Node, Paths
+from runbook.model.services import API_SERVER, COMPONENTS, ETCD
+from runbook.supervisors.static_pods import blank_host, host_config, pod_manifest
+from runbook.supervisors.static_pods.pod_manifest import StaticPod
+
+
+@dataclass(frozen=True)
+class ControlPlane:
+    """``pods`` are all static pods, by the names of their files without the ending."""
+
+    bundle: Bundle
+    pods: dict[str, StaticPod]
+    member: MemberConfig
+    api: ApiServerConfig
+    named_endpoint: str
+    """kubeadm's controlPlaneEndpoint, which may lack the port; "" if there is none."""
+
+    @property
+    def address(self) -> str:
+        """The address of the bundle's host."""
+        return self.api.flag("advertise-address")
+
+    @property
+    def listens(self) -> ApiServer:
+        """Where the API server of the bundle's host listens."""
+        return self.api.listens or ApiServer()
+
+    @property
+    def own_endpoint(self) -> str:
+        """``HOST:PORT`` of that API server."""
+        return ApiServer(self.address, self.listens.secure_port).socket
+
+    @property
+    def endpoint(self) -> str:
+        """``HOST:PORT`` at which the kubelets reach the API, as kubeadm derives it."""
+        named = self.named_endpoint
+        named = f"[{named}]" if ":" in named and url_address(named) else named
+        found = host_and_port(f"https://{named}", self.listens.secure_port)
+        return ApiServer(*found).socket if named and found else self.own_endpoint
+
+    @property
+    def paths(self) -> Paths:
+        """The paths that the manifests name."""
+        ca, cert, key = map(self.member.file, ("trusted-ca-file", "cert-file", "key-file"))
+        return Paths(self.bundle.manifests, self.member.data_dir or "", self.member.wal_dir or "", ca, cert, key)
+
+    @property
+    def pki(self) -> str:
+        """The directory of the certificates."""
+        return posixpath.dirname(posixpath.dirname(self.paths.etcd_ca))
+
+    @property
+    def files(self) -> tuple[str, ...]:
+        """The paths at which a new machine gets the bundle's files, without kubeadm's four manifests."""
+        own = [file.path for file in self.bundle.files if not _pod_name(self.bundle, file.path)]
+        return (*own, *(f"{self.bundle.manifests}/{name}.yaml" for name in self.pods if name not in COMPONENTS))
+
+    @property
+    def images(self) -> list[str]:
+        """The images of all static pods."""
+        return sorted({one.image for pod in self.pods.values() for one in (*pod.before, *pod.containers)})
+
+    @property
+    def expected(self) -> list[str]:
+        """The volumes that the kubelet does not create, and that neither the bundle nor kubeadm provides."""
+        coming = [*self.files, *blank_host.issued(self.pki), self.paths.data_dir]
+        volumes = (pair for pod in self.pods.values() for pair in pod.volumes.values())
+        paths = {path.rstrip("/") for path, kind in volumes if kind in ("File", "Directory")}
+        return sorted(path for path in paths if not any(f"{one}/".startswith(f"{path}/") for one in coming))
+
+    def on(self, place: Node, address: str) -> Node:
+        """Return the node as the manifests describe it at another address."""
+        old, new = (f"//{ApiServer(one).socket.rpartition(':')[0]}:" for one in (self.address, address))
+        peers, clients = (
+            tuple(url.replace(old, new) for url in urls) for urls in (self.member.peer_urls, self.member.client_urls)
+        )
+        listens = self.listens
+        listens = replace(listens, bind_address=address) if listens.bind_address == self.address else listens
+        paths = replace(self.paths, workspace=place.paths.workspace)
+        return replace(place, peer_urls=peers, client_urls=clients, paths=paths, api_server=listens)
+
+    def obstacles(self) -> Iterator[str]:
+        """Yield why the manifests would not work at another address."""
+        member, api = self.member, self.api
+        yield from (*member.unclear, *member.dangers, *api.unclear)
+        if member.config_file:
+            yield f"etcd has the configuration file {member.config_file}"
+        if not url_address(self.address):
+            yield f"{API_SERVER} has no --advertise-address"
+        if not member.data_dir or member.wal_dir is None:
+            yield "etcd's data is not on the host"
+        if posixpath.dirname(self.pki) != blank_host.KUBEADMS_OWN:
+            yield f"the certificates are not below {blank_host.KUBEADMS_OWN}"
+        urls = (*member.peer_urls, *member.client_urls)
+        if not member.peer_urls or {_host(url) for url in urls} != {self.address}:
+            yield f"etcd does not advertise the API server's address {self.address}, but {','.join(urls)}"
+        servers = api.urls("etcd-servers")
+        if len(servers) != 1 or not (is_loopback(_host(servers[0])) or _host(servers[0]) == self.address):
+            yield f"{API_SERVER} does not use only its own host's etcd, but {','.join(servers)}"
+
+    def pack(self, endpoint: str) -> bytes:
+        """Return what ``adapt.sh`` reads, for a cluster with this endpoint."""
+        others = re.sub(r"(?m)^controlPlaneEndpoint:.*\n?", "", self.bundle.cluster_configuration).rstrip()
+        texts = {
+            "address": self.address,
+            "cluster": f'{others}\ncontrolPlaneEndpoint: "{endpoint}"',
+            "kubelet": self.bundle.kubelet_configuration,
+        }
+        parts = [(kind, text.encode(), "-") for kind, text in texts.items()]
+        # issue_files.sh knows its own files by the first one, which must be etcd.yaml.
+        for file in sorted(self.bundle.files, key=lambda file: _pod_name(self.bundle, file.path) != ETCD):
+            if name := _pod_name(self.bundle, file.path):
+                parts.append(("manifest", file.content, f"{name}.yaml"))
+            else:
+                parts.append(("public" if file.public else "private", file.content, file.path))
+        return "".join(f"{kind} :{base64.b64encode(data).decode()} {path}\n" for kind, data, path in parts).encode()
+
+
+def of(bundle: Bundle) -> ControlPlane:
+    """Read the bundle. Raises ParseError."""
+    pods: dict[str, StaticPod] = {}
+    for file in bundle.files:
+        if (name := _pod_name(bundle, file.path)) in pods:
+            raise ParseError(f"{bundle.manifests} has two manifests with the name {name}")
+        try:
+            pods |= {name: pod_manifest.manifest(file.content.decode(errors="replace"))} if name else {}
+        except ParseError as error:
+            raise ParseError(f"{file.path}: {error}") from None
+    if lacking := [name for name in COMPONENTS if name not in pods]:
+        raise ParseError(f"there is no manifest of {lacking[0]}")
+    configuration = Untrusted(from_yaml(bundle.cluster_configuration), "ClusterConfiguration")
+    endpoint = configuration.text("controlPlaneEndpoint", "")
+    if not configuration.text("apiVersion").startswith("kubeadm."):
+        raise ParseError("the ClusterConfiguration is not kubeadm's")
+    member = host_config.member(pods[ETCD], bundle.manifests)
+    return ControlPlane(bundle, pods, member, host_config.api_server(pods[API_SERVER], bundle.manifests), endpoint)
+
+
+def address_of(node: Node) -> str:
+    """Return the address that a new machine's manifests get."""
+    return blank_host.address(node)
+
+
+def _pod_name(bundle: Bundle, path: str) -> str:
+    directory, name = posixpath.split(path)
+    return posixpath.splitext(name)[0] if directory == bundle.manifests else ""
+
+
+def _host(url: str) -> str:
+    return (host_and_port(url, 0) or ("", 0))[0]

@@ -1,0 +1,122 @@
+"""Decide whether a bundle and a snapshot make a working cluster together. No message has a value of either."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives import serialization
+
+from runbook.base.errors import Refused
+from runbook.base.text import printable
+from runbook.base.untrusted import ParseError
+from runbook.model.bundle import Bundle
+from runbook.snapshots.format.content import Content
+from runbook.snapshots.format.tally import ENCRYPTED
+from runbook.snapshots.objects import encryption
+from runbook.snapshots.objects.encryption import EncryptionKey
+from runbook.snapshots.objects.index import Index, Wanted
+from runbook.snapshots.recovery.rebuild import opened
+from runbook.supervisors.kubeadm import control_plane
+from runbook.supervisors.kubeadm.control_plane import ControlPlane
+
+TRUSTED = {"ca": "client-ca-file", "front-proxy-ca": "requestheader-client-ca-file"}
+"""The CAs that API servers publish in a ConfigMap, each with its key there."""
+PUBLISHED = "/configmaps/kube-system/extension-apiserver-authentication"
+_UNREADABLE = (ValueError, TypeError, UnsupportedAlgorithm)
+
+
+@dataclass(frozen=True)
+class Fit:
+    """``faults`` would make a restore on new machines fail. ``unproven`` are the things that could not be compared."""
+
+    faults: tuple[str, ...]
+    unproven: tuple[str, ...] = ()
+
+
+def judge(bundle: Bundle, snapshot: Path, content: Content) -> Fit:
+    """Compare the CAs and the encryption keys with the snapshot. Raises NotBolt and OSError."""
+    try:
+        plane = control_plane.of(bundle)
+        keys = keys_of(plane)
+    except ParseError as error:
+        return Fit((str(error),))
+    faults, unproven = [*plane.obstacles(), *_pairs(plane)], []
+    with snapshot.open("rb") as file:
+        index = Index("the snapshot", opened(file), Wanted(prefix=(plane.api.etcd_prefix + PUBLISHED).encode()), keys)
+        published = _published(index)
+        for name, key in TRUSTED.items():
+            if not published.get(key):
+                unproven.append(f"the snapshot does not show whether {name}.crt is its cluster's")
+            elif not _is_among(bundle.content(f"{plane.pki}/{name}.crt"), published[key]):
+                faults.append(f"{name}.crt is not a CA that the snapshot's cluster trusts")
+        if content.encrypted:
+            faults += _undecrypted(index.of(Wanted(prefix=f"{plane.api.etcd_prefix}/secrets/".encode())), keys)
+    known = {(key.provider, key.name) for key in keys}
+    for one in content.encrypted:
+        if one.provider.startswith("kms"):
+            unproven.append(f"some values need the KMS plugin {printable(one.key)}")
+        elif (one.provider.split()[0], one.key) not in known:
+            faults.append(f"the EncryptionConfiguration lacks the {one.provider} key {printable(one.key)}")
+    return Fit(tuple(dict.fromkeys(faults)), tuple(dict.fromkeys(unproven)))
+
+
+def keys_of(plane: ControlPlane) -> list[EncryptionKey]:
+    """Return the keys of the bundle's EncryptionConfiguration. Raises ParseError."""
+    if not (path := plane.api.file("encryption-provider-config")):
+        return []
+    try:
+        return encryption.keys_in(plane.bundle.content(path))
+    except ValueError as error:
+        raise ParseError(f"{path}: {error}") from None
+
+
+def _pairs(plane: ControlPlane) -> Iterator[str]:
+    """Each private key must be that of its certificate, or of sa.pub."""
+    for name in ("ca", "front-proxy-ca", "etcd/ca", "sa"):
+        ending = "pub" if name == "sa" else "crt"
+        key, public = (plane.bundle.content(f"{plane.pki}/{name}.{end}") for end in ("key", ending))
+        try:
+            own = serialization.load_pem_private_key(key, None).public_key()
+            certificate = None if name == "sa" else x509.load_pem_x509_certificates(public)[0]
+            matches = own == (certificate.public_key() if certificate else serialization.load_pem_public_key(public))
+        except _UNREADABLE:
+            yield f"{name}.key or {name}.{ending} is missing, or cannot be read"
+            continue
+        if not matches:
+            yield f"{name}.key is not the key of {name}.{ending}"
+        if certificate and certificate.not_valid_after_utc < datetime.now(UTC):
+            yield f"{name}.crt has expired"
+
+
+def _published(index: Index) -> dict[str, bytes]:
+    for key in index.live:
+        with contextlib.suppress(Refused, AttributeError):
+            return {name: text.encode() for name, text in index.object(key).body.get("data", {}).items()}
+    return {}
+
+
+def _is_among(own: bytes, trusted: bytes) -> bool:
+    """A renewed CA keeps its key."""
+    try:
+        first, *_ = x509.load_pem_x509_certificates(own)
+        return any(first.public_key() == one.public_key() for one in x509.load_pem_x509_certificates(trusted))
+    except _UNREADABLE:
+        return False
+
+
+def _undecrypted(secrets: Index, keys: list[EncryptionKey]) -> Iterator[str]:
+    """A key may have the right name and another value, so each decrypts one Secret."""
+    untried = {f"k8s:enc:{key.provider}:v1:{key.name}:".encode(): key for key in keys}
+    for name in secrets.live:
+        _, value = secrets.stored(name)
+        if (found := ENCRYPTED.match(value)) and (key := untried.pop(found[0], None)):
+            try:
+                encryption.decrypt(name, value, keys)
+            except Refused:
+                yield f"the {key.provider} key {printable(key.name)} does not decrypt the snapshot's Secrets"

@@ -1,0 +1,8 @@
+# Argument: a file for the names in the kubelet's directory, as they were before its first start.
+
+set -eu
+[ ! -e "$1" ] || exit 0
+if [ -d /var/lib/kubelet ]; then ls -A /var/lib/kubelet/; fi > "$1.part"
+sync -d -- "$1.part"
+mv -T -- "$1.part" "$1"
+sync -d -- "${1%/*}"

@@ -1,0 +1,14 @@
+# Arguments: the bundle and the directory for files that were in the way, as for adapt.sh. Removes the first, and puts
+# those files back.
+
+set -eu
+rm -rf -- "$1" "$1.d"
+[ -d "$2" ] || exit 0
+find "$2" ! -type d ! -name .part | while IFS= read -r old; do
+  file=${old#"$2"}
+  cp -aT -- "$old" "$file.part"
+  sync -f -- "${file%/*}/"
+  mv -T -- "$file.part" "$file"
+  sync -f -- "${file%/*}/"
+done
+rm -rf -- "$2"

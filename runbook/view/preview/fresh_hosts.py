@@ -1,0 +1,48 @@
+"""What the preview and the question say of a restore on new machines, where that differs from another restore."""
+
+from __future__ import annotations
+
+import posixpath
+from dataclasses import asdict
+from typing import Any
+
+from runbook.base.text import listed
+from runbook.model.plan import Plan
+from runbook.model.step import Phase
+from runbook.supervisors.kubeadm import new_machine
+
+PHASES = {
+    Phase.PREPARE: "PREPARE: nothing is started yet",
+    Phase.OUTAGE: "START: a barrier after each step",
+    Phase.VERIFY: "VERIFY: the restored cluster serves",
+}
+NEVER_RESTORED = (
+    "data on persistent volumes and on the lost machines' disks, container images and logs",
+    "load balancers, DNS, cloud resources, and the old endpoint in the settings of a network plugin or of a client",
+    "changes after the snapshot: newer objects are gone, deleted objects are back",
+)
+"""What neither the snapshot nor its bundle has."""
+KEPT = "A file that is in the way is kept until `runbook finish`."
+
+
+def rows(plan: Plan) -> list[tuple[str, str]]:
+    """Return what the run does to the cluster besides the restore, with labels."""
+    how = plan.rebuild
+    endpoint = f"{how.endpoint} stays: it must lead to the new machines"
+    if how.moves:
+        endpoint = f"{how.endpoint} replaces {how.old_endpoint}, in 3 ConfigMaps and on the plan's workers"
+    nodes = f"{listed(how.remove_nodes)} are deleted, with their pods" if how.remove_nodes else "none is deleted"
+    return [("endpoint", endpoint), ("old Nodes", nodes)]
+
+
+def files(plan: Plan) -> list[str]:
+    """Return a line for each directory in which the run writes files, with their names."""
+    names: dict[str, list[str]] = {}
+    for directory, name in map(posixpath.split, new_machine.written(plan)):
+        names.setdefault(directory, []).append(name)
+    return [f"{directory}/: {' '.join(names[directory])}" for directory in sorted(names)]
+
+
+def document(plan: Plan) -> dict[str, Any]:
+    """Return the same for programs."""
+    return asdict(plan.rebuild) | {"files": new_machine.written(plan)}

@@ -1,0 +1,79 @@
+"""Restores on hosts that have lost everything. The bundle is from one host, so two get other addresses than it has."""
+
+from __future__ import annotations
+
+import base64
+import json
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.faults.kit import begins
+from tests.lab.repairkit import LEFT, MANIFESTS
+from tests.lab.test_snapshot_save import Keeper
+
+pytestmark = pytest.mark.lab
+POLICY = "/etc/kubernetes/pki/audit.yaml"
+FILES = "find /etc/kubernetes /var/lib/etcd ! -type d | sort; crictl ps -q"
+
+
+def on(desk: Keeper, script: str) -> list[str]:
+    return [desk.lab.exec(host.name, ["sh", "-c", script], check=True).stdout for host in desk.lab.nodes]
+
+
+@pytest.fixture
+def desk(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Keeper:
+    """The hosts are empty, and the store has a snapshot with a bundle."""
+    made = Keeper(fresh_lab(), tmp_path)
+    made.store.mkdir(mode=0o700)
+    made.write_backup(bundle=True)
+    on(made, f"echo 'kind: Policy' > {POLICY}")
+    made.save()
+    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(made.identity))
+    return made
+
+
+def init(desk: Keeper, code: int = 0) -> dict:
+    lab = desk.lab
+    hosts = [word for host in lab.nodes for word in ("--host", f"root@{host.ip}")]
+    login = ("--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
+    options = ("--snapshot", f"file://{desk.store}?latest", "-o", desk.plan, "--force", "--output=json")
+    return json.loads(desk.runbook("init", "--fresh-hosts", *hosts, *login, *options, code=code).stdout)
+
+
+def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(desk: Keeper) -> None:
+    key = on(desk, "cat /etc/kubernetes/pki/ca.key")[0]
+    assert init(desk, 3)["reference"] == "host-not-fresh"
+    on(desk, f"kubeadm reset --force; echo other > {POLICY}")
+    empty = on(desk, FILES)
+    assert init(desk)["plan"]["spec"]["restore"]["freshHosts"]["removeNodes"] == ["m1", "m2", "m3"]
+    assert "audit.yaml" in desk.runbook("preview", desk.plan).stdout
+    desk.kill_at(("run", desk.plan, "--yes", "--verbose", "--log-file", desk.home / "log"), begins("WriteFiles"))
+    desk.runbook("resume")
+    desk.lab.wait_healthy(60)
+    assert on(desk, f"cat /etc/kubernetes/pki/ca.key {POLICY}") == [f"{key}kind: Policy\n"] * 3
+    own = on(desk, f"grep -e --advertise-address {MANIFESTS}/kube-apiserver.yaml")
+    assert [line.strip().rpartition("=")[2] for line in own] == [host.ip for host in desk.lab.nodes]
+    parts = (key.splitlines()[1], base64.b64encode(key.encode()).decode()[48:100])
+    here = b"".join(file.read_bytes() for file in desk.home.rglob("*") if file.is_file()).decode(errors="replace")
+    there = "".join(on(desk, "find /var/lib/etcd-runbook -type f -size -200k -exec cat {} +"))
+    assert not [part for part in parts if part in here or part in there]
+
+    desk.runbook("rollback", code=2)
+    desk.runbook("rollback", "--discard-writes")
+    desk.runbook("finish", "--yes")
+    assert (on(desk, FILES), on(desk, f"cat {POLICY}"), on(desk, LEFT)) == (empty, ["other\n"] * 3, [""] * 3)
+
+
+def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(desk: Keeper) -> None:
+    on(desk, "kubeadm reset --force")
+    plan = init(desk)["plan"]
+    plan["spec"]["restore"]["freshHosts"]["files"].remove(POLICY)
+    desk.plan.write_text(yaml.safe_dump(plan))
+    desk.lab.exec("m2", ["mkdir", "/var/lib/etcd/member"], check=True)
+    before = on(desk, FILES)
+    desk.runbook("run", desk.plan, "--yes", code=3)
+    desk.blocker("BundleFits", POLICY)
+    desk.blocker("NewMachines", "/var/lib/etcd/member")
+    assert on(desk, FILES) == before

@@ -1,0 +1,110 @@
+"""All control planes are lost. Three machines with other names and addresses get only the bucket and the age key."""
+
+from __future__ import annotations
+
+import datetime
+import json
+import time
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from runbook.lab import Lab
+from runbook.lab.layout import Host
+from tests.faults.kit import begins
+from tests.real import encryption
+from tests.real.api import Api, pod
+from tests.real.cluster import ENDPOINT, TOOK, not_ready
+from tests.real.desk import RealDesk
+from tests.real.judge import eventually
+from tests.real.kubespray import sh
+from tests.real.lab import Part
+from tests.real.schedules import LabS3, s3  # noqa: F401 - a fixture
+from tests.real.writer import Writer
+
+pytestmark = [pytest.mark.real, pytest.mark.spare_machines]
+FILES = "find /etc/kubernetes /var/lib/kubelet /var/lib/etcd/ ! -type d 2> /dev/null | sort; crictl pods -q"
+STAYS = "crictl ps -q --label io.kubernetes.pod.name=stays"
+SERVER = "sed -n 's/^ *server: //p' /etc/kubernetes/kubelet.conf"
+
+
+def write_plan(desk: RealDesk, url: str, endpoint: str = "") -> None:
+    desk.runbook("init", "--fresh-hosts", *desk.hosts(), "--snapshot", url, "-o", desk.plan, "--force")
+    plan = yaml.safe_load(desk.plan.read_text())
+    assert plan["spec"]["restore"]["freshHosts"]["endpoint"] == ENDPOINT
+    plan["spec"]["restore"]["freshHosts"]["endpoint"] = endpoint or ENDPOINT
+    desk.plan.write_text(yaml.safe_dump(plan))
+
+
+def assert_back(desk: RealDesk, writers: tuple[Writer, Writer], token: str) -> None:
+    lab, (early, late) = desk.lab, writers
+    desk.judge("the restore")
+    stored = [(early.stored_on(host), late.stored_on(host)) for host in lab.nodes]
+    assert stored == [(early.acknowledged, {})] * len(lab.nodes)
+    nodes = {node["metadata"]["name"]: node for node in desk.api.items("/api/v1/nodes")}
+    assert sorted(nodes) == [host.name for host in lab.hosts]
+    for host in lab.nodes:
+        assert "node-role.kubernetes.io/control-plane" in [taint["key"] for taint in nodes[host.name]["spec"]["taints"]]
+        assert Api(lab, host).get("/api/v1/namespaces/default/secrets/known")["data"]
+        assert whose(lab, host, token) == "system:serviceaccount:default:default"
+
+
+def whose(lab: Lab, host: Host, token: str) -> str:
+    review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": token}}
+    said = Api(lab, host).kubectl("create", "-o", "json", "-f", "-", input=json.dumps(review))
+    return json.loads(said)["status"].get("user", {}).get("username", "")
+
+
+def test_fresh_hosts(desk: RealDesk, s3: LabS3, monkeypatch: pytest.MonkeyPatch) -> None:  # noqa: F811
+    """First with the old endpoint, then a rollback. Then with another endpoint, killed and resumed."""
+    old, whole = desk.lab, Lab(desk.lab.name)
+    worker, new = old.hosts[-1], replace(desk, lab=Part(whole, whole.nodes[3:]))
+    encryption.use_keys(old, encryption.keys(old)[0])
+    encryption.write_again(desk.api)
+    desk.api.apply(pod("stays", worker.name))
+    eventually("the worker runs the pod", lambda: "" if sh(old, worker, STAYS) else "not yet")
+    container, token = sh(old, worker, STAYS), desk.api.kubectl("create", "token", "default").strip()
+    with Writer(old) as early:
+        early.wait_for(5)
+    desk.write_backup(store=s3.store("etcd"), bundle=True)
+    desk.save()
+    with Writer(old) as late:
+        late.wait_for(5)
+    new.seen, url = desk.revision_shown(), f"{s3.store('etcd')['url']}?latest"
+    monkeypatch.setenv("AWS_ENDPOINT_URL", s3.endpoint)
+    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(desk.identity))
+    empty = [sh(whole, host, FILES) for host in new.lab.nodes]
+
+    write_plan(new, url)
+    refused = json.loads(new.runbook("preview", "--check", new.plan, "--output=json", code=3).stdout)["findings"]
+    assert [one["check"] for one in refused if one["severity"] == "blocks"] == ["OldClusterGone"]
+    for host in old.nodes:
+        old.crash(host.name)
+
+    begun = time.monotonic()
+    write_plan(new, url)
+    new.runbook("run", new.plan, "--yes")
+    assert not not_ready(new.lab)
+    new.figures["from init --fresh-hosts until all nodes are Ready"] = time.monotonic() - begun
+    new.figures["kubeadm init and two joins"] = float((whole.dir / TOOK).read_text())
+    new.over = datetime.datetime.now(datetime.UTC)
+    assert_back(new, (early, late), token)
+    new.seen = new.revision_shown()
+    new.runbook("rollback", "--discard-writes")
+    new.runbook("finish", "--yes")
+    assert [sh(whole, host, FILES) for host in new.lab.nodes] == empty
+
+    endpoint = f"{new.lab.nodes[1].ip}:6443"
+    write_plan(new, url, endpoint)
+    new.kill_at(("run", new.plan, "--yes"), begins("RegisterNodes"))
+    new.runbook("resume")
+    new.over = datetime.datetime.now(datetime.UTC)
+    assert_back(new, (early, late), token)
+    assert sh(whole, worker, SERVER) == f"https://{endpoint}\n"
+    for namespace, name in (("system", "kubeadm-config"), ("system", "kube-proxy"), ("public", "cluster-info")):
+        text = json.dumps(new.api.get(f"/api/v1/namespaces/kube-{namespace}/configmaps/{name}")["data"])
+        assert (endpoint in text, ENDPOINT in text) == (True, False), name
+    assert sh(whole, worker, STAYS) == container
+    new.runbook("finish", "--yes")
+    assert json.loads(new.runbook("triage", *new.hosts(), "--output=json").stdout)["recommended"] == "nothing"
