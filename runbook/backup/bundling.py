@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from runbook.base.untrusted import ParseError
 from runbook.model.bundle import Bundle
 from runbook.model.step import Command, Result, Target
-from runbook.supervisors.kubeadm import capture, control_plane
+from runbook.supervisors.kubeadm import capture, control_plane, fit
 
 
 @dataclass(frozen=True)
@@ -27,8 +27,9 @@ def read(n: Target, ask: Callable[[Sequence[Command]], Sequence[Result]]) -> Rea
     except ParseError as error:
         return Read(why=f"cannot read the bundle on {n.name}: {error}")
     try:
-        obstacles = "; ".join(control_plane.of(bundle).obstacles())
+        fit.keys_of(plane := control_plane.of(bundle))
+        obstacles = "; ".join(plane.obstacles())
     except ParseError as error:
         obstacles = str(error)
-    unusable = [f"`runbook init --fresh-hosts` will refuse this bundle: {obstacles}"] * bool(obstacles)
+    unusable = [f"runbook could not build new machines from this bundle: {obstacles}"] * bool(obstacles)
     return Read(bundle, "", (*warnings, *unusable))

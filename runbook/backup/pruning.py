@@ -59,8 +59,8 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
         if now - end < ACTIVE or not any(t.verified and t.at and t.at > end for t in taken):
             why[base.name].append("base of the followed log")
     bundled = [sidecar for item, sidecar in judged if item.good and sidecar.bundle]
-    if bundled and not any(why[sidecar.name] for sidecar in bundled):
-        why[max(bundled, key=lambda sidecar: sidecar.order).name].append("has the newest bundle")
+    if bundled and not why[newest := max(bundled, key=lambda sidecar: sidecar.order).name]:
+        why[newest].append("has the newest bundle")
     verdicts = [Verdict(i.name, i.entry.size, i.sidecar.at, tuple(why.get(i.name, [i.why]))) for i in own if i.sidecar]
     orphans = tuple(s.name for s in found.orphans if s.cluster == cluster)
     goes = tuple(v for v in verdicts if not v.why)

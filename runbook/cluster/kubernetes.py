@@ -19,6 +19,8 @@ class KubeNode:
     addresses: tuple[str, ...]
     internal: str = ""
     """The first InternalIP."""
+    tainted: bool = False
+    """Whether it has the taint of a control plane."""
 
 
 _ROLES = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
@@ -42,6 +44,7 @@ def node(item: Untrusted) -> KubeNode:
         control_plane=any(role in labels for role in _ROLES),
         addresses=tuple(address for _, address in addresses),
         internal=next((address for kind, address in addresses if kind == "InternalIP"), ""),
+        tainted=any(taint.text("key", "") in _ROLES for taint in item.maybe("spec").children("taints")),
     )
 
 

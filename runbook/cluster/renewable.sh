@@ -37,7 +37,8 @@ signer_of() {
   done
   return 1
 }
-# Arguments: a file, and its CA without the ending. Prints its certificate, signed again for a year from now.
+# Arguments: a file, its CA without the ending, and a new public key if it gets one. Prints its certificate, signed again
+# for a year from now.
 #
 # OpenSSL 1.1.1 and 3.0 cannot sign a certificate that has an issuer. So it becomes a request, with the CA's key in place
 # of its own private key, and its public key and its extensions are given again.
@@ -46,7 +47,7 @@ signed_again() {
     openssl x509 -x509toreq -signkey "$2.key" 2> /dev/null | sed -n '/^-----BEGIN/,$p' |
     openssl x509 -req -CA "$2.crt" -CAkey "$2.key" -set_serial "0x$(openssl rand -hex 8)" -days 365 -sha256 \
       -force_pubkey /dev/fd/3 -extfile /dev/fd/4 3<< KEY 4<< EXTENSIONS
-$(public_key_in "$1")
+${3:-$(public_key_in "$1")}
 KEY
 authorityKeyIdentifier=keyid
 $(extensions_in "$1")

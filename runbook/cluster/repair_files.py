@@ -20,6 +20,11 @@ def joining(plan: Plan, at: int) -> str:
     return repair_order.initial_cluster(plan, at) if plan.repair[at].verb in JOINING else ""
 
 
+def joins(plan: Plan, name: str) -> str:
+    """Return the same for a node, whichever of its repairs makes it join."""
+    return next(filter(None, (joining(plan, at) for at, one in enumerate(plan.repair) if one.target == name)), "")
+
+
 def config_file(plan: Plan, name: str) -> str:
     """Return etcd's configuration file on a node, if one of its repairs names it."""
     return next((repair.config_file for repair in _of(plan, name) if repair.config_file), "")

@@ -97,7 +97,14 @@ def draft(backup: Backup, seen: Sequence[HostSurvey], source: Source, again: str
     stored = StoredNodes({"the snapshot": backup.nodes}, [backup.unread] * bool(backup.unread))
     drafting.add_workers(made, seen, (), worker_logins.known(seen, stored), stored)
     old = [node for node in backup.nodes if node.control_plane]
-    made.fresh = FreshHosts(_endpoint(made, plane, old), plane.endpoint, plane.files, tuple(n.name for n in old))
+    lost = list(dict.fromkeys([plane.address, *(node.internal for node in old if url_address(node.internal))]))
+    made.fresh = FreshHosts(
+        *(_endpoint(made, plane, old), plane.endpoint, plane.files, tuple(node.name for node in old)),
+        old_servers=tuple(ApiServer(address, plane.listens.secure_port).socket for address in lost),
+        taint=not old or any(node.tainted for node in old),
+    )
+    if stale := plane.naming(sorted({*lost} - {host_of(node.peer_urls[0]) for node in made.nodes})):
+        made.warn("files", f"{listed(stale)}: the address of a lost machine stays in there; correct it on the new ones")
     if (user := plane.member.user) is not None:
         made.owner = f"{user}:{user if plane.member.group is None else plane.member.group}"
     settings.bump(made, seen)

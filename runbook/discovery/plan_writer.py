@@ -43,7 +43,7 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
         ),
         "ssh": ssh(draft),
         "etcd": etcd(draft),
-        "controlPlane": {"runsAs": draft.runs_as.control_plane, **_api_hosts(draft, seen)},
+        "controlPlane": control_plane(draft, seen),
         "tools": tools(draft),
         "paths": paths(draft),
         "restore": {
@@ -81,8 +81,10 @@ def _fresh_hosts(draft: Draft, how: FreshHosts) -> dict[str, Any]:
     return {
         "endpoint": Noted(how.endpoint, draft.notes("endpoint")),
         "oldEndpoint": how.old_endpoint,
-        "removeNodes": Noted(list(how.remove_nodes), behind="the lost control planes"),
-        "files": Noted(list(how.files), behind="from the bundle"),
+        "oldServers": list(how.old_servers),
+        "removeNodes": Noted(list(how.remove_nodes), behind="the lost control planes; their labels are not copied"),
+        "taint": Noted(how.taint, behind="as the old control planes had it"),
+        "files": Noted(list(how.files), draft.notes("files"), behind="from the bundle"),
     }
 
 
@@ -97,9 +99,11 @@ def etcd(draft: Draft) -> Noted:
     return Noted({"runsAs": draft.runs_as.etcd, **({"unit": unit} if unit else {})}, draft.notes("etcd"))
 
 
-def _api_hosts(draft: Draft, seen: Sequence[HostSurvey]) -> dict[str, Noted]:
+def control_plane(draft: Draft, seen: Sequence[HostSurvey]) -> dict[str, Any]:
+    """Return ``spec.controlPlane``."""
     hosts = [_node(draft, node, seen) for node in draft.api_hosts]
-    return {"hosts": Noted(hosts, draft.notes("api hosts"))} if hosts else {}
+    apart = {"hosts": Noted(hosts, draft.notes("api hosts"))} if hosts else {}
+    return {"runsAs": draft.runs_as.control_plane, **apart}
 
 
 def ssh(draft: Draft) -> dict[str, Any]:

@@ -130,7 +130,9 @@ def _to_restored(past: RunState, run: str, *, discard: bool) -> str:
         return "the run has already returned to the restored data"
     if not past.back.number:
         sentences = next_steps.remembered(past, run)
-        if past.state == "rolled-back":
+        if past.fresh_hosts:
+            why = "on new machines, a rollback brings no old data back, and cannot be taken back"
+        elif past.state == "rolled-back":
             sentences["next"] = (NextStep(f"runbook run {run_commands.plan_file(past)}", "restores the snapshot"),)
             why = "clients never used the restored data, so there is nothing to return to"
         else:

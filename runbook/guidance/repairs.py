@@ -52,7 +52,7 @@ def what_stays(past: RunState) -> list[str]:
 
 def needs(past: RunState, names: Sequence[str]) -> bool:
     """Return True if a step that is not finished acts on one of these nodes, or would be left without a witness."""
-    nodes, absent = past.header.get("nodes", ()), {*past.absent, *names}
+    nodes, absent = past.members, {*past.absent, *names}
 
     def lacks_a_host(step: Step) -> bool:
         if step.on is Scope.NAMED and {*names} & {*step.nodes}:

@@ -103,7 +103,7 @@ def _open(past: RunState, run: str) -> tuple[NextStep, ...]:
         return (gives, report, closes, *([back(past, run)] if complete else []))
     if past.back.number and past.state in ("rolling-back", "stuck"):
         return _generation(past, run)
-    discarded = "the discarded data and " if past.discarded_on or past.back.number else ""
+    discarded = "the discarded data and " if past.discarded_on or past.back.number or past.fresh_hosts else ""
     by_state: dict[str, tuple[NextStep, ...]] = {
         "complete": (
             report,
@@ -208,7 +208,8 @@ def without(
 ) -> list[NextStep]:
     """The same command without these hosts, if they are a minority of the members."""
     others = len(past.members) - 1
-    if {*silent} & {*past.api_hosts} or len({*silent, *past.absent}) > (others if past.repairs else others // 2):
+    members = {*silent, *past.absent} - {*past.api_hosts}
+    if ({*silent} & {*past.api_hosts} and not past.repairs) or len(members) > (others if past.repairs else others // 2):
         return []
     names = " ".join(f"--without {name}" for name in silent)
     return [NextStep(f"{command} {names}", why)]

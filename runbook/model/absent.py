@@ -39,7 +39,9 @@ def most_absent(
     ``way_out`` returns the commands for the nodes that are left.
     """
     known = [n.name for n in plan.members]
-    last = not plan.is_stacked and all(n.name in names for n in plan.api_hosts)
+    if plan.repair:  # it needs an API server's host only for a step there
+        names = [name for name in names if name not in {n.name for n in plan.api_only}]
+    last = not (plan.is_stacked or plan.repair) and all(n.name in names for n in plan.api_hosts)
     if apart := [n.name for n in (plan.api_hosts if last else plan.api_only) if n.name in names]:
         raise UsageError(
             f"--without {apart[0]}: that host has an API server, which the run must be able to stop",

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+MODES = (0o600, 0o644, 0o700, 0o755)
+
 
 @dataclass(frozen=True)
 class File:
-    """One file of a control-plane host. ``public``: every user of that host could read it."""
+    """One file of a host. ``mode`` is one of :data:`MODES`, and open to others only if its whole path was."""
 
     path: str
     content: bytes = field(repr=False)
-    public: bool = False
+    mode: int = 0o600
 
 
 @dataclass(frozen=True)

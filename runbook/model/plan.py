@@ -294,6 +294,9 @@ class FreshHosts:
     old_endpoint: str
     files: tuple[str, ...]
     remove_nodes: tuple[str, ...] = ()
+    old_servers: tuple[str, ...] = ()
+    """Where the lost API servers listened."""
+    taint: bool = True
 
     @property
     def moves(self) -> bool:

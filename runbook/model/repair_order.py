@@ -66,3 +66,9 @@ def subjects(repairs: Sequence[Repair]) -> list[str]:
 def witnesses(plan: Plan, absent: Collection[str] = ()) -> list[str]:
     """Return the witness of each repair that needs one, in order; "" where there is none."""
     return [witness_of(plan, at, absent) for at, repair in enumerate(plan.repair) if repair.verb in THROUGH_A_MEMBER]
+
+
+def verbs(plan: Plan, name: str) -> set[Verb]:
+    """Return what the plan does to a node."""
+    own = {repair.verb for repair in plan.repair if repair.target == name and repair.verb is not Verb.CLEAR_ALARM}
+    return own | {Verb.RESTART for repair in plan.repair if name in repair.then_start}

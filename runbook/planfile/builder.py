@@ -48,6 +48,7 @@ FIELDS = {
     "startKubelet": "start_kubelet",
     "freshHosts": "fresh_hosts",
     "oldEndpoint": "old_endpoint",
+    "oldServers": "old_servers",
     "removeNodes": "remove_nodes",
     "dataDir": "data_dir",
     "walDir": "wal_dir",
@@ -100,8 +101,8 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
     cluster = Cluster(**_fields(spec.get("cluster", {})))
     how = _fields(spec.get("restore", {}))
     if fresh := how.pop("fresh_hosts", None):
-        lists = {"files": tuple(fresh["files"]), "remove_nodes": tuple(fresh.get("removeNodes", ()))}
-        how["fresh_hosts"] = FreshHosts(**_fields(fresh) | lists)
+        lists: Values = {key: tuple(value) for key, value in fresh.items() if isinstance(value, list)}
+        how["fresh_hosts"] = FreshHosts(**_fields(fresh | lists))
     return RestorePlan(**shared, snapshot=snapshot_of(spec["snapshot"], base), cluster=cluster, **how)
 
 

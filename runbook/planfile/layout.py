@@ -10,7 +10,6 @@ from runbook.model.snapshot_url import is_reference
 from runbook.planfile.formats import object_name
 from runbook.planfile.problems import shown
 from runbook.planfile.rules import API_HOSTS, ETCD_RUNS_AS, NODES, SPEC, Complaint, View
-from runbook.planfile.schema import REPAIR
 
 CONTROL_PLANE = (*SPEC, "controlPlane", "runsAs")
 FRESH_HOSTS = (*SPEC, "restore", "freshHosts")
@@ -19,11 +18,7 @@ FRESH_HOSTS = (*SPEC, "restore", "freshHosts")
 def errors(view: View) -> Iterator[Complaint]:
     """Yield a complaint for each key that describes a layout, or an operation on it, that runbook does not have."""
     etcd, control_plane = (view.get(where, STATIC_POD) for where in (ETCD_RUNS_AS, CONTROL_PLANE))
-    if view.get(("kind",)) == REPAIR:
-        for where in (ETCD_RUNS_AS, CONTROL_PLANE):
-            if view.get(where) == SYSTEMD:
-                yield where, f"found {shown(SYSTEMD)}; this version can only restore units; allowed: {STATIC_POD}"
-    elif etcd == SYSTEMD:
+    if etcd == SYSTEMD:
         yield from _with_unit(view)
     elif (etcd, control_plane) == (STATIC_POD, SYSTEMD):
         yield CONTROL_PLANE, f"found {shown(SYSTEMD)}, but etcd is a static pod; set spec.etcd.runsAs to {SYSTEMD} too"
@@ -49,8 +44,6 @@ def _with_unit(view: View) -> Iterator[Complaint]:
 
 
 def _external(view: View) -> Iterator[Complaint]:
-    if view.get(("kind",)) == REPAIR:
-        yield API_HOSTS, "found API servers on hosts of their own, which this version cannot repair; allowed: []"
     for at in view.entries(NODES):
         if view.given(where := (*at, "apiServer")):
             yield where, "with spec.controlPlane.hosts, a node runs no API server; move the key to that list"

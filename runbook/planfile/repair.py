@@ -7,10 +7,11 @@ from collections.abc import Iterator, Sequence
 from runbook.base.text import listed
 from runbook.model import repair_order
 from runbook.model.repair import JOINING, LEAVING, THROUGH_A_MEMBER, Repair, Verb
+from runbook.model.services import SYSTEMD
 from runbook.planfile import rules
 from runbook.planfile.builder import built_repair
 from runbook.planfile.problems import Where, shown
-from runbook.planfile.rules import SPEC, Complaint, View, choice, node_names
+from runbook.planfile.rules import API_HOSTS, ETCD_RUNS_AS, SPEC, Complaint, View, choice, node_names
 
 REPAIRS: Where = (*SPEC, "repair")
 MOST = 99
@@ -61,11 +62,32 @@ def _entry(view: View, at: Where, names: Sequence[str]) -> Iterator[Complaint]:
     for key in (key for key in OPTIONS if entry.get(key) and verb not in OPTIONS[key]):
         yield (*at, key), f"{key} has no effect with {verb}; it belongs to {listed(OPTIONS[key])}"
     named = [] if verb in (Verb.CLEAR_ALARM, Verb.REMOVE) else [((*at, str(verb)), entry[verb])]
+    if entry[verb] in _api_only(view):
+        named = []
+        if verb is not Verb.RESTART:
+            yield (*at, str(verb)), f"found {shown(entry[verb])}, which has no member; allowed there: {Verb.RESTART}"
+    yield from _in_layout(view, at, verb)
     for where, name in (*named, *view.texts((*at, "thenStart"))):
         if names and name not in names:
             yield where, f"found the node {shown(name)}, which is not in spec.nodes; {choice(name, names)}"
     if entry[verb] in entry.get("thenStart", ()):
         yield (*at, "thenStart"), f"found {shown(entry[verb])}, which this repair stops; name only other nodes"
+
+
+def _api_only(view: View) -> list[str]:
+    """Return the names of the API servers' hosts that are not a member's too."""
+    own = set(rules.machines(view))
+    return [view.get((*at, "name")) for at in view.entries(API_HOSTS) if at in own]
+
+
+def _in_layout(view: View, at: Where, verb: Verb) -> Iterator[Complaint]:
+    is_unit = view.get(ETCD_RUNS_AS) == SYSTEMD
+    if verb is Verb.RENEW and (is_unit or view.get(API_HOSTS)):
+        yield (*at, str(verb)), "runbook renews only the certificates of kubeadm's stacked etcd; use the installer"
+    if verb is Verb.PREPARE and is_unit:
+        yield (*at, str(verb)), "a unit needs no preparation for a restore; remove this entry"
+    for key in (key for key in ("manifestFrom", "configFile") if is_unit and view.get((*at, key))):
+        yield (*at, key), f"{key} is for a static pod; runbook finds the files of a unit itself"
 
 
 def _order(repairs: Sequence[Repair], names: Sequence[str]) -> Iterator[Complaint]:

@@ -117,7 +117,7 @@ def _control_plane(view: View) -> list[Where]:
     return [*view.entries(NODES), *view.entries(API_HOSTS)]
 
 
-def _machines(view: View) -> list[Where]:
+def machines(view: View) -> list[Where]:
     """Return the same without the first entry that repeats a member's host: beside a unit, an API server may run."""
     if view.get(ETCD_RUNS_AS) != SYSTEMD:
         return _control_plane(view)
@@ -135,7 +135,7 @@ def _address(view: View, at: Where) -> tuple[str, object] | None:
 
 def _names(view: View) -> Iterator[Complaint]:
     """Members need unique names, and so do checks."""
-    names = [(n, (*at, "name")) for at in _machines(view) if isinstance(n := view.get((*at, "name")), str)]
+    names = [(n, (*at, "name")) for at in machines(view) if isinstance(n := view.get((*at, "name")), str)]
     each = "host" if view.get(API_HOSTS) else "member"
     yield from _once(((n, at, n) for n, at in names), f"each {each} needs a unique name")
     checks = (*SPEC, "verify", "checks")
@@ -151,7 +151,7 @@ def _hosts(view: View) -> Iterator[Complaint]:
     """A host must not be two nodes, two workers, or both a node and a worker."""
     nodes: list[tuple[object, Where, str]] = []
     known: dict[str, Where] = {}
-    for at in _machines(view):
+    for at in machines(view):
         if address := _address(view, at):
             nodes.append((address, where := (*at, "host"), view.get(where)))
             known.setdefault(address[0], where)
@@ -298,7 +298,7 @@ def _mentions(view: View) -> Iterator[Complaint]:
             yield where, f"found the member {shown(node)}; {choice(node, [FRESHEST, *names])}"
     if source and not snapshot_part(source) and view.get(where := (*SPEC, "snapshot", "sha256"), ""):
         yield where, "a member's data has no fixed checksum; remove sha256"
-    apart = [at for at in _machines(view) if at[: len(API_HOSTS)] == API_HOSTS]
+    apart = [at for at in machines(view) if at[: len(API_HOSTS)] == API_HOSTS]
     names += [name for at in apart if isinstance(name := view.get((*at, "name")), str)]
     for at in view.entries((*SPEC, "verify", "checks")):
         on = view.get((*at, "on"))

@@ -21,14 +21,15 @@ def for_plan(plan: Plan, absent: Collection[str] = ()) -> Procedure:
     """Return the procedure for a new run of this plan. An existing run keeps the procedure that its journal names."""
     present = tuple(node.name for node in plan.nodes if node.name not in absent)
     restore = ON_FRESH_HOSTS if plan.fresh_hosts else WITH_UNITS if plan.runs_as.etcd_unit else RESTORE
-    return _of_repairs(plan.repair, present) if plan.repair else restore
+    return _of_repairs(plan.repair, present, plan.is_stacked) if plan.repair else restore
 
 
 def of_run(header: Mapping[str, Any]) -> Procedure:
     """Return the procedure that the first line of a journal names; a restore's if it names none. Raises UsageError."""
     repairs = repair.of_header(header)
     restore = next((one for one in (WITH_UNITS, ON_FRESH_HOSTS) if one.name == header.get("procedure")), RESTORE)
-    found = _of_repairs(repairs, tuple(header.get("nodes", ()))) if repairs else restore
+    stacked = not (header.get("api_hosts") or header.get("etcd_unit"))
+    found = _of_repairs(repairs, tuple(header.get("nodes", ())), stacked) if repairs else restore
     if (name := str(header.get("procedure", found.name))) != found.name:
         raise UsageError(
             f"this version of runbook does not know the procedure {name!r} of the run, only {found.name}",
@@ -52,5 +53,5 @@ def known_checks() -> Mapping[str, Check]:
 
 
 @cache
-def _of_repairs(repairs: tuple[repair.Repair, ...], nodes: tuple[str, ...]) -> Procedure:
-    return sequence.procedure(repairs, nodes)
+def _of_repairs(repairs: tuple[repair.Repair, ...], nodes: tuple[str, ...], stacked: bool = True) -> Procedure:
+    return sequence.procedure(repairs, nodes, stacked=stacked)

@@ -366,7 +366,7 @@ def _fetched(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | Non
             facts = inspect_source(mine)
         if plan.fresh_hosts:
             stored = bundles.nearest(store, found.sidecar, source.signed_by)
-            mine = replace(mine, bundle=bundles.read(store, stored, identities))
+            mine = replace(mine, bundle=bundles.read(store, stored, identities or _keys(source, stored.name, "")[0]))
     _same(where, facts.sha256, bound)
     return replace(plan, snapshot=mine)
 
@@ -382,18 +382,21 @@ def _identities(source: Snapshot, found: Found, where: str) -> tuple[list[Any], 
     """Return this machine's keys for the snapshot, and a note on them; nothing if it is not encrypted."""
     if not (found.sidecar and found.sidecar.stored.recipients):
         return [], ""
-    keys = ", ".join(found.sidecar.stored.recipients)
+    return _keys(source, where, f" for {', '.join(found.sidecar.stored.recipients)}", found.name)
+
+
+def _keys(source: Snapshot, where: str, for_whom: str, name: str = "") -> tuple[list[Any], str]:
     own = os.environ.get(IDENTITY, "")
     file = Path(own).expanduser() if own else source.identity_file
     if file is None:
         raise SnapshotUnavailable(
-            f"{where} is encrypted for {keys}, and no private key was given to decrypt it",
+            f"{where} is encrypted{for_whom}, and no private key was given to decrypt it",
             f"set spec.snapshot.identityFile or {IDENTITY} to the file with the private key",
             (NextStep(f"export {IDENTITY}=FILE", "FILE: an age identity (AGE-SECRET-KEY-…), or an SSH private key"),),
         )
-    with _translate_errors(_place(source), found.name):
+    with _translate_errors(_place(source), name):
         try:
-            return identities_of(file), f" (encrypted for {keys}; the private key is from {file})"
+            return identities_of(file), f" (encrypted{for_whom}; the private key is from {file})"
         except OSError as error:
             what = IDENTITY if own else "spec.snapshot.identityFile"
             raise SnapshotUnavailable(

@@ -299,6 +299,8 @@ class RunState:
 
         "" if no API server was ever started (nothing to save), or if etcd has not been stopped again yet.
         """
+        if self.fresh_hosts:
+            return ""
         if self.back.number:
             stopped = [
                 s for s in self.lines if s["event"] == Event.STEP and s["step"] == self.step_that(Effect.STOPS_ETCD)

@@ -15,7 +15,7 @@ import pyrage
 from runbook.base import formats
 from runbook.base.age_keys import recipient
 from runbook.base.untrusted import load
-from runbook.model.bundle import Bundle, File
+from runbook.model.bundle import MODES, Bundle, File
 from runbook.planfile.locations import host_path
 from runbook.snapshots import catalogue
 from runbook.snapshots.provenance import is_signed
@@ -81,9 +81,9 @@ def _archive(bundle: Bundle) -> bytes:
     own = (File(name, text.encode()) for name, text in texts.items())
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as archive:
-        for file in (*own, *(File(_FILES + one.path, one.content, one.public) for one in bundle.files)):
+        for file in (*own, *(File(_FILES + one.path, one.content, one.mode) for one in bundle.files)):
             entry = tarfile.TarInfo(file.path)
-            entry.size, entry.mode = len(file.content), 0o644 if file.public else 0o600
+            entry.size, entry.mode = len(file.content), file.mode
             archive.addfile(entry, io.BytesIO(file.content))
     return out.getvalue()
 
@@ -93,7 +93,7 @@ def _opened(name: str, data: bytes) -> Bundle:
     try:
         with tarfile.open(fileobj=io.BytesIO(data), mode="r:") as archive:
             found = {
-                entry.name: File(entry.name.removeprefix(_FILES), stream.read(), bool(entry.mode & 0o004))
+                entry.name: File(entry.name.removeprefix(_FILES), stream.read(), entry.mode)
                 for entry in archive
                 if entry.isreg() and not entry.issparse() and (stream := archive.extractfile(entry))
             }
@@ -110,5 +110,7 @@ def _bundle(name: str, about: Mapping[str, Any], found: Mapping[str, File]) -> B
     for path in (str(about["manifests"]), *(file.path for file in files)):
         if fault := host_path(path):
             raise ValueError(f"the path {path!r} {fault}")
+    if odd := next((file for file in files if file.mode not in MODES), None):
+        raise ValueError(f"{odd.path} has the mode {odd.mode:o}")
     cluster, kubelet = (found[key].content.decode() for key in (_CLUSTER, _KUBELET))
     return Bundle(str(about["host"]), about["manifests"], files, cluster, kubelet, name)

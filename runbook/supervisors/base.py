@@ -112,18 +112,13 @@ class Supervisor(ABC):
 
 
 class Editor(Supervisor):
-    """A supervisor that can also edit etcd's settings, and take a host in any state: for repairs and new-directory."""
+    """A supervisor that can also edit etcd's settings, and take a host in any state: for repairs.
+
+    A method that returns a list returns no command if the supervisor needs none.
+    """
 
     @abstractmethod
-    def follow_data(self) -> Command:
-        """For ``strategy: new-directory``: make the stopped etcd use the directory that now has the data."""
-
-    @abstractmethod
-    def has_data_in(self, directory: str) -> Probe:
-        """At its next start, etcd reads its data from this directory."""
-
-    @abstractmethod
-    def start_runtime(self) -> Command:
+    def start_runtime(self) -> list[Command]:
         """Start what the supervisor needs in order to answer, but none of the services."""
 
     @abstractmethod
@@ -151,7 +146,7 @@ class Editor(Supervisor):
         """Make the supervisor run what is enabled, without a delay if one of these services does not run."""
 
     @abstractmethod
-    def undo_wake(self) -> Command:
+    def undo_wake(self) -> list[Command]:
         """Stop the supervisor if :meth:`wake` has found it stopped."""
 
     @abstractmethod
@@ -159,5 +154,17 @@ class Editor(Supervisor):
         """Keep the stopped services' configuration beyond the run, where a later repair finds it."""
 
     @abstractmethod
-    def forget_retired(self) -> Command:
+    def forget_retired(self) -> list[Command]:
         """Remove what :meth:`retire` has kept."""
+
+
+class Mover(Editor):
+    """One that can also give etcd another data directory: for ``strategy: new-directory``."""
+
+    @abstractmethod
+    def follow_data(self) -> Command:
+        """For ``strategy: new-directory``: make the stopped etcd use the directory that now has the data."""
+
+    @abstractmethod
+    def has_data_in(self, directory: str) -> Probe:
+        """At its next start, etcd reads its data from this directory."""

@@ -117,8 +117,8 @@ def _may_be_empty(c: Cluster) -> bool:
 
 
 def _nothing(c: Cluster) -> Way:
-    at_risk = any(m.expired or m.premature or m.forces_new_cluster for m in c.members)
-    if not c.quorum or c.down or c.broken or c.alarms or c.disputed or at_risk or _may_be_empty(c):
+    at_risk = any(m.expired or m.premature or m.forces_new_cluster for m in (*c.members, *c.clients))
+    if not c.quorum or c.down or c.failing_clients or c.broken or c.alarms or c.disputed or at_risk or _may_be_empty(c):
         return Way(Kind.NOTHING, False, "the cluster is not healthy")
     why = "etcd has quorum and no alarm, and the control plane works on every host that answered"
     loses = "what was deleted stays deleted" if c.deletions else "nothing"
@@ -126,8 +126,9 @@ def _nothing(c: Cluster) -> Way:
 
 
 def to_renew(c: Cluster) -> list[Member]:
-    """Return the members with expired certificates. One that can be replaced gets new ones then, and stays stopped."""
-    return [m for m in c.members if m.expired and not (m.broken and c.viable)]
+    """Return the members with a lost key or expired certificates. A replacement renews the latter itself."""
+    expired = [m for m in (*c.members, *c.clients) if m.expired and not (m.broken and c.viable and c.stacked)]
+    return [*expired, *(m for m in c.members if m.lost_keys and c.stacked and m not in expired)]
 
 
 def _renew(c: Cluster) -> Way:
@@ -135,7 +136,9 @@ def _renew(c: Cluster) -> Way:
         return Way(Kind.RENEW, False, "no expired certificate was found on a member that keeps its data")
     if wrong := [m for m in expired if m.wrong_clock]:
         return Way(Kind.RENEW, False, f"{clock_of(wrong[0])}; new certificates would get their dates from it")
-    why = f"certificates have expired on {names(expired)}; a restore would not renew them"
+    faults = [f"certificates have expired on {names(old)}" for old in [[m for m in expired if m.expired]] if old]
+    faults += [f"{m.name} has lost {listed(m.lost_keys)}" for m in expired if m.lost_keys]
+    why = f"{'; '.join(faults)}; a restore would not renew them"
     outage = "none for etcd; each API server is down for about a minute, one after the other"
     if not c.quorum:
         outage = "the cluster stays down at least until the certificates are renewed"
@@ -177,7 +180,7 @@ def _restart(c: Cluster) -> Way:
     if not c.viable:
         why = _awaited(c) if c.awaits_removed else f"without the data of {names(c.broken)}, no quorum can form"
         return Way(Kind.RESTART, False, why)
-    if not c.down and not any(m.forces_new_cluster for m in c.members):
+    if not (c.down or c.failing_clients) and not any(m.forces_new_cluster for m in c.members):
         return Way(Kind.RESTART, False, "nothing is stopped on a host with usable data")
     if not (helped := to_restart(c)):
         return Way(Kind.RESTART, False, "nothing shows that a restart would help")
@@ -276,6 +279,7 @@ def _unusable(m: Member) -> str:
         return f"the member {m.name} ({listed(m.node.peer_urls)}) was added, but has never started"
     if m.bare and m.data is Data.MISSING:
         lost = "all files of kubeadm, as after `kubeadm reset`," if m.blank else "its manifests"
+        lost = "a unit that can start," if m.unit else lost
         return f"{m.name} answers, but has lost {lost} and its data"
     states = {
         Data.MISSING: "has lost its data" + ": its database is empty" * (m.fault == EMPTIED),
@@ -389,13 +393,17 @@ def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
     """Yield ID and text of what matters on every way."""
     if empty := [m for m in c.members if m.data is Data.EMPTY]:
         danger = "kubelets that reach its API server may delete their pods: take it out of the load balancer now"
+        if not c.stacked:
+            danger = "every API server may read from it, and kubelets then delete their pods: stop that etcd now"
         yield "empty-cluster", f"a new, empty cluster has started on {names(empty)}, and can look healthy; {danger}"
     if c.unconfigured:
         yield "no-kubeadm-config", "the cluster has no ConfigMap kubeadm-config: make sure that its data is yours"
+    for m in (m for m in c.clients if m.silent):
+        yield "api-host-silent", f"the API server's host {m.name} did not answer: {m.why}"
     if c.quorum and c.voters == 2:
         yield "two-voters", "the cluster has two voters, and stops if either fails: add a third member soon"
     for m in c.members:
-        yield from (("flag-destroys-data", f"etcd.yaml on {m.name}: {danger}") for danger in m.dangers)
+        yield from (("flag-destroys-data", f"{m.settings_file} on {m.name}: {danger}") for danger in m.dangers)
         if abs(m.clock) > CLOCKS_AGREE:
             yield "clock-differs", clock_of(m)
         if m.learner and m.serves:

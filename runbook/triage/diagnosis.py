@@ -22,6 +22,14 @@ _REMEDIES = {
     Cause.JOIN: "compare --initial-cluster in etcd.yaml with `etcdctl member list`",
     Cause.NOT_CREATED: "correct what the kubelet's log names, such as an image that cannot be pulled",
 }
+_OF_UNITS = {
+    Cause.MEMORY: "give the host more memory, or raise the unit's limit",
+    Cause.ADDRESS: "give the host the address that etcd's settings name",
+    Cause.CERTIFICATE: "put the certificate and its key back, or let the cluster's installer issue them again",
+    Cause.FLAG: "correct that setting in the unit's files",
+    Cause.VERSION: "install the version of etcd that last ran on this data",
+    Cause.JOIN: "compare initial-cluster in the unit's files with `etcdctl member list`",
+}
 
 
 @dataclass(frozen=True)
@@ -43,7 +51,8 @@ def diagnose(c: Cluster) -> list[Diagnosis]:
     """Return what is wrong on each host, without what only follows from a fault elsewhere."""
     down = c.down
     found = (_host(m) or (_member(c, m) if m in down else _wrong_flag(m)) or _forced(m) for m in c.members)
-    return [diagnosis for diagnosis in found if diagnosis]
+    of_clients = (_host(m) or _client(c, m) for m in c.failing_clients if c.quorum and c.viable)
+    return [diagnosis for diagnosis in (*found, *of_clients) if diagnosis]
 
 
 def held_back(c: Cluster) -> list[Member]:
@@ -69,12 +78,13 @@ def clock_of(m: Member) -> str:
 def _host(m: Member) -> Diagnosis | None:
     if m.lost_addresses:
         lost = listed(m.lost_addresses)
-        says = f"etcd.yaml on {m.name} listens on {lost}, but the host does not have that address"
+        says = f"{m.settings_file} on {m.name} listens on {lost}, but the host does not have that address"
         remedy = f"give {m.name} the address {lost} back; the certificates and the member list name it too"
         return Diagnosis(m, Cause.ADDRESS, says, remedy, ETCD, of_host=True)
     if m.lost_files:
         says = f"etcd cannot start on {m.name} without {listed(m.lost_files)}"
-        return Diagnosis(m, Cause.CERTIFICATE, says, _REMEDIES[Cause.CERTIFICATE], ETCD, of_host=True)
+        remedy = (_OF_UNITS if m.unit else _REMEDIES)[Cause.CERTIFICATE]
+        return Diagnosis(m, Cause.CERTIFICATE, says, remedy, ETCD, of_host=True)
     if m.wrong_clock and (m.expired or m.premature):
         says = f"{clock_of(m)}, and by that clock its certificates are not valid"
         remedy = f"correct the wrong clock, on {m.name} or on this machine, before you renew any certificate"
@@ -99,7 +109,7 @@ def _wrong_flag(m: Member) -> Diagnosis | None:
 
 
 def _forced(m: Member) -> Diagnosis | None:
-    says = f"etcd.yaml on {m.name} has --force-new-cluster, so its next start drops all others"
+    says = f"{m.settings_file} on {m.name} has --force-new-cluster, so its next start drops all others"
     return Diagnosis(m, "force-new-cluster", says) if m.forces_new_cluster and m.serves and not m.broken else None
 
 
@@ -110,14 +120,29 @@ def _member(c: Cluster, m: Member) -> Diagnosis | None:
         return None
     if m.full:
         return Diagnosis(m, "disk-full", f"etcd's disk on {m.name} is full")
+    if m.unit and m.bare:
+        return Diagnosis(m, "manifest-missing", f"{m.unit} on {m.name} is missing, or a drop-in of runbook holds it")
+    if m.unit and not m.serves:  # it needs no kubelet
+        return _pod(m, ETCD) or _outside_quorum(c, m)
+    if found := _without_pods(m):
+        return found
+    if not m.serves:
+        return _pod(m, ETCD) or _outside_quorum(c, m)
+    return None if m.learner else _client(c, m)  # a learner is replaced
+
+
+def _without_pods(m: Member) -> Diagnosis | None:
     if m.no_manifest:
         return Diagnosis(m, "manifest-missing", f"{m.name} has no {listed(f'{pod}.yaml' for pod in m.no_manifest)}")
     if service := next((name for name in (RUNTIME, KUBELET) if name in m.stopped), None):
         return Diagnosis(m, "service-stopped", f"the {service} is stopped on {m.name}")
-    if not m.serves:
-        return _pod(m, ETCD) or _outside_quorum(c, m)
-    if m.learner:
-        return None  # it is replaced
+    return None
+
+
+def _client(c: Cluster, m: Member) -> Diagnosis | None:
+    """Judge the API server and the controllers, whose etcd serves."""
+    if (found := _without_pods(m)) or not m.node.is_api_host:
+        return found
     found = next(filter(None, (_pod(m, pod) for pod in PODS[1:] if pod == API or m.api_ready)), None)
     if not found:
         says = f"{API} runs on {m.name}, but was not ready when asked twice{m.api_said and f': {m.api_said}'}"
@@ -132,7 +157,8 @@ def _pod(m: Member, pod: str) -> Diagnosis | None:
             return Diagnosis(
                 m, ended.cause, f"{pod} on {m.name} ended for a reason that is gone: {ended.line}", log=pod
             )
-        remedy = _REMEDIES.get(ended.cause, "correct the cause that its log names")
+        remedies = _REMEDIES | _OF_UNITS if m.unit and pod == ETCD else _REMEDIES
+        remedy = remedies.get(ended.cause, "correct the cause that its log names")
         log = KUBELET if ended.cause is Cause.NOT_CREATED else pod
         of_host = ended.cause in (Cause.DISK, Cause.PORT, Cause.FLAG, Cause.CERTIFICATE) and pod == ETCD
         return Diagnosis(m, ended.cause, f"{pod} fails on {m.name}: {ended.line}", remedy, log, of_host)

@@ -57,10 +57,15 @@ def examine(
     heard = membership.heard(plan, draft, seen)
     nodes = [Target(plan, RunInputs(run="triage"), node) for node in heard]
     hosts_of = {node.name: s for node, s in heard.items()}
-    with contextlib.closing(connect(nodes, Claim(0))) as hosts:
-        members, answers = _look(hosts, nodes, hosts_of, len(seen) - len(nodes), tell)
+    apart = {node: s for node, s in membership.clients(plan, seen).items() if s not in heard.values()}
+    apis = {Target(plan, RunInputs(run="triage"), node): s for node, s in apart.items() if not s.silent}
+    with contextlib.closing(connect([*nodes, *apis], Claim(0))) as hosts:
+        members, answers = _look(hosts, nodes, hosts_of, len(seen) - len(nodes) - len(apart), tell)
         lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.member for b in s.backups)
         cluster = Cluster(members, 0, draft.source, found=tuple(url for _, url in sorted(lying, reverse=True)[:3]))
+        silent = (Member(node, why=s.silent) for node, s in apart.items() if s.silent)
+        clients = (*_clients(hosts, apis, cluster.quorum), *silent)
+        cluster = replace(cluster, stacked=plan.is_stacked, clients=clients)
         tell(f"the logs and databases of {listed(hosts_of)}")
         with host_disks(nodes) as disks:
             in_parallel(disks, Disk.read_log)
@@ -93,17 +98,29 @@ def _look(
     asked = {n.name: host_state.first_questions(n, seen[n.name]) | {"set aside": other_data.question(n)} for n in nodes}
     first = _ask(hosts, asked)
     between = (before, time.time())
-    running = sum(map(host_state.may_run_etcd, first.values()))
+    running = sum(host_state.may_run_etcd(n, first[n.name]) for n in nodes)
     possible = 2 * (running + unheard) > len(nodes) + unheard or any(
         e.leader for s in seen.values() for e in s.statuses
     )
     again = {n.name: host_state.second_questions(n, seen[n.name], first[n.name], possible) for n in nodes}
     tell(f"a second answer of {listed(name for name in again if again[name])}")
     second = _ask(hosts, again)
-    members = tuple(host_state.member(n.node, seen[n.name], first[n.name], second[n.name], between) for n in nodes)
+    members = tuple(host_state.member(n, seen[n.name], first[n.name], second[n.name], between) for n in nodes)
     tell("etcd's member list")
     views = _ask(hosts, {n.name: _of_etcd(n, seen[n.name], m) for n, m in zip(nodes, members, strict=True)})
     return members, {name: {**first[name], **second[name], **views[name]} for name in first}
+
+
+def _clients(hosts: Hosts, seen: Mapping[Target, HostSurvey], quorum: bool) -> list[Member]:
+    """Look at the hosts that have only an API server."""
+    if not seen:
+        return []
+    before = time.time()
+    first = _ask(hosts, {n.name: host_state.first_questions(n, s) for n, s in seen.items()})
+    between = (before, time.time())
+    second = _ask(hosts, {n.name: host_state.second_questions(n, s, first[n.name], quorum) for n, s in seen.items()})
+    found = (host_state.member(n, s, first[n.name], second[n.name], between) for n, s in seen.items())
+    return [replace(m, unverified=True) for m in found]
 
 
 def _of_etcd(n: Target, seen: HostSurvey, m: Member) -> dict[str, Command]:

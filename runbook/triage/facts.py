@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 from dataclasses import dataclass
 from enum import StrEnum
 from urllib.parse import quote
@@ -96,6 +97,8 @@ class Member:
     has_room: bool = False
     """Whether its disk is known to have free space and free inodes."""
     room_to_defragment: bool = True
+    unit: str = ""
+    """The name of etcd's unit; "" for a static pod."""
     blank: bool = False
     """Whether its host has kubeadm, but none of kubeadm's files. A repair can issue those."""
 
@@ -111,8 +114,24 @@ class Member:
 
     @property
     def bare(self) -> bool:
-        """Whether its host answers, but has no etcd.yaml anywhere."""
+        """Whether its host answers, but has no etcd.yaml anywhere, or a unit that a repair has left stopped."""
         return ETCD in self.no_manifest and not self.stray
+
+    @property
+    def lost_keys(self) -> tuple[str, ...]:
+        """Its lost files, if a renewal makes them all anew: those are the keys of kubeadm's certificates for etcd."""
+        own = {f"{posixpath.dirname(self.node.paths.etcd_ca)}/{name}.key" for name in ("server", "peer")}
+        return self.lost_files if own >= {*self.lost_files} and not self.unit else ()
+
+    @property
+    def api_fails(self) -> bool:
+        """Whether its host has an API server, which is not ready."""
+        return self.node.is_api_host and not self.api_ready
+
+    @property
+    def settings_file(self) -> str:
+        """What has etcd's settings, for a message."""
+        return self.unit or "etcd.yaml"
 
     @property
     def wrong_clock(self) -> bool:
@@ -214,6 +233,10 @@ class Cluster:
     """The snapshot with a member's log applied to it, if no database is left."""
     voters_at_start: int = 0
     """The fewest voters that a member with usable data counts after a start; 0 if that is unknown for one of them."""
+    stacked: bool = True
+    """Whether it is kubeadm's stacked etcd. Otherwise each API server uses all members."""
+    clients: tuple[Member, ...] = ()
+    """The hosts with an API server and no member. Only what concerns a host and its services is known of them."""
 
     @property
     def awaits_removed(self) -> bool:
@@ -255,7 +278,12 @@ class Cluster:
     def down(self) -> list[Member]:
         """The members on which something does not work, and whose data may be intact."""
         left = (m for m in self.members if not m.broken)
-        return [m for m in left if not m.serves or (not m.silent and (m.stopped or not m.api_ready))]
+        return [m for m in left if not m.serves or (not m.silent and (m.stopped or m.api_fails))]
+
+    @property
+    def failing_clients(self) -> list[Member]:
+        """The API servers' own hosts on which something does not work."""
+        return [m for m in self.clients if not m.silent and (m.stopped or m.api_fails)]
 
     @property
     def viable(self) -> bool:

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from runbook.base.shell import load
+from runbook.base.shell import Script, load
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError
 from runbook.checks.commands import ask, script
@@ -23,11 +23,15 @@ from runbook.model.plan import Node
 from runbook.model.step import SECOND_CHANCE, Command, Result, Target
 from runbook.supervisors.static_pods import crictl
 from runbook.supervisors.static_pods.blank_host import IS_BLANK, places
+from runbook.supervisors.systemd import unit
+from runbook.supervisors.systemd.unit import Unit
 from runbook.triage import exits
 from runbook.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Member
 
 Answers = Mapping[str, Result]
-LAST_EXIT = load(__file__, "last_exit", "triage.LAST_EXIT")
+_FILTER = load(__file__, "telling")
+LAST_EXIT = Script("triage.LAST_EXIT", _FILTER + load(__file__, "last_exit"))
+TELLING = Script("triage.TELLING", _FILTER + load(__file__, "last_exit_of_unit"))
 KUBELET_CERTIFICATE = load(__file__, "kubelet_certificate", "triage.KUBELET_CERTIFICATE")
 CONTAINERS = load(__file__, "containers", "triage.CONTAINERS")
 NOT_INSTALLED = 127
@@ -40,20 +44,22 @@ OWN = "--label io.kubernetes.pod.namespace=kube-system"
 def first_questions(n: Target, seen: HostSurvey) -> dict[str, Command]:
     """Return the questions to every host. The one with the host's time comes first."""
     paths = n.node.paths
-    kubelet = f"{posixpath.dirname(certificates.pki(n.node))}/kubelet.conf"
-    return {
-        "certificates": script(certificates.READ, *_certificates(n.node)),
+    configs = posixpath.dirname(certificates.pki(n.node) if n.plan.is_stacked else paths.kubeconfig)
+    disks = (paths.data_dir, paths.wal_dir or paths.data_dir) if n.node.is_member else ("/",)
+    files = _certificates(n.node) if n.plan.is_stacked else _named_certificates(seen, configs)
+    kubelet = f"{configs}/kubelet.conf" if n.plan.pods(n.node) else "/dev/null"
+    asked = {
+        "certificates": script(certificates.READ, *files),
         "kubelet certificate": script(KUBELET_CERTIFICATE + certificates.READ, kubelet),
-        "free": ask("df", "-k", "--output=avail", paths.data_dir, paths.wal_dir or paths.data_dir),
-        "inodes": ask("df", "--output=ipcent", paths.data_dir, paths.wal_dir or paths.data_dir),
-        **_services(),
+        "free": ask("df", "-k", "--output=avail", *disks),
+        "inodes": ask("df", "--output=ipcent", *disks),
+        **_services(n),
         **_health(n, seen, questions.QUICK),
-        **(
-            {"tls files": script(questions.STAT, *seen.member.tls_files)}
-            if seen.member
-            else {"blank": script(IS_BLANK, *places(n.node)), "kubeadm": ask("kubeadm", "version")}
-        ),
     }
+    if seen.member:
+        return asked | {"tls files": script(questions.STAT, *seen.member.tls_files)}
+    blank = {"blank": script(IS_BLANK, *places(n.node)), "kubeadm": ask("kubeadm", "version")}
+    return asked | blank if n.plan.is_stacked else asked
 
 
 def second_questions(n: Target, seen: HostSurvey, first: Answers, quorum_possible: bool) -> dict[str, Command]:
@@ -61,29 +67,38 @@ def second_questions(n: Target, seen: HostSurvey, first: Answers, quorum_possibl
 
     Without a possible quorum nothing will answer, and the longer wait would only prolong the outage.
     """
-    stopped, serves = set(_stopped(first)), any(status.leader for status in statuses(first["status"]))
+    stopped = set(_stopped(n, first))
+    serves = not n.node.is_member or any(status.leader for status in statuses(first["status"]))
     if serves and first["api"].ok and not stopped:
         return {}
-    slow = {"status": not serves and ETCD not in stopped, "api": not first["api"].ok and not {ETCD, API} & stopped}
+    needed = {ETCD, API} if n.plan.is_stacked else {API}
+    slow = {"status": not serves and ETCD not in stopped, "api": not first["api"].ok and not needed & stopped}
     again = _health(n, seen, questions.QUICK * SECOND_CHANCE)
     asked = {key: again[key] for key in again if slow[key] and quorum_possible}
-    pods = () if first["containers"].code == NOT_INSTALLED else PODS
-    return asked | _services() | {f"exit {pod}": script(LAST_EXIT, pod) for pod in pods}
+    pods = n.plan.pods(n.node) if "containers" in first and first["containers"].code != NOT_INSTALLED else ()
+    asked |= {f"exit {pod}": script(LAST_EXIT, pod) for pod in pods}
+    if n.plan.units(n.node):
+        asked[f"exit {ETCD}"] = script(TELLING, *unit.last_exit(n.plan.runs_as.etcd_unit).words())
+    return asked | _services(n)
 
 
-def may_run_etcd(first: Answers) -> bool:
+def may_run_etcd(n: Target, first: Answers) -> bool:
     """Return False if the host is known to have no running etcd."""
-    return ETCD not in _stopped(first)
+    return ETCD not in _stopped(n, first)
 
 
-def _services() -> dict[str, Command]:
-    return {"kubelet": ask("systemctl", "is-active", KUBELET), "containers": script(CONTAINERS)}
+def _services(n: Target) -> dict[str, Command]:
+    asked = {"unit": unit.idle(n.plan.runs_as.etcd_unit)} if n.plan.units(n.node) else {}
+    pods = {"kubelet": ask("systemctl", "is-active", KUBELET), "containers": script(CONTAINERS)}
+    return asked | pods if n.plan.pods(n.node) else asked
 
 
 def _health(n: Target, seen: HostSurvey, seconds: float) -> dict[str, Command]:
+    """A service that the host does not have gives an empty answer."""
+    api = clients.kubectl(n, "get", "--raw", "/readyz", timeout=seconds, early=True)
     return {
-        "status": etcdctl(n, seen, "endpoint", "status", timeout=seconds),
-        "api": clients.kubectl(n, "get", "--raw", "/readyz", timeout=seconds, early=True),
+        "status": etcdctl(n, seen, "endpoint", "status", timeout=seconds) if n.node.is_member else ask("true"),
+        "api": api if n.node.is_api_host else ask("true"),
     }
 
 
@@ -102,11 +117,23 @@ def _certificates(node: Node) -> list[str]:
     ]
 
 
-def member(node: Node, seen: HostSurvey, first: Answers, second: Answers, asked: tuple[float, float]) -> Member:
+def _named_certificates(seen: HostSurvey, configs: str) -> list[str]:
+    """Outside kubeadm's stacked etcd, only the services' settings say where the certificates are."""
+    flags = (
+        (seen.member, ("trusted-ca-file", "cert-file", "peer-cert-file")),
+        (seen.api, ("client-ca-file", "tls-cert-file", "etcd-certfile", "kubelet-client-certificate")),
+    )
+    named = [service.file(flag) for service, own in flags if service for flag in own]
+    named += [f"{configs}/{name}.conf" for name in ("admin", "controller-manager", "scheduler") if seen.api]
+    return list(dict.fromkeys(filter(None, named)))
+
+
+def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: tuple[float, float]) -> Member:
     """Return a member without the state of its data.
 
     ``asked``: this machine's time before and after the first questions, in seconds since 1970.
     """
+    node, own_unit = n.node, seen.looked.units.get(n.plan.runs_as.etcd_unit)
     answers = {**first, **{key: result for key, result in second.items() if not result.unknown}}
     own = statuses(answers["status"])
     free = [int(kib) for kib in re.findall(r"\b\d{1,20}\b", answers["free"].out)]
@@ -118,14 +145,15 @@ def member(node: Node, seen: HostSurvey, first: Answers, second: Answers, asked:
         answers=bool(own),
         serves=any(status.leader for status in own),
         learner=any(status.is_learner for status in own),
-        api_ready=answers["api"].ok,
+        api_ready=answers["api"].ok and node.is_api_host,
         api_said=_api_said(answers["api"]),
-        stopped=tuple(_stopped(answers)),
-        kubelet_fails=all(one["kubelet"].out.strip() == "activating" for one in (first, answers)),
+        stopped=tuple(_stopped(n, answers)),
+        kubelet_fails=all("kubelet" in one and one["kubelet"].out.strip() == "activating" for one in (first, answers)),
         full=full,
         has_room=bool(free) and not full and "100%" not in answers["inodes"].out,
         room_to_defragment=not (own and free) or (free[0] - WAL_FILE_KIB) * 1024 > own[0].db_size,
-        no_manifest=tuple(pod for pod in PODS if f"{pod}.yaml" not in seen.looked.files),
+        no_manifest=tuple(_unconfigured(n, seen, own_unit)),
+        unit=n.plan.runs_as.etcd_unit * node.is_member,
         stray=seen.looked.words.get("stray", ""),
         lost_addresses=() if own else tuple(_lost_addresses(seen)),
         lost_files=() if own else tuple(_lost_files(seen, answers)),
@@ -134,7 +162,14 @@ def member(node: Node, seen: HostSurvey, first: Answers, second: Answers, asked:
         blank="blank" in answers and answers["blank"].ok and answers["kubeadm"].ok,
         config_file=seen.member.config_file if seen.member else "",
     )
-    return _with_certificates(replace(m, exits=tuple(_exits(m, first, answers))), answers, asked)
+    return _with_certificates(replace(m, exits=tuple(_exits(n, m, first, answers))), answers, asked)
+
+
+def _unconfigured(n: Target, seen: HostSurvey, own: Unit | None) -> Iterator[str]:
+    """A unit that is held, although no run has the lock, was left so when its member was removed."""
+    if n.plan.units(n.node) and not (seen.member and own and not own.is_held):
+        yield ETCD
+    yield from (pod for pod in n.plan.pods(n.node) if f"{pod}.yaml" not in seen.looked.files)
 
 
 def _api_said(result: Result) -> str:
@@ -145,11 +180,15 @@ def _api_said(result: Result) -> str:
     return "" if result.ok else printable(result.tail(1))[:200] or "no answer in time"
 
 
-def _stopped(answers: Answers) -> Iterator[str]:
+def _stopped(n: Target, answers: Answers) -> Iterator[str]:
+    if "unit" in answers and answers["unit"].out.strip():
+        yield ETCD
+    if not (pods := n.plan.pods(n.node)):
+        return
     if not answers["kubelet"].ok:
         yield KUBELET
     if answers["containers"].code == NOT_INSTALLED:
-        yield from (pod for pod in PODS if pod[:15] not in answers["containers"].out.splitlines())
+        yield from (pod for pod in pods if pod[:15] not in answers["containers"].out.splitlines())
         return
     try:
         containers = crictl.containers(answers["containers"].out)
@@ -157,16 +196,16 @@ def _stopped(answers: Answers) -> Iterator[str]:
         yield RUNTIME
         return
     running = {c.name for c in containers if c.running and c.namespace == "kube-system"}
-    yield from (pod for pod in PODS if pod not in running)
+    yield from (pod for pod in pods if pod not in running)
 
 
-def _exits(m: Member, first: Answers, answers: Answers) -> Iterator[exits.Exit]:
+def _exits(n: Target, m: Member, first: Answers, answers: Answers) -> Iterator[exits.Exit]:
     """A pod in a crash loop runs for moments. The last exit of one that ran both times is history."""
     works = {ETCD: m.answers, API: m.api_ready}
     idle = {KUBELET, RUNTIME} & set(m.stopped)
     for pod in PODS:
         said = answers.get(f"exit {pod}")
-        if said and (pod in m.stopped or (pod in _stopped(first) and not works.get(pod, True))):
+        if said and (pod in m.stopped or (pod in _stopped(n, first) and not works.get(pod, True))):
             found = exits.failure(pod, said.out)
             expected = idle or pod in m.no_manifest or pod not in m.stopped
             if found and not (found.cause is exits.Cause.NOT_CREATED and expected):

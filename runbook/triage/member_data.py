@@ -219,7 +219,7 @@ def _with_exit(m: Member) -> Member:
     ended = m.exit_of(ETCD)
     if not ended or ended.cause not in _BY_EXIT or m.broken or m.silent:
         return m
-    if m.data is Data.INTACT and KUBELET in m.stopped:  # the files may have been put right since
+    if m.data is Data.INTACT and KUBELET in m.stopped and not m.unit:  # the files may have been put right since
         return m
     return replace(m, data=_BY_EXIT[ended.cause], why=ended.line, fault=f"exit-{ended.cause}", unverified=False)
 

@@ -15,25 +15,31 @@ from runbook.triage.facts import Cluster, Data, Listed, Member
 
 def heard(plan: Plan, draft: Draft, seen: Sequence[HostSurvey]) -> dict[Node, HostSurvey]:
     """Return the nodes whose hosts answer, also those that have lost their etcd.yaml. The others still know these."""
-    found = {node: s for node in plan.nodes for s in seen if s.member and s.name == node.name}
+    found = {node: s for node in plan.members for s in seen if s.member and s.name == node.name}
+    registered = _registered(seen) if plan.is_stacked else {}
     for s in (s for s in seen if not (s.member or s.silent)):
         members = ((known.name, known.peer_urls, known.client_urls) for known in members_of(seen, draft.source))
         for name, peer_urls, client_urls in (
             *members,
-            *((name, (url,), ()) for name, url in _registered(seen).items()),
+            *((name, (url,), ()) for name, url in registered.items()),
         ):
             there = s.called & {host_of(url) for url in peer_urls}
-            if there and name and name not in {node.name for node in (*found, *plan.nodes)}:
+            if there and name and name not in {node.name for node in (*found, *plan.members)}:
                 node = _node(plan, name, peer_urls, client_urls)
                 found[replace(node, host=s.place.host, ssh=s.place.ssh, paths=draft.paths)] = s
                 break
     return found
 
 
+def clients(plan: Plan, seen: Sequence[HostSurvey]) -> dict[Node, HostSurvey]:
+    """Return the hosts that have an API server and no member, also the silent ones."""
+    return {n: s for n in plan.api_only for s in seen if (s.place.host, s.place.ssh.port) == (n.host, n.ssh.port)}
+
+
 def lacks_nodes(seen: Sequence[HostSurvey]) -> bool:
     """Return True if a host without etcd.yaml must be judged by the Nodes, and a live cluster has not listed them."""
     serves = any(status.leader for s in seen for status in s.statuses)
-    return serves and not any(s.nodes for s in seen) and any(not (s.member or s.silent) for s in seen)
+    return serves and not any(s.nodes for s in seen) and any(not (s.member or s.silent or s.api_only) for s in seen)
 
 
 def _registered(seen: Sequence[HostSurvey]) -> dict[str, str]:
@@ -80,13 +86,14 @@ def _unheard(
 ) -> Iterator[Member]:
     """Yield the silent hosts. Without a member list, also whatever old manifests and the snapshot name."""
     read = {m.name for m in cluster.members}
-    nodes = [node for node in plan.nodes if node.name not in read]
+    nodes = [node for node in plan.members if node.name not in read]
     if not has_roster:
         for known in members_of(seen, draft.source):
             if known.peer_urls and host_of(known.peer_urls[0]) in draft.missing and known.name not in read:
                 nodes.append(_node(plan, known.name, known.peer_urls, known.client_urls))
         if all(m.broken for m in cluster.members):  # an empty cluster knows no other member
-            nodes += [s.place for s in seen if s.silent and s.place.host not in {node.host for node in nodes}]
+            placed = {node.host for node in (*nodes, *plan.api_only)}
+            nodes += [s.place for s in seen if s.silent and s.place.host not in placed]
     reasons = {s.place.host: s.silent for s in seen}
     return (Member(node, why=reasons.get(node.host) or "not given with --host") for node in nodes)
 

@@ -80,6 +80,11 @@ def render(repairs: Sequence[Repair], cluster: Cluster, draft: Draft, why: str, 
         "repair": [_entry(repair) for repair in repairs],
         "nodes": plan_writer.nodes(own, ()),
         "ssh": plan_writer.ssh(own),
+        **(
+            {}
+            if cluster.stacked
+            else {"etcd": plan_writer.etcd(own), "controlPlane": plan_writer.control_plane(own, ())}
+        ),
         "tools": plan_writer.tools(own),
         "paths": plan_writer.paths(own),
     }

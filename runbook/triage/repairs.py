@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from runbook.base.text import listed
 from runbook.cluster.repair_files import RESET
 from runbook.model.repair import JOINING, NOSPACE, Repair, Verb
+from runbook.supervisors.systemd.unit import hold_of
 from runbook.triage.decision import Kind, to_investigate, to_read, to_renew, to_replace, to_restart
 from runbook.triage.diagnosis import held_back
 from runbook.triage.facts import ETCD, KUBELET, RUNTIME, Cluster, Data, Member
@@ -27,7 +28,7 @@ class Work:
 
 def _entry(verb: Verb, m: Member, then_start: tuple[str, ...] = ()) -> Repair:
     moved = m.stray if verb in JOINING or (verb is not Verb.REMOVE and not m.broken) else ""
-    return Repair(verb, m.name, moved, m.config_file, then_start=then_start)
+    return Repair(verb, m.name, moved, "" if m.unit else m.config_file, then_start=then_start)
 
 
 def _obstacles(m: Member, *, joins: bool = False) -> Iterator[str]:
@@ -38,10 +39,13 @@ def _obstacles(m: Member, *, joins: bool = False) -> Iterator[str]:
         yield f"bring {m.name} ({m.node.host}) back: {advice}"
     if m.full:
         yield f"free space on the disk of {paths.data_dir} on {m.name}; delete none of etcd's files"
-    if missing := [f"{pod}.yaml" for pod in m.no_manifest if (pod != ETCD or m.bare) and not (joins and m.blank)]:
+    pods = [pod for pod in m.no_manifest if not (m.unit and (pod == ETCD or joins))]
+    if m.unit and m.bare:
+        yield f"let {m.unit} start on {m.name}: install it, or remove {hold_of(m.unit)} and reload systemd"
+    if missing := [f"{pod}.yaml" for pod in pods if (pod != ETCD or m.bare) and not (joins and m.blank)]:
         yield f"move {listed(missing)} back to {paths.manifests} on {m.name}"
     if dangers := m.dangers[m.forces_new_cluster :]:
-        yield f"correct {m.config_file or 'etcd.yaml'} on {m.name}: {'; '.join(dangers)}"
+        yield f"correct {m.config_file or m.settings_file} on {m.name}: {'; '.join(dangers)}"
 
 
 def _to_start_as_it_is(m: Member) -> Iterator[str]:
@@ -50,7 +54,7 @@ def _to_start_as_it_is(m: Member) -> Iterator[str]:
     if m.stray:
         yield f"move {m.stray} back to {m.node.paths.manifests} on {m.name}"
     if m.forces_new_cluster:
-        yield f"remove force-new-cluster from {m.config_file or 'etcd.yaml'} on {m.name}"
+        yield f"remove force-new-cluster from {m.config_file or m.settings_file} on {m.name}"
 
 
 def _restart(c: Cluster) -> Work:
@@ -70,10 +74,14 @@ def _renew(c: Cluster) -> Work:
     for m in to_renew(c):
         if authorities := [path for path in m.expired if posixpath.basename(path) == "ca.crt"]:
             work.by_hand.append(f"rotate {listed(authorities)} on {m.name}, and restart etcd there: no CA is renewed")
+        elif not c.stacked:
+            how = "with the cluster's installer" if m.unit else "with `kubeadm certs renew`, where the CA's key is"
+            work.by_hand.append(f"renew {listed(m.expired)} of {m.name} {how}, and restart what uses them")
         elif obstacles := list(_obstacles(m)):
             work.by_hand += obstacles
         else:
             apart = m.data in (Data.EMPTY, Data.FOREIGN)  # its API server would show the workers another cluster
+            apart |= m.broken and bool(m.lost_keys)  # with its key, an etcd with wrong data could start
             work.repairs.append(Repair(Verb.RENEW, m.name, m.stray, m.config_file, files_only=apart))
     return work
 
@@ -110,8 +118,8 @@ def _replace(c: Cluster) -> Work:
     else:
         repairs = [*(_entry(Verb.REMOVE, m, waiting) for m in first), *others]
         repairs += [*(_entry(Verb.REMOVE, m) for m in leaving[len(first) :]), *(_entry(Verb.ADD, m) for m in back)]
-    renewed = [Repair(Verb.RENEW, m.name) for m in back if m.expired]
-    return Work([*renewed, *repairs], [_new_host(m) for m in gone])
+    renewed = [Repair(Verb.RENEW, m.name) for m in back if m.expired and c.stacked]
+    return Work([*renewed, *repairs], [_new_host(m) if c.stacked else _new_member(m) for m in gone])
 
 
 def before_restore(c: Cluster, *, starts_kubelets: bool) -> Work:
@@ -121,8 +129,15 @@ def before_restore(c: Cluster, *, starts_kubelets: bool) -> Work:
         work.by_hand += _obstacles(m)
         if m.kubelet_certificate:
             work.by_hand.append(f"renew the certificates first: the kubelet on {m.name} cannot start with its own")
-        if m.stray or m.forces_new_cluster or services & set(m.stopped):
+        if m.unit:
+            work.by_hand += [f"remove force-new-cluster from {m.unit} on {m.name}"] * m.forces_new_cluster
+        elif m.stray or m.forces_new_cluster or services & set(m.stopped):
             work.repairs.append(Repair(Verb.PREPARE, m.name, m.stray, m.config_file))
+    for m in (*c.clients, *(m for m in c.members if m.unit and not m.silent)):
+        work.by_hand += [] if m.node.is_member else _obstacles(m)
+        work.by_hand += [
+            f"start the {name} on {m.name}" for name in (RUNTIME, KUBELET) if name in services & {*m.stopped}
+        ]
     return work
 
 
@@ -136,6 +151,10 @@ def _new_host(m: Member) -> str:
     if m.bare or not m.started:
         return f"triage or {JOIN} can make {m.node.host} a control plane again after {RESET}"
     return f"delete the node {m.name}, and add a new host with {JOIN}"
+
+
+def _new_member(m: Member) -> str:
+    return f"install etcd and its certificates on a host in the place of {m.node.host}, and write a repair with `add`"
 
 
 REPAIRS: Mapping[Kind, Callable[[Cluster], Work]] = {

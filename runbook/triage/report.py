@@ -44,6 +44,7 @@ class Report:
             "quorum": c.quorum,
             "alarms": c.alarms,
             "members": [_document(m) for m in c.members],
+            **({"api_hosts": [_of_client(m) for m in c.clients]} if c.clients else {}),
             "compared_revision": c.compared,
             "set_aside": [asdict(data) | {"url": data.url} for data in c.set_aside],
             "deletions": [asdict(deletion) for deletion in c.deletions],
@@ -81,9 +82,15 @@ def _document(m: Member) -> dict[str, Any]:
     return {key: getattr(m, key) for key in (*_PUBLIC, *_EVIDENCE)} | more
 
 
+def _of_client(m: Member) -> dict[str, Any]:
+    keys = ("name", "host", "why", "api_ready", "stopped", "expired", "clock", "no_manifest", "exits")
+    return {key: value for key, value in _document(m).items() if key in keys}
+
+
 def _evidence(c: Cluster, screen: Screen) -> Iterator[str]:
-    yield from columns([("MEMBER", "HOST", "ETCD", "API", "DATA", "REVISION"), *map(_row, c.members)])
-    details = [f"{m.name}: {detail}" for m in c.members for detail in _details(m)]
+    hosts = (*c.members, *c.clients)
+    yield from columns([("MEMBER", "HOST", "ETCD", "API", "DATA", "REVISION"), *map(_row, hosts)])
+    details = [f"{m.name}: {detail}" for m in hosts for detail in _details(m)]
     for data in c.set_aside:
         state = f"verified, revision {data.revision}" if data.revision else data.why
         details.append(f"{data.member}: data was set aside in {data.directory}{state and f' ({state})'}")
@@ -100,6 +107,9 @@ def _row(m: Member) -> tuple[str, ...]:
     etcd = "in another cluster" if m.answers and m.data in (Data.EMPTY, Data.FOREIGN) else etcd
     etcd = "never started" if not m.started else "learner" if m.learner and m.serves else etcd
     api = "?" if m.silent else "ready" if m.api_ready else "not ready"
+    api = api if m.node.is_api_host else "-"
+    if not m.node.is_member:
+        return printable(m.name), printable(m.node.host), "-", api, "-", "-"
     data = "empty" if m.fault == EMPTIED else m.data
     return printable(m.name), printable(m.node.host), etcd, api, data, str(m.revision or "-")
 

@@ -47,12 +47,17 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     if running := [m for m in left_out if m.serves]:
         return replace(way, steps=(by_hand(f"a restore needs a login on {names(running)}: run triage with all hosts"),))
     awaited = set() if left_out else {m.node.host for m in silent}
-    kept = {word: s for word, s in zip(asked.hosts, seen, strict=True) if not s.silent or s.place.host in awaited}
-    kept = {word: s for word, s in kept.items() if s.member or not (s.api or s.place.host in gone)}
+    apis = {m.node.host for m in cluster.clients}  # a restore must stop each of them
+    pairs = zip(asked.hosts, seen, strict=True)
+    kept = {word: s for word, s in pairs if not s.silent or s.place.host in awaited | apis}
+    kept = {
+        word: s for word, s in kept.items() if s.member or s.place.host in apis or not (s.api or s.place.host in gone)
+    }
     file = (out or Path()) / f"{way.id}.yaml"
     file = free_name(file) if os.path.lexists(file) else file
     # While the cluster serves, a kubelet must prove that it starts before anything is stopped.
-    starts = bool(out) and not cluster.quorum and any(KUBELET in m.stopped and not m.bare for m in cluster.members)
+    idle = any(KUBELET in m.stopped and not m.bare for m in (*cluster.members, *cluster.clients))
+    starts = bool(out) and not cluster.quorum and idle and not any(m.unit for m in cluster.members)
     init = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file, start_kubelet=starts)
     there = list(kept.values())
     source = cluster.snapshot if way.source == cluster.snapshot.url else Source(way.source)
@@ -64,6 +69,8 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     needed = before_restore(cluster, starts_kubelets=starts)
     steps = list(map(by_hand, needed.by_hand))
     steps += [by_hand(f"make sure that {names(silent)} can never start with the old data")] if left_out else []
+    if (left_out or gone) and not cluster.stacked:
+        steps.append(by_hand("remove the members that the plan leaves out from --etcd-servers of each API server"))
     if awaited:
         steps.append(by_hand(f"bring {names(silent)} back if you can, and ask again; the run below goes on without it"))
     steps += [by_hand(note) for note in made.draft.notes("upload") if note in made.warnings]
@@ -73,12 +80,16 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
         steps.append(NextStep(again(file), "writes the plan"))
     if wiped := [m for m in cluster.members if m.data in (Data.MISSING, Data.EMPTY) and m.node.host not in gone]:
         danger = "a host without data may serve an empty cluster"
-        steps.append(by_hand(f"keep the workers away from the API on {names(wiped)} until the run stops it: {danger}"))
+        api = f"the API on {names(wiped)}" if cluster.stacked else "the API"
+        steps.append(by_hand(f"keep the workers away from {api} until the run stops it: {danger}"))
     way = replace(way, plan=str(file) if out else "", steps=tuple(steps))
     way = writer.with_run(way, needed.repairs, f"before-{way.id}", "puts etcd.yaml right, and starts the kubelets")
     steps, name = list(way.steps), shlex.quote(str(file))
     steps.append(NextStep(preview_command(made.draft, there, name), "shows what is lost; changes nothing"))
     steps.append(NextStep(run_command(made.draft, there, name)))
+    if not cluster.stacked:
+        grow = by_hand("to grow the cluster again, write a repair plan with `add`")
+        return replace(way, steps=(*steps, *[grow] * bool(left_out or gone)))
     if unfit := gone - {m.node.host for m in cluster.members if m.blank}:
         steps.append(by_hand(f"{listed(sorted(unfit))} can only join again after {RESET}"))
     if left_out or gone:

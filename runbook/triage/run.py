@@ -30,22 +30,20 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     if membership.lacks_nodes(seen):  # one slow answer is no fault
         seen, snapshot = ask_hosts(asked)
     refuse_locked(seen)
-    unit = next((s.runs_as.etcd_unit for s in seen if s.runs_as.etcd_unit), "")
-    stacked = any(s.member and s.api and not s.runs_as.etcd_unit for s in seen)
-    if (unit or api_hosts.is_external(seen)) and not stacked:
+    apart = (any(s.runs_as.etcd_unit for s in seen) or api_hosts.is_external(seen)) and not any(
+        s.member and s.api and not s.runs_as.etcd_unit for s in seen
+    )
+    if apart and (units := [s for s in seen if s.api and s.api.unit]):
         raise Refused(
-            f"etcd is the unit {unit}, and triage can only judge kubeadm's static pods"
-            if unit
-            else "etcd is external, and triage can only judge control planes with an etcd of their own",
+            f"the API server on {units[0].word} is a unit, and triage can only judge a cluster that kubeadm has made",
             reference="etcd-external",
             true=NO_PLAN,
-            means="runbook can restore this cluster, but cannot say whether a restore is the best way out",
+            means="runbook can restore and repair this cluster, but cannot tell its data from an empty cluster's",
             next=(NextStep(replace(asked, verb="init", out=None).typed(), "writes a plan for a restore"),),
         )
     # A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others.
-    made = plan_from(
-        asked, [s for s in seen if s.member or s.silent] if any(s.member for s in seen) else seen, snapshot
-    )
+    planned = [s for s in seen if s.member or s.silent or (apart and s.api_only)]
+    made = plan_from(asked, planned if any(s.member for s in seen) else seen, snapshot)
     plan, _ = planfile.read(made.text.encode(), Path("plan.yaml"))
     try:
         cluster = examine(plan, made.draft, seen, since, tell)
@@ -70,12 +68,13 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
         return restores.with_plan(way, writer, asked, seen)
 
     notes = list(warnings(cluster))
-    known = {m.node.host for m in cluster.members}
+    known = {m.node.host for m in (*cluster.members, *cluster.clients)}
     for s in (s for s in seen if s.place.host not in known):
         why = s.silent or "it has no etcd.yaml; if it is to join the cluster, write a repair plan with `add`"
         notes.append(("host-ignored", f"{s.word} is no known member: {why}"))
     if membership.lacks_nodes(seen) and any(not (s.silent or s.place.host in known) for s in seen):
         notes.append(("nodes-unread", "no API server listed the Nodes, which show whether that host should join again"))
+    notes += [("api-host-missing", text) for text in made.draft.notes("api hosts")]
     if snapshot.damage:
         notes.append(("snapshot-doubtful", snapshot.damage))
     return Report(cluster, tuple(map(with_steps, decide(cluster))), tuple(notes))

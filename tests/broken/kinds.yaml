@@ -45,7 +45,7 @@ etcd-certificates-expired: {do: [expire_etcd, kill], hosts: some, touches: [cert
 client-certificate-expired: {do: [expire_client, kill], hosts: some, touches: [certificates], source: "https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs/"}
 kubelet-certificate-expired: {do: [expire_kubelet, stop-kubelet], hosts: some, touches: [certificates], source: "https://kubernetes.io/docs/tasks/administer-cluster/kubeadm/kubeadm-certs/"}
 flag-misspelt: {do: [stop, wrong-flag, start], touches: [manifest], person: true, weight: 0.1, source: "https://etcd.io/docs/v3.5/op-guide/configuration/"}
-key-lost: {do: [remove-key, kill], touches: [certificates], person: true, weight: 0.1, source: "https://kubernetes.io/docs/setup/best-practices/certificates/"}
+key-lost: {do: [remove-key, kill], touches: [certificates], weight: 0.1, source: "https://kubernetes.io/docs/setup/best-practices/certificates/"}
 
 disk-full: {stage: physical, do: [stop, fill-disk], hosts: some, touches: [power], hands: free-disk, source: "https://github.com/etcd-io/etcd/issues/945"}
 power-cut: {stage: physical, do: [crash], hosts: some, touches: [power], hands: boot, source: "https://etcd.io/docs/v3.5/op-guide/failures/#majority-failure"}

@@ -21,8 +21,7 @@ SERVED = shell("served_certificate", "fresh.SERVED")
 
 
 def _doors(plan: Plan) -> list[str]:
-    plane = plane_of(plan)
-    return list(dict.fromkeys([plan.rebuild.old_endpoint, *([plane.own_endpoint] if plane else [])]))
+    return list(dict.fromkeys([plan.rebuild.old_endpoint, *plan.rebuild.old_servers]))
 
 
 class OldClusterGone(Check, id="OldClusterGone"):
@@ -34,7 +33,7 @@ class OldClusterGone(Check, id="OldClusterGone"):
     advice = "Turn the old control planes off, or repair them instead."
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The certificates at the old endpoint, and at the address of the bundle's host."""
+        """The certificates at the old endpoint, and at each old API server's own address."""
         return [replace(script(SERVED, door), parallel=True) for door in _doors(n.plan)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -48,6 +47,9 @@ class OldClusterGone(Check, id="OldClusterGone"):
         if alive := list(dict.fromkeys(door for door, result in asked if _is_of(ca, result))):
             do = "type `runbook triage` with the old hosts, which may have newer data; or turn all of them off for good"
             yield self.blocks("", f"an API server of this cluster still answers at {listed(alive)}", do)
+        elif not any(results[0].ok for _, results in heard(answers, places(plan))):
+            do = "make sure that the old control planes are off for good, or install openssl"
+            yield self.warns("", "no host could ask whether the old API servers still answer", do)
         else:
             yield self.ok("", f"no API server of this cluster answers at {listed(_doors(plan))}")
 

@@ -37,8 +37,8 @@ class BlankHosts(Check, id="BlankHosts"):
     advice = "Install kubeadm on the host, or join it with `kubeadm join --control-plane`."
 
     def applies(self, plan: Plan) -> bool:
-        """Only if a node joins."""
-        return bool(repair_order.newcomers(plan.repair))
+        """Only if a node joins kubeadm's stacked etcd."""
+        return plan.is_stacked and bool(repair_order.newcomers(plan.repair))
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The donor shows what it would give to each newcomer. A newcomer says whether it needs that."""

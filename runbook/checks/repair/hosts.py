@@ -9,10 +9,10 @@ from dataclasses import replace
 from runbook.base.shell import Script
 from runbook.base.text import duration, listed, size
 from runbook.base.untrusted import ParseError, whole
-from runbook.checks.commands import ask, script
+from runbook.checks.commands import ask, is_member, script
 from runbook.checks.preflight.disk_space import ROOM
 from runbook.checks.preflight.members import own_status, statuses
-from runbook.checks.repair.walk import INTERRUPTS
+from runbook.checks.repair.walk import EDITED_FLAGS, removes_force
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods import manifests
 from runbook.cluster import repair_files, tools
@@ -23,6 +23,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
+from runbook.model.services import ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import blank_host, etcd_pod, manifest_files, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
@@ -32,23 +33,10 @@ AS_REPAIRED = Script("repair.AS_REPAIRED", SOURCE_OF + EDITED + shell("etcd_as_r
 LACKS = Script("repair.LACKS", SOURCE_OF + CERTIFICATES + shell("repair_lacks", ""))
 RENEWAL_LACKS = Script("repair.RENEWAL_LACKS", CERTIFICATES + shell("renewal_lacks", ""))
 NO_MANIFEST = 3
-EDITED_FLAGS = ("initial-cluster", "initial-cluster-state", "force-new-cluster")
 AHEAD = 10
 """Seconds by which a host's clock may be ahead: its peers refuse a new certificate for that long."""
 LOG_FILES = 128_000_000
 """Bytes for the two WAL files that etcd allocates at its start."""
-
-
-def _verbs(plan: Plan, name: str) -> set[Verb]:
-    """Return what the plan does to a node."""
-    own = {repair.verb for repair in plan.repair if repair.target == name and repair.verb is not Verb.CLEAR_ALARM}
-    return own | {Verb.RESTART for repair in plan.repair if name in repair.then_start}
-
-
-def _joins(plan: Plan, name: str) -> str:
-    """Return the members that the node joins; "" if it joins none."""
-    joined = (repair_files.joining(plan, at) for at, repair in enumerate(plan.repair) if repair.target == name)
-    return next(filter(None, joined), "")
 
 
 class RepairFiles(Check, id="RepairFiles"):
@@ -58,30 +46,40 @@ class RepairFiles(Check, id="RepairFiles"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """What the host lacks."""
-        if not _verbs(n.plan, n.name):
+        if not repair_order.verbs(n.plan, n.name):
             return ()
         paths, (of_etcd, pki, _) = n.node.paths, repair_files.certificate_places(n.node)
         words = (paths.manifests, repair_files.moved_manifest(n.plan, n.name), repair_files.wal(n.node), paths.wal_dir)
-        needed = (paths.etcd_ca, paths.etcd_cert, f"{of_etcd}/peer.crt", f"{pki}/apiserver-etcd-client.crt")
-        return [script(LACKS, *words, *needed), script(blank_host.IS_BLANK, *blank_host.places(n.node))]
+        pods = " ".join(f"{name}.yaml" for name in n.plan.pods(n.node) if n.plan.is_stacked or _starts(n, name))
+        needed = [paths.etcd_ca, paths.etcd_cert] * n.node.has_tls
+        needed += [f"{of_etcd}/peer.crt"] * (not n.plan.runs_as.etcd_unit)
+        needed += [f"{pki}/apiserver-etcd-client.crt"] * n.plan.is_stacked
+        blank = script(blank_host.IS_BLANK, *blank_host.places(n.node)) if n.plan.is_stacked else ask("false")
+        return [script(LACKS, *words, pods, *needed), blank]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An etcd without a log must never be started as it is: the first node would serve an empty cluster."""
         for node, (result, blank) in heard(answers, plan.nodes):
             lacks: dict[str, list[str]] = {}
-            issued = ("manifest", "certificate") if blank.ok and _joins(plan, node.name) else ()
+            issued = ("manifest", "certificate") if blank.ok and repair_files.joins(plan, node.name) else ()
             for kind, _, what in (line.partition(" ") for line in result.out.splitlines()):
                 if kind in issued:
                     continue
                 if (kind, what) != ("program", "crictl") or "crictl" not in tools.uploaded(plan, bound):
                     lacks.setdefault(kind, []).append(what)
-            found = [self.blocks(node.name, saw, do) for saw, do in _in_the_way(node, _verbs(plan, node.name), lacks)]
+            found = [self.blocks(node.name, saw, do) for saw, do in _in_the_way(plan, node, lacks)]
             if not result.ok:
                 found = [self.blocks(node.name, f"cannot look at the files: {result.tail()}", "check the host")]
             yield from found or [self.ok(node.name, "the files that the repair needs are there")]
 
 
-def _in_the_way(node: Node, verbs: set[Verb], lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
+def _starts(n: Target, service: str) -> bool:
+    """Beside a unit, only a restart concerns the static pods."""
+    return service == ETCD or Verb.RESTART in repair_order.verbs(n.plan, n.name)
+
+
+def _in_the_way(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
+    verbs = repair_order.verbs(plan, node.name)
     joins = bool(verbs & set(JOINING))
     if programs := lacks.get("program"):
         yield f"these programs are missing: {listed(programs)}", "install them; spec.tools.upload can bring crictl"
@@ -89,16 +87,17 @@ def _in_the_way(node: Node, verbs: set[Verb], lacks: dict[str, list[str]]) -> It
         do = "put them back; if only etcd.yaml was moved, name its place as manifestFrom"
         if verbs == {Verb.REMOVE}:
             do = "to remove only the member, take the node out of spec.nodes"
-        elif joins:
+        elif joins and plan.is_stacked:
             do += f"; if they are lost, the repair issues all files again after {repair_files.RESET}"
         yield f"{node.paths.manifests} lacks {listed(files)}", do
-    if "log" in lacks and Verb.RESTART in verbs and not joins:
+    if "log" in lacks and Verb.RESTART in verbs and node.is_member and not joins:
         saw = f"{repair_files.wal(node)} has no write-ahead log, so etcd might start an empty cluster"
         yield saw, f"write `replace: {node.name}` instead"
     if joins and (hidden := lacks.get("hidden")):
         yield f"a new member would delete {listed(hidden)}", "type `runbook finish` for the run that has left them"
     if joins and Verb.RENEW not in verbs and (files := lacks.get("certificate", [])):
         do = f"if they have expired, put `renewCertificates: {node.name}` first"
+        do = do if plan.is_stacked else "issue them again, with the cluster's installer"
         yield f"a new member would fail, because these are missing or have expired: {listed(files)}", do
 
 
@@ -110,12 +109,16 @@ class RepairSettings(Check, id="RepairSettings"):
 
     advice = "Correct the plan, or etcd's settings on the host."
 
+    def applies(self, plan: Plan) -> bool:
+        """Only if etcd is a static pod."""
+        return not plan.runs_as.etcd_unit
+
     def asks(self, n: Target) -> Sequence[Command]:
         """The settings before and after the edit, the values that only the host knows, and whether etcd serves."""
-        if not _verbs(n.plan, n.name):
+        if not (is_member(n) and repair_order.verbs(n.plan, n.name)):
             return ()
         files = (repair_files.moved_manifest(n.plan, n.name), repair_files.config_file(n.plan, n.name))
-        as_repaired = script(AS_REPAIRED, n.node.paths.manifests, *files, _joins(n.plan, n.name))
+        as_repaired = script(AS_REPAIRED, n.node.paths.manifests, *files, repair_files.joins(n.plan, n.name))
         return [as_repaired, manifest_files.read_all(n), own_status(n)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -131,9 +134,7 @@ class RepairSettings(Check, id="RepairSettings"):
                 continue
             found = [self.blocks(node.name, saw, do) for saw, do in _faults(plan, node, before, after)]
             if not found and (force := etcd_pod.forces_new_cluster(before)):
-                saw = f"{force.by} is set, which drops all other members at each start of etcd; the repair removes it"
-                if any(one.leader for one in statuses(status)):
-                    saw += f", and restarts this etcd: unless two other members serve, {INTERRUPTS} meanwhile"
+                saw = removes_force(force.by, any(one.leader for one in statuses(status)))
                 found.append(self.warns(node.name, saw, "the old file is kept in the run's directory"))
             yield from found or [self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")]
 
@@ -152,13 +153,17 @@ def _both(result: Result, in_place: StaticPod | None, config_file: str) -> tuple
 
 
 def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iterator[tuple[str, str]]:
-    named, members, verbs = repair_files.config_file(plan, node.name), _joins(plan, node.name), _verbs(plan, node.name)
+    named, members, verbs = (
+        repair_files.config_file(plan, node.name),
+        repair_files.joins(plan, node.name),
+        repair_order.verbs(plan, node.name),
+    )
     place, edits = before.config_file or "etcd.yaml", bool(members or etcd_pod.forces_new_cluster(before))
     if (before.config_file or "") != named and (named or edits):
         do = f"add `configFile: {before.config_file}` to the repair" if before.config_file else "remove configFile"
         yield f"etcd reads its settings from {place}, but the repair would edit {named or 'etcd.yaml'}", do
         return
-    if differ := list(manifests.differences(node, before, alone=len(plan.nodes) == 1)):
+    if differ := list(manifests.differences(node, before, alone=len(plan.members) == 1)):
         yield "; ".join(differ), f"correct the plan, or {place} on the host"
     edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
     if verbs != {Verb.REMOVE} and (dangers := list(etcd_pod.destroys(after if edited else before))):
@@ -184,7 +189,7 @@ class Renewal(Check, id="Renewal"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The time, and what is in the way."""
-        if Verb.RENEW not in _verbs(n.plan, n.name):
+        if Verb.RENEW not in repair_order.verbs(n.plan, n.name):
             return ()
         return [ask("date", "+%s"), script(RENEWAL_LACKS, *repair_files.certificate_places(n.node))]
 
@@ -219,6 +224,8 @@ class RepairRoom(Check, id="RepairRoom"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The free space, the database's size, and whether etcdutl can verify the snapshot."""
+        if not is_member(n):
+            return ()
         version = [ask(*tools.early(n, "etcdutl"), "version")] if _saves(n.plan, n.bound) == n.name else []
         return [script(ROOM, n.node.paths.workspace, n.node.paths.data_dir), own_status(n), *version]
 
@@ -233,7 +240,7 @@ class RepairRoom(Check, id="RepairRoom"):
                 yield self.blocks(node.name, f"cannot read the free space: {free.tail()}", "check the host's disks")
                 continue
             # A newcomer receives a snapshot next to its own, nearly empty database.
-            in_data = copy + LOG_FILES if _joins(plan, node.name) else copy * defragments
+            in_data = copy + LOG_FILES if repair_files.joins(plan, node.name) else copy * defragments
             needs: dict[int, tuple[str, int, int]] = {}
             places = (node.paths.workspace, copy * bool(version)), (node.paths.data_dir, in_data)
             for (device, block, _, available, *_), (place, more) in zip(rows, places, strict=True):

@@ -17,9 +17,12 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import Verb
-from runbook.model.services import COMPONENTS
+from runbook.model.services import CLIENTS
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import crictl
+from runbook.supervisors.systemd import unit
+
+READY = "the API server is ready"
 
 
 class Repaired(Check, id="Repaired"):
@@ -39,11 +42,14 @@ class Repaired(Check, id="Repaired"):
         """The member's status. On a repaired host also the API server's, the containers, and the nodes."""
         if n.plan.repair[0].verb is Verb.PREPARE:  # the restore's own checks judge these hosts
             return ()
-        if n.name not in repair_order.subjects([repair for repair in n.plan.repair if not repair.files_only]):
-            return [own_status(n)]
+        status = own_status(n) if n.node.is_member else ask("true")
+        if not _has_clients(n):
+            return [status]
         nodes = replace(clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=30, early=True), large=True)
         ready = clients.kubectl(n, "get", "--raw", "/readyz", early=True)
-        return [own_status(n), ready, tools.with_crictl(n, ask("crictl", "ps", "-o", "json")), nodes]
+        if not n.plan.pods(n.node):
+            return [status, ready, unit.idle(*map(n.plan.runs_as.unit_of, CLIENTS)), nodes]
+        return [status, ready, tools.with_crictl(n, ask("crictl", "ps", "-o", "json")), nodes]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A witness must still serve. Other hosts are only compared."""
@@ -53,10 +59,13 @@ class Repaired(Check, id="Repaired"):
         ours = {serving[name].cluster_id for name in witnesses if name in serving}
         only_renewed = {r.target for r in plan.repair} - {r.target for r in plan.repair if r.verb is not Verb.RENEW}
         for node, (status, *more) in asked:
-            if not more and node.name not in witnesses:
+            if node.name not in (*witnesses, *_subjects(plan)):
                 continue
             own = serving.get(node.name)
-            if not own:
+            if not node.is_member:
+                amiss = list(_amiss(plan, node, *more))
+                yield self.blocks(node.name, "; ".join(amiss), TRIAGE) if amiss else self.ok(node.name, READY)
+            elif not own:
                 saw = "etcd has no leader" if statuses(status) else f"etcd does not answer: {status.tail(1)}"
                 yield (self.warns if node.name in only_renewed else self.blocks)(node.name, saw, TRIAGE)
             elif node.name not in only_renewed and (own.is_learner or ours - {own.cluster_id}):
@@ -68,12 +77,26 @@ class Repaired(Check, id="Repaired"):
             elif own.errors:
                 yield self.warns(node.name, f"etcd reports {'; '.join(own.errors)}", TRIAGE)
             else:
-                yield self.ok(node.name, "etcd serves, and the API server is ready" if more else "etcd serves")
+                yield self.ok(node.name, f"etcd serves, and {READY}" if more else "etcd serves")
+
+
+def _subjects(plan: Plan) -> list[str]:
+    return repair_order.subjects([repair for repair in plan.repair if not repair.files_only])
+
+
+def _has_clients(n: Target) -> bool:
+    """Whether the repair has started the host's API server."""
+    restarted = Verb.RESTART in repair_order.verbs(n.plan, n.name)
+    return n.name in _subjects(n.plan) and n.node.is_api_host and (n.plan.is_stacked or restarted)
 
 
 def _amiss(plan: Plan, node: Node, ready: Result, containers: Result, nodes: Result) -> Iterator[str]:
     if not ready.ok:
         yield f"the API server is not ready: {ready.tail(1)}"
+        return
+    if not plan.pods(node):  # a control plane of units may have no kubelet, and so no Node
+        if containers.out.strip() or not containers.ok:
+            yield f"these do not run: {listed(containers.out.split()) or containers.tail(1)}"
         return
     try:
         running = {c.name for c in crictl.containers(containers.out) if c.running and c.namespace == "kube-system"}
@@ -81,7 +104,7 @@ def _amiss(plan: Plan, node: Node, ready: Result, containers: Result, nodes: Res
     except ParseError as error:
         yield str(error)
         return
-    if stopped := [name for name in COMPONENTS if name not in running]:
+    if stopped := [name for name in plan.pods(node) if name not in running]:
         yield f"these do not run: {listed(stopped)}"
     own = next((one for one in known if one.name == kube_name(node, known)), None)
     if plan.verify.nodes_ready and not (own and own.ready):

@@ -19,6 +19,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.repair import CORRUPT, JOINING, LEAVING, NOSPACE, Verb
+from runbook.model.services import SYSTEMD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import longer
 
@@ -61,7 +62,7 @@ class Quorum(Check, id="Quorum"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The status of the host's own member, which needs no quorum, and the API server's prefix."""
-        return [own_status(n), read_config(n)]
+        return [own_status(n), read_config(n)] if n.node.is_member else ()
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Only a member that serves is asked for more, and with patience: a slow peer must not count as dead."""
@@ -72,12 +73,15 @@ class Quorum(Check, id="Quorum"):
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The member list, all statuses, whether the cluster may have started empty, and the API server's state."""
-        return self._of_cluster(n, "$PREFIX")
+        return self._of_cluster(n, "$PREFIX") if n.node.is_member else ()
 
     def _of_cluster(self, n: Target, prefix: str) -> Sequence[Command]:
-        key = ("get", prefix + KUBEADM_CONFIG, "--keys-only", "--consistency=s")
-        config, api = clients.etcdctl(n, *key, timeout=30, early=True), clients.kubectl(n, "get", "--raw", "/readyz")
-        return [longer(members_listing(n)), longer(all_statuses(n)), config, api]
+        key = (
+            (prefix + KUBEADM_CONFIG,) if _is_kubeadms(n.plan) else (f"{prefix}/deployments/", "--prefix", "--limit=1")
+        )
+        config = clients.etcdctl(n, "get", *key, "--keys-only", "--consistency=s", timeout=30, early=True)
+        api = [clients.kubectl(n, "get", "--raw", "/readyz")] if n.plan.is_stacked else []
+        return [longer(members_listing(n)), longer(all_statuses(n)), config, *api]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the first witness. A plan that needs none only gets its warnings."""
@@ -143,8 +147,9 @@ class Quorum(Check, id="Quorum"):
         """The data that is set aside may be the right one."""
         dropped = list(dict.fromkeys(r.target for r in plan.repair if r.verb in (*LEAVING, *JOINING)))
         if dropped and views[witness].unconfigured:
+            sign = "ConfigMap kubeadm-config" if _is_kubeadms(plan) else "Deployment"
             saw = (
-                f"the cluster on {witness} has no ConfigMap kubeadm-config, so it may have started empty; the repair "
+                f"the cluster on {witness} has no {sign}, so it may have started empty; the repair "
                 f"would put its data in the place of that on {listed(dropped)}"
             )
             yield self.blocks(witness, saw, TRIAGE)
@@ -158,6 +163,11 @@ class Quorum(Check, id="Quorum"):
                     yield self.warns(
                         name, f"{saw}; its writes are lost", "its data is set aside until `runbook finish`"
                     )
+
+
+def _is_kubeadms(plan: Plan) -> bool:
+    """Kubeadm makes no units. Without its ConfigMap, only workloads tell a cluster from one that has started empty."""
+    return plan.runs_as.control_plane != SYSTEMD
 
 
 class SameData(Check, id="SameData"):
@@ -215,4 +225,4 @@ def _hashes(n: Target, urls: str) -> Command:
 
 def _staying(plan: Plan) -> list[str]:
     changed = {repair.target for repair in plan.repair if repair.verb in (*LEAVING, *JOINING)}
-    return [node.name for node in plan.nodes if node.name not in changed]
+    return [node.name for node in plan.members if node.name not in changed]

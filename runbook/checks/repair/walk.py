@@ -14,6 +14,14 @@ from runbook.model.plan import Plan
 from runbook.model.repair import JOINING, LEAVING, Repair, Verb
 
 INTERRUPTS = "the Kubernetes API is interrupted"
+EDITED_FLAGS = ("initial-cluster", "initial-cluster-state", "force-new-cluster")
+"""The only settings of etcd that a repair changes."""
+
+
+def removes_force(written: str, serves: bool) -> str:
+    """Announce that the repair removes force-new-cluster, which is ``written`` so, from a member that may serve."""
+    saw = f"{written} is set, which drops all other members at each start of etcd; the repair removes it"
+    return saw + f", and restarts this etcd: unless two other members serve, {INTERRUPTS} meanwhile" * serves
 
 
 @dataclass(frozen=True)
@@ -42,6 +50,10 @@ class Walk:
                     return
         if not any(repair.verb in (*LEAVING, *JOINING) for repair in self.plan.repair):
             return
+        first, last = (repair_order.members_before(self.plan, at) for at in (0, len(self.plan.repair)))
+        if not self.plan.is_stacked and (first != last or any(r.verb is Verb.REMOVE for r in self.plan.repair)):
+            do = "afterwards, make --etcd-servers of each API server list the members, also in the installer's settings"
+            yield Objection("the repair changes the member list, but no API server's list of them", do, blocks=False)
         if len(self.voters) == 1:
             saw = "afterwards the cluster has one voter, whose disk has the only current copy of the data"
             yield Objection(saw, "add two members soon", blocks=False)

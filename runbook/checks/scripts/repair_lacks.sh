@@ -1,13 +1,13 @@
 # Arguments: manifest directory, where etcd.yaml was moved or "", WAL directory, the same if it is outside the data
-# directory or else "", then certificates. Prints a line for each thing that may be in a repair's way: `program NAME`,
-# `manifest FILE`, `retired FILE`, `log`, `hidden PATH`, `certificate PATH`.
+# directory or else "", the manifests in one word, then certificates. Prints a line for each thing that may be in a
+# repair's way: `program NAME`, `manifest FILE`, `retired FILE`, `log`, `hidden PATH`, `certificate PATH`.
 
-from=$1 elsewhere=$2 wal=$3 apart=$4
-shift 4
-for name in crictl systemctl ss; do
+from=$1 elsewhere=$2 wal=$3 apart=$4 pods=$5
+shift 5
+for name in ${pods:+crictl} systemctl ss; do
   command -v "$name" > /dev/null || echo "program $name"
 done
-for f in etcd.yaml kube-apiserver.yaml kube-controller-manager.yaml kube-scheduler.yaml; do
+for f in $pods; do
   case $(source_of "$from" "$f" "$elsewhere") in
     "") echo "manifest $f" ;;
     "$from/.$f.removed") echo "retired $f" ;;

@@ -1,4 +1,5 @@
 # Argument: HOST:PORT. Prints the certificate that a server there shows, if one answers in time.
 
+command -v openssl > /dev/null || exit 127
 timeout 3 openssl s_client -connect "$1" -servername kubernetes < /dev/null 2> /dev/null |
   sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p'

@@ -8,7 +8,7 @@ from runbook.cluster.commands import look, script
 from runbook.model import data_places
 from runbook.model.step import NOTHING, Command, Probe, Target
 from runbook.procedures.etcd import host, scripts
-from runbook.supervisors.registry import editor
+from runbook.supervisors.registry import mover
 
 MARKERS = ("moving", "had-data", "from-new", "blocker")
 """What ``scripts.MOVE_DIRECTORY`` leaves after an undo. ``moving`` is removed first: the others mean nothing alone."""
@@ -26,21 +26,21 @@ def around_unrestore(n: Target, unrestore: Command) -> Sequence[Command]:
 
 def around_swap(n: Target, swap: Command) -> Sequence[Command]:
     """Retire the old directory first, so that the old database is never in place together with a new WAL."""
-    return [_move(n, "retire"), swap, _move(n, "enter"), editor(n).follow_data()] if n.plan.moves else [swap]
+    return [_move(n, "retire"), swap, _move(n, "enter"), mover(n).follow_data()] if n.plan.moves else [swap]
 
 
 def around_swap_back(n: Target, swap_back: Command) -> Sequence[Command]:
     """Reverse :func:`around_swap`."""
     if not n.plan.moves:
         return [swap_back]
-    return [_move(n, "leave"), swap_back, _move(n, "unretire"), editor(n).follow_data(), host.remove(n, *MARKERS)]
+    return [_move(n, "leave"), swap_back, _move(n, "unretire"), mover(n).follow_data(), host.remove(n, *MARKERS)]
 
 
 def moved(n: Target) -> Probe:
     """The data is in its directory, and etcd's saved configuration names that directory."""
     if not n.plan.moves:
         return NOTHING
-    named = editor(n).has_data_in(data_places.after_swap(n))
+    named = mover(n).has_data_in(data_places.after_swap(n))
     return _ask(n, "entered", "the data is in its directory") & named
 
 

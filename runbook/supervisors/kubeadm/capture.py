@@ -33,12 +33,12 @@ def parse(n: Target, result: Result) -> tuple[Bundle, list[str]]:
     try:
         for kind, data, path in (line.split(" ", 2) for line in result.out.splitlines()):
             content = base64.b64decode(data.removeprefix(":"), validate=True)
-            if kind not in ("private", "public"):
+            if not kind.isdecimal():
                 texts[kind] = content.decode()
             elif host_path(path):
                 odd.append(printable(path))
             else:
-                files.append(File(path, content, kind == "public"))
+                files.append(File(path, content, int(kind, 8)))
         bundle = Bundle(n.name, n.node.paths.manifests, tuple(files), texts["cluster"], texts["kubelet"])
     except (ValueError, KeyError):
         raise ParseError("the host's answer is incomplete") from None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import posixpath
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.untrusted import ParseError, Untrusted, from_yaml
@@ -82,6 +82,12 @@ class ControlPlane:
         paths = {path.rstrip("/") for path, kind in volumes if kind in ("File", "Directory")}
         return sorted(path for path in paths if not any(f"{one}/".startswith(f"{path}/") for one in coming))
 
+    def naming(self, addresses: Sequence[str]) -> list[str]:
+        """Return the files with one of these addresses, without those that a new machine gets with its own."""
+        words = [re.compile(rf"(?<![\w.]){re.escape(address)}(?!\w)".encode()) for address in addresses]
+        others = (file for file in self.bundle.files if _pod_name(self.bundle, file.path) not in COMPONENTS)
+        return [file.path for file in others if any(word.search(file.content) for word in words)]
+
     def on(self, place: Node, address: str) -> Node:
         """Return the node as the manifests describe it at another address."""
         old, new = (f"//{ApiServer(one).socket.rpartition(':')[0]}:" for one in (self.address, address))
@@ -126,7 +132,7 @@ class ControlPlane:
             if name := _pod_name(self.bundle, file.path):
                 parts.append(("manifest", file.content, f"{name}.yaml"))
             else:
-                parts.append(("public" if file.public else "private", file.content, file.path))
+                parts.append((f"{file.mode:o}", file.content, file.path))
         return "".join(f"{kind} :{base64.b64encode(data).decode()} {path}\n" for kind, data, path in parts).encode()
 
 

@@ -30,6 +30,7 @@ def written(plan: Plan) -> list[str]:
     node = plan.nodes[0]
     manifests = (f"{node.paths.manifests}/{name}.yaml" for name in COMPONENTS)
     issued = blank_host.issued(repair_files.certificate_places(node)[1])
+    issued += [f"{blank_host.KUBEADMS_OWN}/super-admin.conf"] * bool(other_pods(plan))  # if one of them mounts it
     return sorted({*plan.rebuild.files, *manifests, *issued, *blank_host.OF_KUBELET})
 
 
@@ -70,7 +71,8 @@ def write_files(n: Target) -> list[Action]:
         content = control_plane.of(bundle).pack(n.plan.rebuild.endpoint)
         upload = replace(upload, sha256=hashlib.sha256(content).hexdigest(), content=content)
     own = (blank_host.address(node), str(node.api_server.secure_port), node.name, n.plan.initial_cluster)
-    words = (*places, given, pack, in_run(n, "in-the-way"), *own, *n.plan.rebuild.files)
+    words = (*places, given, pack, _work(n), in_run(n, "in-the-way"), *own, str(n.plan.rebuild.taint).lower())
+    words += n.plan.rebuild.files
     return [
         upload,
         script(scripts.ADAPT, *words, timeout=wait),

@@ -15,7 +15,7 @@ from runbook.cluster.tools import with_crictl
 from runbook.model import data_places
 from runbook.model.services import COMPONENTS, KUBE_SYSTEM
 from runbook.model.step import NOTHING, Command, Probe, Result, Target, probe
-from runbook.supervisors.base import Editor
+from runbook.supervisors.base import Mover
 from runbook.supervisors.static_pods import (
     by_hand,
     container_logs,
@@ -42,7 +42,7 @@ METRICS_PORT = 2381
 """The metrics port of kubeadm's etcd. It is opened last, so once it is open, the member serves its peers."""
 
 
-class StaticPods(Editor):
+class StaticPods(Mover):
     """A service runs while its manifest is in the kubelet's directory. A run parks it in its own to stop it."""
 
     def read_config(self) -> Command:
@@ -227,14 +227,14 @@ class StaticPods(Editor):
 
     # For repairs.
 
-    def start_runtime(self) -> Command:
+    def start_runtime(self) -> list[Command]:
         """Start the container runtime if it is stopped."""
-        return with_crictl(self.n, script(repair_scripts.RUNTIME, timeout=self._wait))
+        return [with_crictl(self.n, script(repair_scripts.RUNTIME, timeout=self._wait))]
 
     def save_and_stop(self, *services: str) -> list[Command]:
         """Save the manifests as they are now, so that a correction during a halt is kept, and stop their pods."""
         words = (*self._places, repair_files.moved_manifest(self.n.plan, self.n.name), *self.config_files(*services))
-        return [self.start_runtime(), script(repair_scripts.KEEP, *words, timeout=self._wait), *self.stop(*services)]
+        return [*self.start_runtime(), script(repair_scripts.KEEP, *words, timeout=self._wait), *self.stop(*services)]
 
     def edit_etcd(self, members: str = "") -> Command:
         """Remove force-new-cluster from the stopped etcd's settings, and make it join these members, if any."""
@@ -268,19 +268,19 @@ class StaticPods(Editor):
         """Leave the parked manifests where a later repair finds them."""
         return script(repair_scripts.RETIRE, *self._places, timeout=self._wait)
 
-    def forget_retired(self) -> Command:
+    def forget_retired(self) -> list[Command]:
         """Remove what :meth:`retire` has left."""
         files = (f"{self.n.node.paths.manifests}/.{name}.yaml.removed" for name in COMPONENTS)
-        return script(repair_scripts.FORGET_RETIRED, *files, timeout=self._wait)
+        return [script(repair_scripts.FORGET_RETIRED, *files, timeout=self._wait)]
 
     def wake(self, *services: str) -> Command:
         """Start the kubelet, or restart it if one of these components does not run."""
-        words = (repair_files.kubelet_renewed(self.n), repair_files.kubelet_started(self.n), *services)
+        words = (repair_files.kubelet_renewed(self.n), repair_files.kubelet_started(self.n), *self._own(services))
         return with_crictl(self.n, script(repair_scripts.SERVICES, *words, timeout=self._wait))
 
-    def undo_wake(self) -> Command:
+    def undo_wake(self) -> list[Command]:
         """Stop the kubelet if :meth:`wake` has found it stopped."""
-        return script(repair_scripts.STOP_KUBELET, repair_files.kubelet_started(self.n), timeout=self._wait)
+        return [script(repair_scripts.STOP_KUBELET, repair_files.kubelet_started(self.n), timeout=self._wait)]
 
 
 def _left(

@@ -6,12 +6,13 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
+from runbook.cluster import repair_files
 from runbook.cluster.clients import peer_port
 from runbook.cluster.commands import in_run, script, yes
 from runbook.cluster.host_config import HostConfig
 from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD
 from runbook.model.step import NOTHING, Command, Probe, Result, probe
-from runbook.supervisors.base import Supervisor
+from runbook.supervisors.base import Editor
 from runbook.supervisors.systemd import host_config, scripts, unit
 
 GRACE = ((CLIENTS, 2), ((ETCD,), 30))
@@ -19,7 +20,7 @@ GRACE = ((CLIENTS, 2), ((ETCD,), 30))
 wait a minute for its watches."""
 
 
-class Units(Supervisor):
+class Units(Editor):
     """A run holds a unit down with a drop-in, and removes that to start it; see ``scripts/units.sh``."""
 
     def _units(self, services: Sequence[str] = COMPONENTS) -> list[str]:
@@ -156,3 +157,48 @@ class Units(Supervisor):
         copies = (shlex.quote(f"{self._saved}/.{name}.files") for name in files)
         back = 'find . -type f | while read -r f; do cat "$f" > "/$f"; done'
         return [*(f"(cd {at} && {back})" for at in copies), "systemctl daemon-reload   # first remove any new drop-in"]
+
+    # For repairs. They stop only etcd.
+
+    def start_runtime(self) -> list[Command]:
+        """Systemd always runs."""
+        return []
+
+    def save_and_stop(self, *services: str) -> list[Command]:
+        """Save the files as they are now, so that a correction during a halt is kept, and hold the unit."""
+        return [*(self._script(scripts.KEEP, self._saved, one) for one in self._units(services)), *self.stop(*services)]
+
+    def put_back(self, *services: str) -> list[Command]:
+        """force-new-cluster never comes back. A unit that was down before stays down."""
+        words = (self._saved, self.n.generation_dir, "")
+        return [self.edit_etcd(), *(self._script(scripts.PUT_BACK, *words, one) for one in self._units(services))]
+
+    def are_back(self, *services: str) -> Probe:
+        """This run does not hold the unit any more."""
+        (own,) = self._units(services)
+        return self._look(f"{own} may start again", scripts.ARE_BACK, self._saved, own)
+
+    def edit_etcd(self, members: str = "") -> Command:
+        """Change the values in whichever of the unit's files has them."""
+        return self._script(scripts.EDIT, self._saved, *self._units([ETCD]), members)
+
+    def etcd_mended(self, members: str = "") -> Probe:
+        """No plan prepares a unit for a restore, so there are no ``members``."""
+        says = "the unit may start, without force-new-cluster"
+        return self._look(says, scripts.MENDED, *self._units([ETCD]), repair_files.wal(self.n.node))
+
+    def wake(self, *services: str) -> Command:
+        """Start these units if they have no process."""
+        return self._script(scripts.WAKE, *self._units(services))
+
+    def undo_wake(self) -> list[Command]:
+        """Systemd was not started."""
+        return []
+
+    def retire(self) -> Command:
+        """The drop-in stays."""
+        return self._script(scripts.RETIRE, self._saved, self.n.plan.runs_as.etcd_unit)
+
+    def forget_retired(self) -> list[Command]:
+        """The start has removed the drop-in."""
+        return []

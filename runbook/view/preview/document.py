@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
 from runbook.model.plan import RestorePlan
-from runbook.model.services import COMPONENTS
+from runbook.model.services import COMPONENTS, ETCD
 from runbook.model.step import Action, Command, Effect, Irreversible, Probe, RunInputs, Upload
 from runbook.supervisors.systemd.unit import hold_of
 from runbook.view.preview import collect as outlook
@@ -52,8 +52,8 @@ def never_restored(*, fresh: bool) -> tuple[str, ...]:
 
 
 def holding(plan: Plan) -> list[str]:
-    """Return the drop-ins that keep the plan's units stopped during the outage."""
-    return [hold_of(unit) for name in COMPONENTS if (unit := plan.runs_as.unit_of(name))]
+    """Return the drop-ins that keep the plan's units stopped. A repair stops only etcd."""
+    return [hold_of(unit) for name in ((ETCD,) if plan.repair else COMPONENTS) if (unit := plan.runs_as.unit_of(name))]
 
 
 def document(plan: Plan, bound: RunInputs, procedure: Procedure) -> dict[str, Any]:

@@ -35,7 +35,9 @@ def service(plan: Plan) -> list[str]:
     if Verb.PREPARE in verbs:
         return ["etcd is restarted where its manifest changes; the Kubernetes API comes back only with the restore"]
     said = []
-    if verbs & {Verb.RENEW, *LEAVING, *JOINING}:
+    if verbs & {*LEAVING, *JOINING} and not plan.is_stacked:
+        said.append("the API servers keep running, and use the other members; a request in flight may fail")
+    elif verbs & {Verb.RENEW, *LEAVING, *JOINING}:
         said.append("one API server is stopped at a time, and the requests to that host fail meanwhile")
     if verbs & {Verb.CLEAR_ALARM}:
         said.append("each member pauses while it defragments; writes fail until the alarm is disarmed")

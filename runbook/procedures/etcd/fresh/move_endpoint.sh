@@ -11,7 +11,8 @@ edit() {
   [ "$after" = "$before" ] || printf '%s\n' "$after" | "$@" replace --validate=false -f -
 }
 server="s|server: https://$old\\\\n|server: https://$new\\\\n|g"
-patiently edit kube-system kubeadm-config "s|controlPlaneEndpoint: [^\\\\]*\\\\n|controlPlaneEndpoint: '$new'\\\\n|" "$@"
+setting="s|controlPlaneEndpoint: [^\\\\]*\\\\n||; s|\\\\nkind: ClusterConfiguration\\\\n|&controlPlaneEndpoint: '$new'\\\\n|"
+patiently edit kube-system kubeadm-config "$setting" "$@"
 patiently edit kube-public cluster-info "$server" "$@"
 patiently edit kube-system kube-proxy "$server" "$@"
 patiently "$@" delete pod -n kube-system -l k8s-app=kube-proxy --wait=false

@@ -10,6 +10,7 @@ from runbook.checks.repair.blank_hosts import BlankHosts
 from runbook.checks.repair.hosts import Renewal, RepairFiles, RepairRoom, RepairSettings
 from runbook.checks.repair.outcome import Repaired
 from runbook.checks.repair.quorum import Quorum, SameData
+from runbook.checks.systemd.repair import RepairUnit
 from runbook.checks.verify.workloads import HeldBack, OwnChecks, Rbac, Secrets
 from runbook.model.check import CheckList
 
@@ -23,6 +24,7 @@ REPAIR = CheckList(
         RepairFiles(),
         BlankHosts(),
         RepairSettings(),
+        RepairUnit(),
         Quorum(),
         SameData(),
         Renewal(),

@@ -89,11 +89,12 @@ class RemoveMember(RepairStep, id="RemoveMember"):
 
 
 class StopMember(RepairStep, id="StopMember"):
-    """Stop the node's etcd, until its container is gone and its ports are closed."""
+    """Stop the node's etcd, until its process is gone and its ports are closed."""
 
-    label, changes_short, undo_short = "Stop etcd on {it}", "etcd.yaml is removed", "start it again"
+    label, changes_short, undo_short = "Stop etcd on {it}", "etcd cannot start", "start it again"
     after = "the control plane was stopped; etcd's data is unchanged"
-    after_undo = "etcd.yaml is back, if the repair had removed it"
+    after_alone = "etcd was stopped; its data is unchanged"
+    after_undo = "etcd can start again, if the repair had stopped it"
     doing = "runbook was stopping etcd"
 
     def do(self, n: Target) -> Sequence[Action]:
@@ -114,8 +115,8 @@ class Retire(RepairStep, id="Retire"):
 
     label, changes_short = "Set the data of {it} aside", "etcd's data directory"
     after = "the control plane was stopped for good; etcd's old data is set aside"
-    after_undo = after
-    stays = "the control plane on {it} stays stopped"
+    after_alone = after_undo = "etcd was stopped for good; its old data is set aside"
+    stays = "what the repair has stopped on {it} stays stopped"
     doing = "runbook was setting the data aside"
 
     def do(self, n: Target) -> Sequence[Action]:
@@ -139,9 +140,10 @@ class SetDataAside(RepairStep, id="SetDataAside"):
     data ignores.
     """
 
-    label, changes_short = "Set the data of {it} aside", "data directory, etcd.yaml"
+    label, changes_short = "Set the data of {it} aside", "etcd's data and settings"
     undo_short = "bring the data back"
     after = "the control plane was stopped; etcd's old data is set aside"
+    after_alone = "etcd was stopped; its old data is set aside"
     after_undo = "etcd's old data is back in place"
     doing = "runbook was setting the data aside"
     undoing = "runbook was bringing the old data back"
@@ -192,16 +194,21 @@ class AddLearner(RepairStep, id="AddLearner"):
 class StartLearner(RepairStep, id="StartLearner"):
     """Start the node's etcd, which gets its data from the leader."""
 
-    label, changes_short, undo_short = "Start etcd on {it}", "etcd.yaml is back", "stop a kubelet that it started"
-    after_undo = "the kubelet is as it was; etcd's old data is set aside"
+    label, changes_short, undo_short = (
+        "Start etcd on {it}",
+        "etcd runs, with new data",
+        "stop a kubelet that it started",
+    )
+    after_undo = "etcd's old data is set aside"
+    after_alone = "etcd was started as a learner; its old data is set aside"
     after = "etcd was started as a learner; its old data is set aside; the API server is stopped"
     doing = "runbook was starting etcd"
 
     def do(self, n: Target) -> Sequence[Action]:
         return [
-            editor(n).start_runtime(),
-            supervisor(n).start("etcd"),
-            issuing.configure_kubelet(n),
+            *editor(n).start_runtime(),
+            editor(n).start("etcd"),
+            *([issuing.configure_kubelet(n)] if n.plan.is_stacked else editor(n).forget_retired()),
             editor(n).wake(),
         ]
 
@@ -213,7 +220,7 @@ class StartLearner(RepairStep, id="StartLearner"):
         return supervisor(n).log_tail("etcd")
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [editor(n).undo_wake()]
+        return editor(n).undo_wake()
 
 
 class Promote(RepairStep, id="Promote"):
@@ -240,7 +247,7 @@ class StartClients(RepairStep, id="StartClients"):
     doing = "runbook was starting the API server"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [supervisor(n).start(*CLIENTS), editor(n).forget_retired(), issuing.register(n), self.mark(n)]
+        return [supervisor(n).start(*CLIENTS), *editor(n).forget_retired(), issuing.register(n), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
         up = self.marked(n) & supervisor(n).running(*CLIENTS) & ports.api_listens(n) & cluster.api_ready(n)

@@ -21,6 +21,7 @@ from runbook.supervisors.registry import editor
 NAME = "kubeadm-repair"
 """The name in the journal. A release without repairs does not know it, and so refuses to continue the run."""
 Entries = Sequence[tuple[int, Repair]]
+_OF_STACKED = (issuing.IssueFiles, members.StopClients, members.StartClients)
 
 
 class CheckRepair(CheckEverything, id="CheckRepair"):
@@ -53,14 +54,20 @@ class VerifyRepair(VerifyCluster, id="VerifyRepair"):
     checks, after, keeps = check_lists.REPAIRED, "the repair was verified", ""
 
     def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
-        return tuple(n for n in nodes if _is_member(n))
+        return tuple(n for n in nodes if _is_member(n) or (not n.node.is_member and repair_order.verbs(n.plan, n.name)))
 
 
-def procedure(repairs: Sequence[Repair], nodes: Sequence[str]) -> Procedure:
-    """Return the procedure of these repairs. ``nodes`` are those that take part."""
+def procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked: bool = True) -> Procedure:
+    """Return the procedure of these repairs. ``nodes`` are those that take part.
+
+    Unless etcd is ``stacked``, an API server uses all members, so it keeps running while one is replaced.
+    """
+    steps = [step for step in _steps(repairs, nodes) if stacked or not isinstance(step, _OF_STACKED)]
+    for step in () if stacked else steps:
+        step.after = step.after_alone or step.after
     return Procedure(
         name=NAME,
-        steps=(CheckRepair(), LockHosts(), StagePlan(), *_steps(repairs, nodes), VerifyRepair()),
+        steps=(CheckRepair(), LockHosts(), StagePlan(), *steps, VerifyRepair()),
         may_roll_back=lambda _: NOTHING,
         may_return=lambda _: NOTHING,
         sweep=lambda n: [replace(editor(n).retire(), bare=True), *data.sweep(n)],

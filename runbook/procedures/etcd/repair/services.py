@@ -11,7 +11,7 @@ from runbook.model.services import CLIENTS, COMPONENTS
 from runbook.model.step import Action, Probe, Target
 from runbook.procedures.etcd.repair import etcd, host, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
-from runbook.supervisors.registry import editor, supervisor
+from runbook.supervisors.registry import editor, editors, supervisor
 
 RECONNECTS = 30
 """Seconds in which a member with new certificates finds its peers, if they are there."""
@@ -20,11 +20,14 @@ RECONNECTS = 30
 class MendManifest(RepairStep, id="MendManifest"):
     """Put a moved etcd.yaml back, and remove force-new-cluster. The old file stays in the run's directory."""
 
-    label, changes_short = "Mend etcd.yaml on {it}, if needed", "--force-new-cluster goes"
-    undo_short = "put it back, without that flag"
-    after = "etcd.yaml is in place, without force-new-cluster"
-    after_undo = "etcd.yaml is back if the repair had removed it, but without force-new-cluster"
-    doing = "runbook was editing etcd.yaml"
+    label, changes_short = "Mend etcd's settings on {it}, if needed", "--force-new-cluster goes"
+    undo_short = "start it, without that flag"
+    after = "etcd can start, without force-new-cluster"
+    after_undo = "etcd can start again if the repair had stopped it, but without force-new-cluster"
+    doing = "runbook was editing etcd's settings"
+
+    def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
+        return tuple(n for n in super().hosts(nodes, workers) if n.node.is_member)
 
     def do(self, n: Target) -> Sequence[Action]:
         return [
@@ -43,17 +46,17 @@ class MendManifest(RepairStep, id="MendManifest"):
 
 
 class StartServices(RepairStep, id="StartServices"):
-    """Start the container runtime and the kubelet, on all these hosts at once: alone, a member may have no quorum."""
+    """Start units, container runtime and kubelet, on all these hosts at once: alone, a member may have no quorum."""
 
-    label, changes_short = "Start what is stopped on {it}", "runtime and kubelet run"
+    label, changes_short = "Start what is stopped on {it}", "the services run"
     after = "the container runtime and the kubelet were started"
+    after_alone = "the services that were stopped were started"
     after_undo = "the services that the repair has started keep running"
-    doing = "runbook was starting the kubelet"
+    doing = "runbook was starting what is stopped"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [
-            host.with_data(n, one) for one in (editor(n).start_runtime(), editor(n).wake(*COMPONENTS), self.mark(n))
-        ]
+        starts = [one for each in editors(n) for one in (*each.start_runtime(), each.wake(*COMPONENTS))]
+        return [host.with_data(n, one) if n.node.is_member else one for one in (*starts, self.mark(n))]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)
@@ -88,7 +91,7 @@ class StartKubelet(StartServices, id="StartKubelet"):
     """Start the container runtime and the kubelet, which a restore needs on every host."""
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [editor(n).start_runtime(), editor(n).wake(), self.mark(n)]
+        return [*editor(n).start_runtime(), editor(n).wake(), self.mark(n)]
 
 
 class RenewCertificates(RepairStep, id="RenewCertificates"):

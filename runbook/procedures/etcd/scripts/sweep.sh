@@ -16,7 +16,7 @@ for dir in "$5" "$1" "$2"; do
   fi
 done
 for dir in "$5" "$1" "$2"; do
-  if [ -n "$dir" ]; then sync -d -- "$dir" || exit 1; fi
+  if [ -d "$dir" ]; then sync -d -- "$dir" || exit 1; fi
 done
 rm -rf -- "$4" || exit 1
 space=${4%/*}

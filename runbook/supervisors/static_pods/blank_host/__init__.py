@@ -17,17 +17,17 @@ def _script(name: str, functions: str = "") -> Script:
     return Script(f"repair.{name}", functions + load(__file__, name))
 
 
-FUNCTIONS, _TAKE_BACK = EDITED + load(__file__, "blank_host"), load(__file__, "take_back")
+FUNCTIONS, TAKE_BACK = EDITED + load(__file__, "blank_host"), load(__file__, "take_back")
 
 CONFIGURE_KUBELET = _script("CONFIGURE_KUBELET")
 DONOR_LACKS = _script("DONOR_LACKS", FUNCTIONS)
 HAS_FILES = _script("HAS_FILES", FUNCTIONS)
 IS_BLANK = Script("repair.IS_BLANK", f"{FUNCTIONS}is_blank\n")
-ISSUE_FILES = _script("ISSUE_FILES", FUNCTIONS + _TAKE_BACK)
+ISSUE_FILES = _script("ISSUE_FILES", FUNCTIONS + TAKE_BACK)
 PACK_FILES = _script("PACK_FILES", FUNCTIONS)
 MARK_NODE = _script("MARK_NODE")
 REGISTER = Script("repair.REGISTER", MARK_NODE + load(__file__, "finalize_kubelet"))
-UNISSUE = _script("UNISSUE", _TAKE_BACK)
+UNISSUE = _script("UNISSUE", TAKE_BACK)
 
 KUBEADMS_OWN = "/etc/kubernetes"
 """Where kubeadm writes the kubeconfigs, whatever its configuration says."""

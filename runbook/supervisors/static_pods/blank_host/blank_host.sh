@@ -70,7 +70,8 @@ lacking() {
 }
 # Arguments: kind and path. Prints the input as a line for issue_files.sh.
 line() { printf '%s :%s %s\n' "$1" "$(base64 -w 0)" "$2"; }
-# Arguments: a host's address, its API server's port, its name, its runtime's socket, and the texts of the ConfigMaps.
+# Arguments: a host's address, its API server's port, its name, its runtime's socket, the texts of the ConfigMaps, and
+# `false` if its Node gets no taint.
 kubeadm_config() {
   cat << CONFIG
 $(printf '%s\n' "$5" | grep '^apiVersion:')
@@ -78,7 +79,7 @@ kind: InitConfiguration
 localAPIEndpoint: {advertiseAddress: "$1", bindPort: $2}
 nodeRegistration:
   name: "$3"
-  criSocket: "$4"
+  criSocket: "$4"$([ "${7:-}" != false ] || printf '\n  taints: []')
 ---
 $5${6:+
 ---

@@ -17,6 +17,7 @@ target() {
 }
 {
   issued_files
+  printf '%s\n' "$configs/super-admin.conf"
   while read -r kind data path; do
     [ "$kind" = config ] || target "$kind" "$path"
     [ "$kind" != equal ] || [ ! -e "$path" ] || [ ":$(base64 -w 0 < "$path")" = "$data" ] ||
@@ -37,12 +38,14 @@ while read -r kind data path; do
   (umask 077 && printf %s "${data#:}" | base64 -d > "$file.part")
   # On the donor, a directory may be all that protects a file.
   case $file in "$pki"/*.crt | "$of_etcd"/*.crt) chmod 644 -- "$file.part" ;; esac
-  [ "$kind" != public ] || chmod 644 -- "$file.part"
+  case $kind in 644 | 7??) chmod "$kind" -- "$file.part" ;; esac
   mv -T -- "$file.part" "$file"
   [ "$kind" != manifest ] || sync -d -- "$manifests"
 done < "$pack"
 kubeadm init phase certs all --config "$work/kubeadm.yaml"
-for name in admin kubelet controller-manager scheduler; do
+# kube-vip often mounts this file.
+more=$(grep -qs super-admin.conf "$manifests"/.*.removed && echo super-admin) || :
+for name in admin kubelet controller-manager scheduler $more; do
   kubeadm init phase kubeconfig "$name" --config "$work/kubeadm.yaml"
 done
 rm -f -- "$pack"

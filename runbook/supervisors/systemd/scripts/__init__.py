@@ -7,15 +7,15 @@ from runbook.base.shell import Script, load
 _UNITS = load(__file__, "units")
 
 
-def _script(name: str) -> Script:
-    return Script(f"units.{name}", _UNITS + load(__file__, name))
+def _script(name: str, *parts: str) -> Script:
+    return Script(f"units.{name}", _UNITS + "".join(load(__file__, part) for part in parts or (name,)))
 
 
 ACCEPT = _script("ACCEPT")
 COMPARE = _script("COMPARE")
 KEEP_SERVER = _script("KEEP_SERVER")
 LAST_WORDS = _script("LAST_WORDS")
-READ = _script("READ")
+READ = _script("READ", "as_it_is", "read")
 READ_WITH_COPIES = _script("READ_WITH_COPIES")
 RUNNING = _script("RUNNING")
 SAVE = _script("SAVE")
@@ -24,3 +24,15 @@ START = _script("START")
 STOP = _script("STOP")
 STOPPED = _script("STOPPED")
 UNSAVE = _script("UNSAVE")
+
+# For repairs and triage.
+ARE_BACK = _script("ARE_BACK")
+AS_REPAIRED = _script("AS_REPAIRED", "edited", "as_repaired", "read")
+EDIT = _script("EDIT", "edited", "edit")
+IDLE = _script("IDLE")
+KEEP = _script("KEEP", "keep", "save")
+LAST_EXIT = _script("LAST_EXIT")
+MENDED = _script("MENDED", "edited", "mended")
+PUT_BACK = _script("PUT_BACK", "put_back", "start")
+RETIRE = _script("RETIRE")
+WAKE = _script("WAKE")

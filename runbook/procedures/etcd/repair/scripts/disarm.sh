@@ -4,4 +4,4 @@
 set -eu
 "$@" alarm disarm
 "$@" lease grant 1 > /dev/null ||
-  { echo "etcd still refuses writes: delete objects, or raise --quota-backend-bytes in etcd.yaml" >&2; exit 1; }
+  { echo "etcd still refuses writes: delete objects, or raise etcd's quota-backend-bytes" >&2; exit 1; }

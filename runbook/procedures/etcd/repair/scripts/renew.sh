@@ -2,7 +2,8 @@
 # certificate is new. Signs each certificate again for a year, with its names and its key.
 #
 # The key stays, so one rename renews a certificate. etcd reads both files for each new connection: with a new key, a
-# crash between the two would cut the member off.
+# crash between the two would cut the member off. Only a key of etcd that is lost is made anew. It gets its name last, so
+# a repetition makes another one.
 # shellcheck disable=SC2034 # renewable.sh reads the variables
 
 set -eu
@@ -14,7 +15,13 @@ files=$(certificate_files)
 while IFS= read -r file; do
   real=$(readlink -f -- "$file")
   ca=$(signer_of "$real") || { echo "no CA on this host has signed $file" >&2; exit 1; }
-  new=$(signed_again "$real" "$ca")
+  key=${file%.crt}.key public=
+  if [ "${file%/*}" = "$of_etcd" ] && [ ! -e "$key" ]; then
+    openssl genpkey -algorithm RSA -pkeyopt rsa_keygen_bits:2048 -out "$key.part" 2> /dev/null
+    sync -d -- "$key.part"
+    public=$(openssl pkey -pubout -in "$key.part")
+  fi
+  new=$(signed_again "$real" "$ca" "$public")
   if [ ! -e "$old$real" ]; then
     mkdir -p -- "$old${real%/*}"
     cp -a -- "$real" "$old$real.part"
@@ -35,6 +42,11 @@ while IFS= read -r file; do
   sync -d -- "$real.part"
   mv -T -- "$real.part" "$real"
   sync -d -- "${real%/*}"
+  if [ -n "$public" ]; then
+    chown --reference="$real" -- "$key.part"
+    mv -T -- "$key.part" "$key"
+    sync -d -- "$of_etcd"
+  fi
 done << EOF
 $files
 EOF

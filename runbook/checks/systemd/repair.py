@@ -1,0 +1,82 @@
+"""Check that a repair can stop, edit and start etcd's unit."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from runbook.base.text import listed
+from runbook.checks.commands import is_member, ssh_command
+from runbook.checks.member_settings import differences
+from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.repair.walk import EDITED_FLAGS, removes_force
+from runbook.cluster import repair_files
+from runbook.model import repair_order
+from runbook.model.check import Answers, Check, heard
+from runbook.model.finding import Finding
+from runbook.model.plan import Node, Plan
+from runbook.model.repair import Verb
+from runbook.model.step import Command, RunInputs, Target
+from runbook.supervisors.systemd import host_config, unit
+from runbook.supervisors.systemd.unit import Unit
+
+
+class RepairUnit(Check, id="RepairUnit"):
+    """Etcd's unit matches the plan, and the repair can edit its files.
+
+    The host edits copies in memory, and the result is read as systemd and etcd would read it.
+    """
+
+    advice = "Correct the plan, or the unit's files on the host."
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if etcd is a unit."""
+        return bool(plan.runs_as.etcd_unit)
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The unit before and after the edit, and whether etcd serves."""
+        if not (is_member(n) and repair_order.verbs(n.plan, n.name)):
+            return ()
+        name = n.plan.runs_as.etcd_unit
+        return [unit.read(name), unit.read_as_repaired(name, repair_files.joins(n.plan, n.name)), own_status(n)]
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """The files belong to the cluster's installer, so the responder is told which ones change."""
+        name = plan.runs_as.etcd_unit
+        for node, (now, then, status) in heard(answers, plan.members):
+            before, after = (unit.units(result.out).get(name) for result in (now, then))
+            look = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', name)}"
+            if not (before and after):
+                yield self.blocks(node.name, f"cannot read {name}: {now.tail(1) if now.err else 'no answer'}", look)
+            elif faults := list(_faults(plan, node, before, after)):
+                yield from (self.blocks(node.name, saw, f"{do}; {look}") for saw, do in faults)
+            elif edited := [path for path, text in _texts(before).items() if _texts(after).get(path) != text]:
+                saw = f"the repair edits {listed(edited)}"
+                if host_config.member(before).forces_new_cluster:
+                    saw += f"; {removes_force('force-new-cluster', any(one.leader for one in statuses(status)))}"
+                yield self.warns(node.name, saw, "the old text is kept in the run's directory")
+            else:
+                yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")
+
+
+def _texts(of: Unit) -> dict[str, str]:
+    return {path: text for kind in ("file", "variables", "config") for path, text in of.of_kind(kind).items()}
+
+
+def _faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit) -> Iterator[tuple[str, str]]:
+    if why := host_config.not_running(as_it_is, "etcd"):
+        yield why, "correct spec.etcd.unit, or let the unit start etcd directly"
+        return
+    if as_it_is.facts.get("Id") != as_it_is.name:
+        yield f"{as_it_is.name} is only an alias of {as_it_is.facts.get('Id')}", "use the unit's own name"
+    before, after = host_config.member(as_it_is), host_config.member(as_repaired)
+    if wrong := [*before.unclear, *differences(node, before, alone=len(plan.members) == 1)]:
+        yield "; ".join(wrong), "correct the plan, or the setting"
+    edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
+    if repair_order.verbs(plan, node.name) != {Verb.REMOVE} and (dangers := (after if edited else before).dangers):
+        yield "; ".join(dangers), "remove this setting"
+    members = repair_files.joins(plan, node.name)
+    wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
+    kept = [{k: it.value for k, it in one.settings.items() if k not in EDITED_FLAGS} for one in (before, after)]
+    if kept[0] != kept[1] or any(after.flag(key) != value for key, value in wanted.items()):
+        settings = listed(f"{key} is {value}" for key, value in wanted.items()) or "force-new-cluster is off"
+        yield f"runbook cannot edit the unit's files so that {settings}", "write that into them yourself"

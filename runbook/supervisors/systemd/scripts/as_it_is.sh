@@ -1,0 +1,3 @@
+# Defines how ``read.sh``, which follows, shows a file.
+
+shown() { cat; }

@@ -1,0 +1,27 @@
+# Arguments: saved copies, unit, the members to join or "". Edits the files of a unit that this run holds; see
+# edited.sh. Their first versions stay in the run's directory, below ``UNIT.before``.
+# shellcheck disable=SC2154 # units.sh sets `unit`
+
+saved=$1
+look_at "$2"
+[ -e "$saved/.$unit.held" ] || exit 0
+all_files | while IFS= read -r named; do
+  file=$(readlink -e -- "$named") || continue
+  text=$(edited "$3" < "$file") || exit 1
+  [ "$text" != "$(cat -- "$file")" ] || continue
+  before=$saved/$unit.before$file
+  if [ ! -e "$before" ]; then
+    mkdir -p -- "${before%/*}" && cp -a -- "$file" "$before.part" && sync -f -- "$before.part" &&
+      mv -T -- "$before.part" "$before" && sync -d -- "${before%/*}" || exit 1
+  fi
+  cp -a -- "$file" "$file.part" && printf '%s\n' "$text" > "$file.part" && sync -d -- "$file.part" &&
+    mv -T -- "$file.part" "$file" && sync -d -- "${file%/*}" || exit 1
+done || exit 1
+systemctl daemon-reload || exit 1
+look_at "$2"
+if [ -n "$3" ] && ! { settings | grep -qF -- "$3" && settings | grep -qi 'initial.cluster.state.*existing'; }; then
+  echo "the files of $unit do not set initial-cluster and initial-cluster-state, so etcd might start a new cluster" >&2
+  exit 1
+fi
+copy_files && settings > "$saved/.$unit" && sync -d -- "$saved/.$unit" && mv -T -- "$saved/.$unit" "$saved/$unit" &&
+  sync -d -- "$saved"

@@ -1,0 +1,11 @@
+# Arguments: saved copies, unit. If this run holds the unit, the drop-in stays beyond the run, and says why.
+# shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
+
+[ -e "$1/.$2.held" ] || exit 0
+look_at "$2"
+[ -e "$hold" ] || exit 0
+touch -- "$1/.$unit.retired" && sync -d -- "$1" || exit 1
+# shellcheck disable=SC2016 # the text is for a person
+printf '%s\n' '# A repair of runbook has left this member stopped. `runbook triage` shows how it can join again.' \
+  '[Unit]' "ConditionPathExists=!$hold" > "$hold.part" && chmod 644 -- "$hold.part" && sync -d -- "$hold.part" &&
+  mv -T -- "$hold.part" "$hold" && sync -d -- "${hold%/*}" && systemctl daemon-reload

@@ -1,0 +1,8 @@
+# Arguments: units. Starts those without a process, also if systemd has given up on them, or waits for its next try.
+
+for name in "$@"; do
+  look_at "$name"
+  [ "$(fact MainPID)" = 0 ] || continue
+  systemctl reset-failed -- "$name" 2> /dev/null
+  systemctl restart --no-block -- "$name" || exit 1
+done
