@@ -21,6 +21,7 @@ spec:
     kmsKey: ""                  # ID, alias or ARN of the key; "": the account's default key
   sign: ""                      # an Ed25519 SSH key that signs each sidecar
   compress: true                # with zstd
+  bundle: false                 # true: also the CAs and manifests, for a restore on new machines (docs/new-machines.md)
   encrypt:
     recipients:                 # public keys (age-keygen, ssh-keygen -t ed25519); each private key can decrypt
       - age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p

@@ -12,6 +12,7 @@ from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.preflight.members import statuses
 from runbook.cluster import etcd
+from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import KUBEADM_CONFIG
 from runbook.discovery.draft import Draft
 from runbook.discovery.observations import HostSurvey, target
@@ -60,7 +61,8 @@ def examine(
     apart = {node: s for node, s in membership.clients(plan, seen).items() if s not in heard.values()}
     apis = {Target(plan, RunInputs(run="triage"), node): s for node, s in apart.items() if not s.silent}
     with contextlib.closing(connect([*nodes, *apis], Claim(0))) as hosts:
-        members, answers = _look(hosts, nodes, hosts_of, len(seen) - len(nodes) - len(apart), tell)
+        prefix = next((s.prefix for s in seen if s.api), ETCD_PREFIX)
+        members, answers = _look(hosts, nodes, hosts_of, len(seen) - len(nodes) - len(apart), prefix, tell)
         lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.member for b in s.backups)
         cluster = Cluster(members, 0, draft.source, found=tuple(url for _, url in sorted(lying, reverse=True)[:3]))
         silent = (Member(node, why=s.silent) for node, s in apart.items() if s.silent)
@@ -90,7 +92,12 @@ def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, 
 
 
 def _look(
-    hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, HostSurvey], unheard: int, tell: Callable[[str], object]
+    hosts: Hosts,
+    nodes: Sequence[Target],
+    seen: Mapping[str, HostSurvey],
+    unheard: int,
+    prefix: str,
+    tell: Callable[[str], object],
 ) -> tuple[tuple[Member, ...], dict[str, Answers]]:
     """Return the members without their data, and the last answers of each host."""
     tell(f"etcd, the API server and the kubelet on {listed(seen)}")
@@ -107,7 +114,7 @@ def _look(
     second = _ask(hosts, again)
     members = tuple(host_state.member(n, seen[n.name], first[n.name], second[n.name], between) for n in nodes)
     tell("etcd's member list")
-    views = _ask(hosts, {n.name: _of_etcd(n, seen[n.name], m) for n, m in zip(nodes, members, strict=True)})
+    views = _ask(hosts, {n.name: _of_etcd(n, seen[n.name], m, prefix) for n, m in zip(nodes, members, strict=True)})
     return members, {name: {**first[name], **second[name], **views[name]} for name in first}
 
 
@@ -123,8 +130,8 @@ def _clients(hosts: Hosts, seen: Mapping[Target, HostSurvey], quorum: bool) -> l
     return [replace(m, unverified=True) for m in found]
 
 
-def _of_etcd(n: Target, seen: HostSurvey, m: Member) -> dict[str, Command]:
-    config = ("get", seen.prefix + KUBEADM_CONFIG, "--keys-only", "--consistency=s")
+def _of_etcd(n: Target, seen: HostSurvey, m: Member, prefix: str) -> dict[str, Command]:
+    config = ("get", prefix + KUBEADM_CONFIG, "--keys-only", "--consistency=s")
     patient = QUICK * SECOND_CHANCE
     asked = {"config": host_state.etcdctl(n, seen, *config, timeout=patient, form="simple")} if m.answers else {}
     if m.serves and not m.learner:

@@ -99,6 +99,8 @@ class Member:
     room_to_defragment: bool = True
     unit: str = ""
     """The name of etcd's unit; "" for a static pod."""
+    switched_off: bool = False
+    """Whether somebody has stopped the unit, so that systemd does not try it again."""
     blank: bool = False
     """Whether its host has kubeadm, but none of kubeadm's files. A repair can issue those."""
 

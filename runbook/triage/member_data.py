@@ -219,8 +219,8 @@ def _with_exit(m: Member) -> Member:
     ended = m.exit_of(ETCD)
     if not ended or ended.cause not in _BY_EXIT or m.broken or m.silent:
         return m
-    if m.data is Data.INTACT and KUBELET in m.stopped and not m.unit:  # the files may have been put right since
-        return m
+    if m.data is Data.INTACT and (m.switched_off if m.unit else KUBELET in m.stopped):
+        return m  # the files may have been put right since
     return replace(m, data=_BY_EXIT[ended.cause], why=ended.line, fault=f"exit-{ended.cause}", unverified=False)
 
 

@@ -69,7 +69,11 @@ def completed(
         node = _node(plan, entry.name or f"{entry.id:x}", entry.peer_urls)
         if given := next((s for s in seen if node.host in s.called), None):
             node = replace(node, host=given.place.host, ssh=given.place.ssh)
-        why = (given.silent or "the host answers, but has no etcd.yaml") if given else "not given with --host"
+        why = (
+            (given.silent or f"the host answers, but has no {plan.runs_as.etcd_unit or 'etcd.yaml'}")
+            if given
+            else "not given with --host"
+        )
         members.append(_listed(Member(node, why=why, absent=True), entry, seen, cluster, certain))
     return replace(cluster, members=tuple(members), roster=roster, voters=voters or len(members))
 

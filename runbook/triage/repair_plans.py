@@ -71,7 +71,9 @@ def render(repairs: Sequence[Repair], cluster: Cluster, draft: Draft, why: str, 
     """Return the plan's text. The first node is the one through which the repair talks to etcd."""
     known = {node.name: node for node in draft.nodes}
     members = sorted(_needed(repairs, cluster), key=lambda m: m not in cluster.sound)
-    own = replace(draft, nodes=[known.get(m.name, m.node) for m in members], said={})
+    silent = {m.node.host for m in (*cluster.members, *cluster.clients) if m.silent}
+    api_hosts = [node for node in draft.api_hosts if node.host not in silent]  # a repair need not stop an API server
+    own = replace(draft, nodes=[known.get(m.name, m.node) for m in members], api_hosts=api_hosts, said={})
     head = [
         f"{MODELINE}{path_of(REPAIR).as_uri()}",
         f"Repairs etcd. Written by `runbook triage` {__version__}, {at:%Y-%m-%d %H:%M} UTC, because {why}.",

@@ -12,7 +12,7 @@ from runbook.model.repair import JOINING, NOSPACE, Repair, Verb
 from runbook.supervisors.systemd.unit import hold_of
 from runbook.triage.decision import Kind, to_investigate, to_read, to_renew, to_replace, to_restart
 from runbook.triage.diagnosis import held_back
-from runbook.triage.facts import ETCD, KUBELET, RUNTIME, Cluster, Data, Member
+from runbook.triage.facts import ETCD, KUBELET, RUNTIME, Cluster, Data, Member, names
 
 NO_LOGIN = "the repair needs a healthy member: fix the login on one, and name it with --host"
 JOIN = "`kubeadm join --control-plane`"
@@ -31,17 +31,24 @@ def _entry(verb: Verb, m: Member, then_start: tuple[str, ...] = ()) -> Repair:
     return Repair(verb, m.name, moved, "" if m.unit else m.config_file, then_start=then_start)
 
 
+def let_start(m: Member) -> str:
+    """Return the work for a member whose unit is missing or held."""
+    return f"let {m.unit} start on {m.name}: install it, or remove {hold_of(m.unit)} and reload systemd"
+
+
 def _obstacles(m: Member, *, joins: bool = False) -> Iterator[str]:
     """Yield what a person must do before the member's pods can run."""
     paths = m.node.paths
     if m.silent:
         advice = "check its power, its network and the login, and name it with --host"
         yield f"bring {m.name} ({m.node.host}) back: {advice}"
-    if m.full:
+    if m.full and not m.node.is_member:
+        yield f"free space on the disk of {m.name}"
+    elif m.full:
         yield f"free space on the disk of {paths.data_dir} on {m.name}; delete none of etcd's files"
     pods = [pod for pod in m.no_manifest if not (m.unit and (pod == ETCD or joins))]
     if m.unit and m.bare:
-        yield f"let {m.unit} start on {m.name}: install it, or remove {hold_of(m.unit)} and reload systemd"
+        yield let_start(m)
     if missing := [f"{pod}.yaml" for pod in pods if (pod != ETCD or m.bare) and not (joins and m.blank)]:
         yield f"move {listed(missing)} back to {paths.manifests} on {m.name}"
     if dangers := m.dangers[m.forces_new_cluster :]:
@@ -75,7 +82,11 @@ def _renew(c: Cluster) -> Work:
         if authorities := [path for path in m.expired if posixpath.basename(path) == "ca.crt"]:
             work.by_hand.append(f"rotate {listed(authorities)} on {m.name}, and restart etcd there: no CA is renewed")
         elif not c.stacked:
-            how = "with the cluster's installer" if m.unit else "with `kubeadm certs renew`, where the CA's key is"
+            how = (
+                "with the cluster's installer"
+                if any(one.unit for one in c.members)
+                else "with `kubeadm certs renew`, where the CA's key is"
+            )
             work.by_hand.append(f"renew {listed(m.expired)} of {m.name} {how}, and restart what uses them")
         elif obstacles := list(_obstacles(m)):
             work.by_hand += obstacles
@@ -119,7 +130,10 @@ def _replace(c: Cluster) -> Work:
         repairs = [*(_entry(Verb.REMOVE, m, waiting) for m in first), *others]
         repairs += [*(_entry(Verb.REMOVE, m) for m in leaving[len(first) :]), *(_entry(Verb.ADD, m) for m in back)]
     renewed = [Repair(Verb.RENEW, m.name) for m in back if m.expired and c.stacked]
-    return Work([*renewed, *repairs], [_new_host(m) if c.stacked else _new_member(m) for m in gone])
+    by_hand = [_new_host(m) if c.stacked else _new_member(m) for m in gone]
+    if not c.stacked and (misled := [m for m in failed if m.data in (Data.EMPTY, Data.FOREIGN, Data.CORRUPT)]):
+        by_hand.append(f"then restart each API server, one at a time: it may have cached wrong data of {names(misled)}")
+    return Work([*renewed, *repairs], by_hand)
 
 
 def before_restore(c: Cluster, *, starts_kubelets: bool) -> Work:

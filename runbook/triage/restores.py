@@ -20,7 +20,7 @@ from runbook.triage.by_hand import by_hand
 from runbook.triage.decision import Way
 from runbook.triage.facts import KUBELET, Data, names
 from runbook.triage.repair_plans import Writer
-from runbook.triage.repairs import before_restore
+from runbook.triage.repairs import before_restore, let_start
 
 
 def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey]) -> Way:
@@ -36,6 +36,8 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
         find = by_hand(f"find the newest snapshot from before the incident, and run triage with --snapshot{found}")
         return replace(way, steps=(find,))
     bare = [m for m in cluster.members if m.bare]
+    if held := [m for m in bare if m.unit and (m.node.is_api_host or (m.revision and not m.broken))]:
+        return replace(way, steps=tuple(by_hand(f"{let_start(m)}; then run triage again") for m in held))
     if with_data := [m for m in bare if m.revision and not m.broken]:
         first = f"put the manifests back on {names(with_data)}, and run triage again: a restore needs that data"
         return replace(way, steps=(by_hand(first),))
@@ -50,6 +52,7 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     apis = {m.node.host for m in cluster.clients}  # a restore must stop each of them
     pairs = zip(asked.hosts, seen, strict=True)
     kept = {word: s for word, s in pairs if not s.silent or s.place.host in awaited | apis}
+    kept = {word: s for word, s in kept.items() if not (s.runs_as.etcd_unit and s.place.host in gone)}
     kept = {
         word: s for word, s in kept.items() if s.member or s.place.host in apis or not (s.api or s.place.host in gone)
     }

@@ -42,7 +42,7 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
             next=(NextStep(replace(asked, verb="init", out=None).typed(), "writes a plan for a restore"),),
         )
     # A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others.
-    planned = [s for s in seen if s.member or s.silent or (apart and s.api_only)]
+    planned = [s for s in seen if s.member or s.silent or (apart and (s.api_only or "kubeconfig" in s.looked.words))]
     made = plan_from(asked, planned if any(s.member for s in seen) else seen, snapshot)
     plan, _ = planfile.read(made.text.encode(), Path("plan.yaml"))
     try:
@@ -70,7 +70,7 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     notes = list(warnings(cluster))
     known = {m.node.host for m in (*cluster.members, *cluster.clients)}
     for s in (s for s in seen if s.place.host not in known):
-        why = s.silent or "it has no etcd.yaml; if it is to join the cluster, write a repair plan with `add`"
+        why = s.silent or "it has no etcd that may start; if it is to join the cluster, write a repair plan with `add`"
         notes.append(("host-ignored", f"{s.word} is no known member: {why}"))
     if membership.lacks_nodes(seen) and any(not (s.silent or s.place.host in known) for s in seen):
         notes.append(("nodes-unread", "no API server listed the Nodes, which show whether that host should join again"))

@@ -112,8 +112,14 @@ def logs(lab: Lab) -> dict[Path, bytes]:
 
 def undamaged(earlier: Iterable[dict[Path, bytes]], now: dict[Path, bytes]) -> frozenset[str]:
     """Return the values before the first byte of each log that has changed since an earlier look."""
-    pairs = ([text, now.get(file, b"")] for look in earlier for file, text in look.items())
-    return _values(map(commonprefix, pairs))
+    kept: dict[Path, bytes] = {}
+    damaged = set()
+    for look in earlier:
+        for file in look.keys() - damaged:  # a later look has the damage too, and so shows no change
+            kept[file] = commonprefix([look[file], now.get(file, b"")])  # noqa: RUF071 - bytes, not paths
+            if kept[file] != look[file]:
+                damaged.add(file)
+    return _values(kept.values())
 
 
 def _values(texts: Iterable[bytes]) -> frozenset[str]:

@@ -139,6 +139,32 @@ def test_a_backup_needs_only_the_members(desk: Responder) -> None:
     desk.runbook("snapshot", "verify", f"file://{store}?latest=verified")
 
 
+def mend(desk: Responder) -> list[str]:
+    """Run triage's plans until it recommends nothing, and return its ways."""
+    ways: list[str] = []
+    apart = [f"--host=root@{host['host']}" for host in API_HOSTS]
+    while (said := desk.triage(*apart, "-o", "plans"))["recommended"] != "nothing" and len(ways) < 4:
+        ways.append(said["recommended"])
+        desk.runbook("run", desk.home / said["ways"][ways[-1]]["plan"], "--yes")
+        finish(desk)
+    return ways
+
+
+def test_triage_restarts_an_api_server_and_replaces_a_member(desk: Responder) -> None:
+    do(desk, "stop m2", "wipe m2")
+    on(desk, "a2", "systemctl stop kubelet; crictl stop $(crictl ps -q --name kube-apiserver)")
+    untouched = on(desk, "a1", "crictl ps -q --name kube-apiserver")
+    assert sorted(mend(desk)) == ["replace-member", "restart"]
+    assert_serves(desk, "later")
+    assert on(desk, "a1", "crictl ps -q --name kube-apiserver") == untouched
+
+
+def test_triage_restores_from_the_last_disk(desk: Responder) -> None:
+    do(desk, "stop m1 m2", "wipe m1 m2")
+    assert mend(desk) == ["survivor"]
+    assert_serves(desk, "later")
+
+
 def test_a_survivors_data_restores_the_cluster_while_a_member_is_away(desk: Responder) -> None:
     do(desk, "stop m2", "wipe m2", "crash m1")
     on(desk, "m2", "systemctl start kubelet")

@@ -7,8 +7,11 @@ import json
 import pytest
 
 from tests.faults.kit import begins
+from tests.real import external_etcd, members, repairs
 from tests.real.desk import RealDesk
 from tests.real.judge import watches_end
+from tests.real.kubespray import sh
+from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
 
@@ -36,3 +39,16 @@ def test_external_etcd(desk: RealDesk) -> None:
     assert (desk.era(), early.stored(), late.stored()) == ("lost", early.acknowledged, late.acknowledged)
     desk.runbook("finish", "--yes")
     assert desk.left() == before
+
+
+@pytest.mark.external_etcd
+def test_replaced_external_member(desk: RealDesk) -> None:
+    """A member's database is ruined. Triage's plan replaces it, and no API server is stopped for that."""
+    lab, servers = desk.lab, "crictl ps -q --name kube-apiserver"
+    desk.seen, before = desk.revision_shown(), [sh(lab, host, servers) for host in lab.api_hosts]
+    with Writer(lab, lab.api_hosts[0]) as writer:
+        members.kill(lab, lab.nodes[1], members.RUIN_DATABASE)
+        writer.wait_for(20)
+        assert repairs.loop(desk) == ["replace-member"]
+    repairs.assert_whole(desk, writer, external_etcd.name)
+    assert [sh(lab, host, servers) for host in lab.api_hosts] == before

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import datetime
 import json
+from collections.abc import Callable
+from operator import attrgetter
 
 import pytest
 
@@ -35,12 +37,12 @@ def loop(desk: RealDesk) -> list[str]:
     return ways
 
 
-def assert_whole(desk: RealDesk, writer: Writer) -> None:
+def assert_whole(desk: RealDesk, writer: Writer, member: Callable[[Host], str] = attrgetter("name")) -> None:
     lab = desk.lab
     desk.judge("the repair")
     assert_nothing_lost(writer)
     voters = members.ask(lab, lab.nodes[0], "cluster/member/list", {})["members"]
-    assert sorted(each["name"] for each in voters if not each.get("isLearner")) == [host.name for host in lab.nodes]
+    assert sorted(each["name"] for each in voters if not each.get("isLearner")) == list(map(member, lab.nodes))
     revision = members.status(lab, lab.nodes[0]).revision
     assert (
         len({members.ask(lab, host, "maintenance/hashkv", {"revision": revision})["hash"] for host in lab.nodes}) == 1

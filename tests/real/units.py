@@ -10,7 +10,7 @@ import yaml
 from runbook.supervisors.systemd import unit
 from tests.faults.kit import begins
 from tests.lab.kit import BUMP
-from tests.real import kubespray, members
+from tests.real import kubespray, members, repairs
 from tests.real.api import Api
 from tests.real.desk import RealDesk
 from tests.real.judge import eventually, servers_not_ready, watches_end
@@ -115,7 +115,7 @@ def test_turning_back_with_units(desk: RealDesk) -> None:
 
 
 def test_backup_of_units(desk: RealDesk) -> None:
-    """`init` writes a backup plan that `snapshot save` takes, and triage sends the responder to `init`."""
+    """`init` writes a backup plan that `snapshot save` takes."""
     plan = desk.home / "backup.yaml"
     desk.runbook("init", "--kind", "backup", *desk.hosts(), "-o", plan)
     written = yaml.safe_load(plan.read_text())
@@ -124,8 +124,22 @@ def test_backup_of_units(desk: RealDesk) -> None:
     (desk.home / "store").mkdir()
     desk.runbook("snapshot", "save", plan)
     desk.runbook("snapshot", "verify", f"file://{desk.home}/store?latest=verified")
-    (command,) = json.loads(desk.runbook("triage", *desk.hosts(), "--output=json", code=3).stdout)["next"]
-    assert command.startswith("runbook init ")
+
+
+def test_replaced_unit(desk: RealDesk) -> None:
+    """One member's database is ruined. Later a member is stopped, with force-new-cluster. Triage mends both."""
+    lab, (first, second, third) = desk.lab, desk.lab.nodes
+    desk.seen, events = desk.revision_shown(), sh(lab, second, EVENTS)
+    with Writer(lab, first) as writer:
+        sh(lab, second, f"{members.RUIN_DATABASE}; systemctl kill -s KILL etcd")
+        writer.wait_for(20)
+        assert repairs.loop(desk) == ["replace-member"]
+        sh(lab, third, "systemctl stop etcd; echo ETCD_FORCE_NEW_CLUSTER=true >> /etc/etcd.env")
+        assert repairs.loop(desk) == ["restart"]
+    repairs.assert_whole(desk, writer, kubespray.member)
+    assert sh(lab, second, EVENTS) == events
+    assert {sh(lab, host, "systemctl show -p DropInPaths etcd") for host in lab.nodes} == {"DropInPaths=\n"}
+    sh(lab, third, "sed -i /FORCE_NEW_CLUSTER=false/d /etc/etcd.env")
 
 
 def test_control_plane_units(desk: RealDesk) -> None:

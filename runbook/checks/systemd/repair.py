@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed
-from runbook.checks.commands import is_member, ssh_command
+from runbook.checks.commands import ask, is_member, ssh_command
 from runbook.checks.member_settings import differences
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.repair.walk import EDITED_FLAGS, removes_force
@@ -33,22 +33,27 @@ class RepairUnit(Check, id="RepairUnit"):
         return bool(plan.runs_as.etcd_unit)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The unit before and after the edit, and whether etcd serves."""
+        """The unit before and after the edit, whether etcd serves, and whether its data directory exists."""
         if not (is_member(n) and repair_order.verbs(n.plan, n.name)):
             return ()
         name = n.plan.runs_as.etcd_unit
-        return [unit.read(name), unit.read_as_repaired(name, repair_files.joins(n.plan, n.name)), own_status(n)]
+        repaired = unit.read_as_repaired(name, repair_files.joins(n.plan, n.name))
+        return [unit.read(name), repaired, own_status(n), ask("test", "-d", n.node.paths.data_dir)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The files belong to the cluster's installer, so the responder is told which ones change."""
         name = plan.runs_as.etcd_unit
-        for node, (now, then, status) in heard(answers, plan.members):
+        for node, (now, then, status, directory) in heard(answers, plan.members):
             before, after = (unit.units(result.out).get(name) for result in (now, then))
             look = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', name)}"
             if not (before and after):
                 yield self.blocks(node.name, f"cannot read {name}: {now.tail(1) if now.err else 'no answer'}", look)
             elif faults := list(_faults(plan, node, before, after)):
                 yield from (self.blocks(node.name, saw, f"{do}; {look}") for saw, do in faults)
+            elif repair_files.joins(plan, node.name) and before.owner("user") and not directory.ok:
+                user, data = before.facts.get("User", ""), node.paths.data_dir
+                create = ssh_command(node, "install", "-d", "-m", "700", "-o", user, data)
+                yield self.blocks(node.name, f"{data} is missing, and must belong to {user}", f"create it: {create}")
             elif edited := [path for path, text in _texts(before).items() if _texts(after).get(path) != text]:
                 saw = f"the repair edits {listed(edited)}"
                 if host_config.member(before).forces_new_cluster:
@@ -68,15 +73,21 @@ def _faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit) -> Iterat
         return
     if as_it_is.facts.get("Id") != as_it_is.name:
         yield f"{as_it_is.name} is only an alias of {as_it_is.facts.get('Id')}", "use the unit's own name"
+    verbs, members = repair_order.verbs(plan, node.name), repair_files.joins(plan, node.name)
+    if as_it_is.is_held and not (members or verbs == {Verb.REMOVE}):
+        yield f"{unit.hold_of(as_it_is.name)} keeps the unit stopped", "finish the run that holds it, or use `add`"
+    if as_it_is.followers and verbs - {Verb.RESTART}:
+        saw = f"systemd stops {listed(as_it_is.followers)} together with {as_it_is.name}, and no repair starts that"
+        yield saw, "change that dependency to Wants=, and reload systemd"
     before, after = host_config.member(as_it_is), host_config.member(as_repaired)
     if wrong := [*before.unclear, *differences(node, before, alone=len(plan.members) == 1)]:
         yield "; ".join(wrong), "correct the plan, or the setting"
     edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
-    if repair_order.verbs(plan, node.name) != {Verb.REMOVE} and (dangers := (after if edited else before).dangers):
+    if verbs != {Verb.REMOVE} and (dangers := (after if edited else before).dangers):
         yield "; ".join(dangers), "remove this setting"
-    members = repair_files.joins(plan, node.name)
     wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
     kept = [{k: it.value for k, it in one.settings.items() if k not in EDITED_FLAGS} for one in (before, after)]
-    if kept[0] != kept[1] or any(after.flag(key) != value for key, value in wanted.items()):
+    garbled = after.flag("force-new-cluster") not in ("", "false", before.flag("force-new-cluster"))
+    if garbled or kept[0] != kept[1] or any(after.flag(key) != value for key, value in wanted.items()):
         settings = listed(f"{key} is {value}" for key, value in wanted.items()) or "force-new-cluster is off"
         yield f"runbook cannot edit the unit's files so that {settings}", "write that into them yourself"

@@ -17,9 +17,6 @@ from runbook.supervisors import dangers
 from runbook.supervisors.systemd.host_config import not_running
 from runbook.supervisors.systemd.unit import Unit, hold_of, units
 
-FOLLOWERS = ("RequiredBy", "BoundBy", "ConsistsOf")
-"""The properties that name the units which systemd stops together with this one."""
-
 
 class OnUnits(Check):
     """A check of the hosts that have units."""
@@ -71,7 +68,7 @@ class UnitsUsable(OnUnits, id="Units"):
             do = f"enable it after the restore: {ssh_command(node, 'systemctl', 'enable', name)}"
             yield self.warns(node.name, f"{name} is disabled, so it does not start after a reboot", do, LATER)
         own = {plan.runs_as.unit_of(one) for one in COMPONENTS}
-        if others := [one for key in FOLLOWERS for one in facts.get(key, "").split() if one not in own]:
+        if others := [one for one in unit.followers if one not in own]:
             saw = f"systemd stops {listed(others)} together with {name}, and runbook starts only {name} again"
             do = f"start the others after the restore: {ssh_command(node, 'systemctl', 'start', '--', *others)}"
             yield self.warns(node.name, saw, do)

@@ -94,6 +94,11 @@ class Unit:
         return hold_of(self.name) in self.facts.get("DropInPaths", "").split()
 
     @property
+    def followers(self) -> list[str]:
+        """The units that systemd stops together with this one."""
+        return [one for key in ("RequiredBy", "BoundBy", "ConsistsOf") for one in self.facts.get(key, "").split()]
+
+    @property
     def program(self) -> str:
         """The path of the program that it starts."""
         found = re.match(r"\{ path=(\S+) ", self.facts.get("ExecStart", ""))

@@ -36,7 +36,7 @@ def service(plan: Plan) -> list[str]:
         return ["etcd is restarted where its manifest changes; the Kubernetes API comes back only with the restore"]
     said = []
     if verbs & {*LEAVING, *JOINING} and not plan.is_stacked:
-        said.append("the API servers keep running, and use the other members; a request in flight may fail")
+        said.append("the API servers keep running, with the other members in their --etcd-servers; a request may fail")
     elif verbs & {Verb.RENEW, *LEAVING, *JOINING}:
         said.append("one API server is stopped at a time, and the requests to that host fail meanwhile")
     if verbs & {Verb.CLEAR_ALARM}:

@@ -98,6 +98,7 @@ def test_a_write_before_the_damage_of_a_log_must_come_back() -> None:
     seen = outcome(writes=writes, had={"m2": frozenset(one.value for one in writes)})
     seen = replace(seen, losses=[Loss("after-log-damage", ["m2"])], undamaged=eyes.undamaged([earlier], now))
     assert (judge(seen).unnamed, len(judge(seen).named)) == (["acked-m1-000001"], 2)
+    assert eyes.undamaged([earlier, now], now) == {"acked-m1-000001"}, "another fault came after the damage"
 
 
 def test_data_that_was_set_aside_on_the_way_does_not_keep_a_write() -> None:

@@ -29,13 +29,30 @@ def test_static_pods_are_the_default_and_naming_them_keeps_the_digest(plan: str)
 UNIT = "  etcd: {runsAs: systemd}\n"
 
 
-def test_a_repair_refuses_other_layouts_all_at_once() -> None:
-    other = "  etcd: {runsAs: systemd, unit: etcd.service}\n"
-    other += "  controlPlane: {runsAs: systemd, hosts: [{name: api1, host: 10.0.1.30}]}\n"
+APART = "  controlPlane: {hosts: [{name: api1, host: 10.0.1.30}]}\n"
+
+
+@pytest.mark.parametrize("layout", [UNIT, APART, UNIT + APART], ids=["unit", "apart", "both"])
+def test_a_member_is_replaced_in_each_layout(layout: str) -> None:
+    assert digest(repair_plans.text("replace: m1") + layout) != digest(repair_plans.text("replace: m1"))
+
+
+REFUSED = {
+    "renewal of a unit": ("renewCertificates: m1", UNIT),
+    "renewal apart": ("renewCertificates: m1", APART),
+    "preparation of a unit": ("prepareRestore: m1", UNIT),
+    "manifest of a unit": ("restart: m1, manifestFrom: /root/etcd.yaml", UNIT),
+    "member of an API host": ("replace: api1", APART),
+}
+
+
+@pytest.mark.parametrize("case", REFUSED)
+def test_a_repair_that_does_not_fit_the_layout_is_refused(case: str) -> None:
+    entry, layout = REFUSED[case]
     with pytest.raises(PlanErrors) as caught:
-        digest(REPAIR + other)
-    assert len(caught.value.problems) == 3
-    golden(*caught.value.problems)
+        digest(repair_plans.text(entry) + layout)
+    (problem,) = caught.value.problems
+    golden(problem)
 
 
 @pytest.mark.parametrize(

@@ -91,8 +91,7 @@ def test_the_lab_plan() -> None:
     assert one.node("m3").ssh.identity_file == Path("/run/runbook-lab/default/id_ed25519")
 
 
-def test_the_ha_example_shows_every_key() -> None:
-    root = yaml.compose((ROOT / "plans" / "ha.yaml").read_text())
+def test_the_examples_show_every_key() -> None:
     seen: set[str] = set()
 
     def visit(node: yaml.Node) -> None:
@@ -104,8 +103,9 @@ def test_the_ha_example_shows_every_key() -> None:
             for item in node.value:
                 visit(item)
 
-    assert root is not None
-    visit(root)
+    visit(yaml.compose((ROOT / "plans" / "ha.yaml").read_text()))
+    assert {key for key, where, _ in every_key() if ".freshHosts" not in where} <= seen
+    visit(yaml.compose((ROOT / "plans" / "fresh-hosts.yaml").read_text()))
     assert {key for key, _, _ in every_key()} <= seen
 
 
@@ -144,7 +144,7 @@ def filled(part: dict[str, Any]) -> Any:
     real = resolved(part)
     if real.get("type") == "object":
         optional = set(real["properties"]) - set(real.get("required", ()))
-        return {key: filled(real["properties"][key]) for key in optional if key != "clientURLs"}
+        return {key: filled(real["properties"][key]) for key in optional if key not in ("clientURLs", "freshHosts")}
     return part.get("default", real.get("default"))
 
 

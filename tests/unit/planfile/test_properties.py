@@ -349,6 +349,8 @@ SAFE = {
     "host-path-or-empty": r"(/[A-Za-z0-9/._+@:=,%-]+)?",
     "address-or-empty": r"[0-9A-Fa-f.:]*",
     "etcd-url": r"https?://[A-Za-z0-9._:\[\]-]+:[0-9]{1,5}",
+    "endpoint": r"[A-Za-z0-9._:\[\]-]+:[0-9]{1,5}",
+    "object-name": r"[a-z0-9][a-z0-9.-]*",
     "secret": r"[a-z0-9/.-]+",
     "rbac": r"[A-Za-z0-9][A-Za-z0-9/:._-]*",
     "sha256": r"[0-9a-fA-F]*",
@@ -372,7 +374,7 @@ SAFE = {
 FREE = {"line", "title", "shell", "snapshot-url", "local-path", "local-path-or-empty", "store-url", "recipient"}
 GOOD = ["m1", "prod-eu1", "https://10.0.0.1:2380", "https://[fd00::1]:2380", "/var/lib/etcd", "root:root", "keep",
         "90s", "ops@b.internal:22", "clusterrole/a:b", "role/ns/x", "default/known", "fd00::1", "10.0.0.1", "x$RUN",
-        "a" * 64, "2Gi", "10.0.8.0/24", "fd00::/64", "0 */6 * * 1-5", "registry.k8s.io/etcd:3.5.21-0",
+        "a" * 64, "lb:6443", "2Gi", "10.0.8.0/24", "fd00::/64", "0 */6 * * 1-5", "registry.k8s.io/etcd:3.5.21-0",
         "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIM0AL9EscRWss8dw5rTX8Rv4GgEOhfYTfufnQWlZKn6l"]  # fmt: skip
 ODD = [*" \t\n\r\0;&|<>$`'\"\\*?[]{}()!#~,=@:/%-.", "--", "..", "//", "\u202e", "$(x)", "é", "0", "a", "^", ""]
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from cryptography import x509
+from cryptography.hazmat.primitives import serialization
 
 from runbook.lab.layout import Host
 from runbook.lab.manifests import manifests
@@ -78,13 +79,15 @@ def test_data_that_is_set_aside_comes_back_whole_wherever_either_script_is_cut_o
     assert len(cuts) == 4, "each script was cut off, and also ran to its end"
 
 
-def test_a_renewal_keeps_names_usages_and_key_and_its_undo_spares_a_new_key(tmp_path: Path) -> None:
+def test_a_renewal_keeps_names_usages_and_key_replaces_a_lost_key_and_its_undo_spares_a_new_key(tmp_path: Path) -> None:
     (of_etcd := tmp_path / "pki/etcd").mkdir(parents=True)
     ca, usages = Authority("etcd-ca"), [x509.ExtendedKeyUsageOID.SERVER_AUTH, x509.ExtendedKeyUsageOID.CLIENT_AUTH]
     (of_etcd / "ca.crt").write_bytes(ca.crt)
     (of_etcd / "ca.key").write_bytes(ca.files("ca")["ca.key"])
     for name in ("server", "peer"):
-        (of_etcd / f"{name}.crt").write_bytes(ca.issue("m1", usages, sans=["m1", "10.0.1.10", "::1"])[0])
+        certificate, key = ca.issue("m1", usages, sans=["m1", "10.0.1.10", "::1"])
+        (of_etcd / f"{name}.crt").write_bytes(certificate)
+        (of_etcd / f"{name}.key").write_bytes(key)
 
     def read(name: str) -> x509.Certificate:
         return x509.load_pem_x509_certificate((of_etcd / f"{name}.crt").read_bytes())
@@ -100,6 +103,13 @@ def test_a_renewal_keeps_names_usages_and_key_and_its_undo_spares_a_new_key(tmp_
     (of_etcd / "peer.crt").write_bytes(rekeyed := ca.issue("m1", usages)[0])
     assert sh(scripts.UNRENEW, tmp_path / "old", tmp_path / "done") == 0
     assert (read("server"), (of_etcd / "peer.crt").read_bytes()) == (old, rekeyed)
+
+    (of_etcd / "server.key").unlink()
+    assert sh(scripts.RENEW, of_etcd, of_etcd.parent, tmp_path, tmp_path / "again", tmp_path / "kubelet") == 0
+    made = serialization.load_pem_private_key((of_etcd / "server.key").read_bytes(), None)
+    assert (made.public_key(), (of_etcd / "server.key").stat().st_mode & 0o777) == (read("server").public_key(), 0o600)
+    assert read("server").extensions.get_extension_for_class(x509.SubjectAlternativeName).value[0].value == "m1"
+    read("server").verify_directly_issued_by(read("ca"))
 
 
 def test_before_a_restore_an_etcd_without_a_log_may_only_join(tmp_path: Path) -> None:

@@ -163,3 +163,9 @@ def test_a_file_is_found_in_a_volume_with_another_path_on_the_host(hosts: Hosts)
     hosts.reset()
     assert hosts.issue() == 0
     assert (hosts.encryption.read_text(), hosts.encryption.stat().st_mode & 0o777) == ("key", 0o600)
+
+
+def test_a_preview_names_the_files_that_the_scripts_issue() -> None:
+    places = ("/etc/kubernetes/manifests", "/pki/etcd", "/pki", blank_host.KUBEADMS_OWN)
+    said = subprocess.check_output(["sh", "-c", f"{blank_host.FUNCTIONS}issued_files", "runbook", *places], text=True)
+    assert said.split() == blank_host.issued("/pki")

@@ -346,3 +346,10 @@ def test_two_voters_get_a_warning(states: str, warns: bool) -> None:
 @pytest.mark.parametrize("states", ["keyless stopped", "keyless up up"])
 def test_no_member_is_restored_or_replaced_on_a_host_without_its_key(states: str) -> None:
     assert decide(cluster(states))[0].id is Kind.INVESTIGATE
+
+
+@pytest.mark.parametrize("states", ["keyless stopped", "keyless up up"])
+def test_a_lost_key_of_kubeadm_is_made_anew_first(states: str) -> None:
+    first, *others = (found := cluster(states)).members
+    first = replace(first, lost_files=("/etc/kubernetes/pki/etcd/peer.key",))
+    assert decide(replace(found, members=(first, *others)))[0].id is Kind.RENEW

@@ -32,6 +32,7 @@ from runbook.triage.facts import API, ETCD, PODS, Data, Listed
 from tests.unit.triage.test_decision import cluster
 
 NODE = cluster("up").members[0].node
+TARGET = target(HostSurvey(NODE), 1)
 NOW = 1_800_000_000
 
 
@@ -98,19 +99,19 @@ def test_a_slow_answer_is_asked_again_with_more_time_and_the_second_one_counts()
     again = host_state.second_questions(n, seen, slow, True)
     assert again["api"].timeout > host_state.first_questions(n, seen)["api"].timeout
     assert "status" not in again
-    assert host_state.member(NODE, seen, slow, {"api": Result(0)}, (NOW, NOW)).api_ready
+    assert host_state.member(TARGET, seen, slow, {"api": Result(0)}, (NOW, NOW)).api_ready
 
 
 @pytest.mark.parametrize(("first", "second", "fails"), [((), (), True), ((), (API,), True), ((API,), (API,), False)])
 def test_an_old_exit_of_a_pod_that_keeps_running_is_history(first: tuple, second: tuple, fails: bool) -> None:
     again = answers(ETCD, *second, api=1) | {f"exit {API}": Result(0, ended(1, "Error: unknown flag: --x"))}
-    m = host_state.member(NODE, HostSurvey(NODE), answers(ETCD, *first, api=1), again, (NOW, NOW))
+    m = host_state.member(TARGET, HostSurvey(NODE), answers(ETCD, *first, api=1), again, (NOW, NOW))
     assert bool(m.exits) == fails
 
 
 @pytest.mark.parametrize(("now", "clock"), [(NOW + 3, 0), (NOW + 3610, 3600), (NOW - 3601, -3600)])
 def test_only_a_difference_beyond_the_round_trip_counts(now: int, clock: int) -> None:
-    m = host_state.member(NODE, HostSurvey(NODE), answers(*PODS, now=now), {}, (NOW, NOW + 10))
+    m = host_state.member(TARGET, HostSurvey(NODE), answers(*PODS, now=now), {}, (NOW, NOW + 10))
     assert (m.clock, m.room_to_defragment) == (clock, False)
 
 
@@ -126,7 +127,7 @@ def test_the_kubelets_certificate_is_read_without_its_key(tmp_path: Path) -> Non
         ["sh", "-c", host_state.KUBELET_CERTIFICATE + certificates.READ, "x", conf], text=True
     )
     m = host_state.member(
-        NODE, HostSurvey(NODE), answers(*PODS) | {"kubelet certificate": Result(0, said)}, {}, (0, NOW * 2)
+        TARGET, HostSurvey(NODE), answers(*PODS) | {"kubelet certificate": Result(0, said)}, {}, (0, NOW * 2)
     )
     assert (m.expired, m.kubelet_certificate) == ((str(pem),), str(pem))
     assert "PRIVATE" not in said
@@ -213,8 +214,8 @@ def test_the_hashes_overrule_an_alarm_that_blames_a_member_of_the_majority() -> 
 def test_a_host_without_crictl_is_judged_by_its_processes() -> None:
     names = "systemd\ncontainerd\nkube-apiserver\nkube-controller\nkube-scheduler\n"
     said = answers() | {"containers": Result(127, names)}
-    assert list(host_state._stopped(said)) == [ETCD]
-    assert host_state.may_run_etcd(said | {"containers": Result(127, f"{names}etcd\n")})
+    assert list(host_state._stopped(TARGET, said)) == [ETCD]
+    assert host_state.may_run_etcd(TARGET, said | {"containers": Result(127, f"{names}etcd\n")})
 
 
 def test_a_host_without_manifests_is_not_dismissed_because_the_nodes_came_late() -> None:

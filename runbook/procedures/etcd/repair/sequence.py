@@ -54,7 +54,7 @@ class VerifyRepair(VerifyCluster, id="VerifyRepair"):
     checks, after, keeps = check_lists.REPAIRED, "the repair was verified", ""
 
     def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
-        return tuple(n for n in nodes if _is_member(n) or (not n.node.is_member and repair_order.verbs(n.plan, n.name)))
+        return tuple(n for n in nodes if _is_member(n) or not n.node.is_member)
 
 
 def procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked: bool = True) -> Procedure:

@@ -7,6 +7,6 @@ edited() {
   joins="s#\(\(-initial-cluster\|\<ETCD_INITIAL_CLUSTER\|^initial-cluster\)$to\)$value#\1$1#g"
   state="s#\(\(-initial-cluster-state\|\<ETCD_INITIAL_CLUSTER_STATE\|^initial-cluster-state\)$to\)$value#\1existing#g"
   sed -e '/^[[:space:]]*[#;]/b' -e "${1:+$joins;$state}" \
-    -e 's/\(-force-new-cluster\)\(=[A-Za-z01]*\)\?/\1=false/g' \
+    -e 's/\(-force-new-cluster\)\(="[^" ]*"\|=[A-Za-z01]*\)\?/\1=false/g' \
     -e "s/\(\(\<ETCD_FORCE_NEW_CLUSTER\|^force-new-cluster\)$to\)\([Tt1]\|[Tt]rue\|TRUE\)\>/\1false/g"
 }

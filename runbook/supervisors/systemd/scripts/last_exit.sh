@@ -1,5 +1,6 @@
 # Argument: unit. Read-only. Prints how its last process ended, as crictl would for a container, a line ``----``, and
 # the end of that process's log. systemd's code 1 is an exit; the others are signals.
+# shellcheck disable=SC2034 # `fact` reads `facts`
 
 facts=$(systemctl show -p ExecMainPID -p ExecMainCode -p ExecMainStatus -p Result -- "$1") || exit 3
 code=$(fact ExecMainStatus) reason=

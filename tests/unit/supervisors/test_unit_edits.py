@@ -1,0 +1,42 @@
+"""A repair changes a unit's settings wherever the installer has put them, and nothing else."""
+
+from __future__ import annotations
+
+import subprocess
+
+import pytest
+
+from runbook.base.shell import load
+from runbook.supervisors.systemd import scripts
+
+MEMBERS = "a=https://10.0.0.1:2380,b=https://[fd00::2]:2380"
+FORMS = {
+    "variables": "ETCD_INITIAL_CLUSTER={0}\nETCD_INITIAL_CLUSTER_STATE={1}\nETCD_FORCE_NEW_CLUSTER={2}\n",
+    "quoted": 'ETCD_INITIAL_CLUSTER="{0}"\nETCD_INITIAL_CLUSTER_STATE=\'{1}\'\nETCD_FORCE_NEW_CLUSTER="{2}"\n',
+    "in the unit": 'Environment="ETCD_INITIAL_CLUSTER={0}" ETCD_INITIAL_CLUSTER_STATE={1} ETCD_FORCE_NEW_CLUSTER={2}\n',
+    "flags": "ExecStart=etcd --initial-cluster={0} --initial-cluster-state={1} --force-new-cluster={2} --name=a\n",
+    "two words": "ExecStart=etcd \\\n --initial-cluster {0} \\\n --initial-cluster-state {1} \\\n --name a\n",
+    "configuration file": "initial-cluster: '{0}'\ninitial-cluster-state: {1}\nforce-new-cluster: {2}\n",
+}
+OTHERS = "# ETCD_INITIAL_CLUSTER=old\nETCD_INITIAL_CLUSTER_TOKEN=k8s\n --initial-cluster-token k8s\n"
+
+
+def edited(text: str, members: str) -> str:
+    script = load(scripts.__file__, "edited") + 'edited "$1"'
+    return subprocess.check_output(["sh", "-c", script, "edit", members], input=text, text=True)
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_only_the_values_change(form: str) -> None:
+    old = ("a=https://10.0.0.1:2380", "new")
+    text = OTHERS + FORMS[form].format(*old, "true")
+    joins = edited(text, MEMBERS)
+    assert joins == edited(joins, MEMBERS) == OTHERS + FORMS[form].format(MEMBERS, "existing", "false")
+    assert edited(text, "") == OTHERS + FORMS[form].format(*old, "false")
+
+
+@pytest.mark.parametrize("value", ["", '="true"'])
+def test_the_flag_is_turned_off(value: str) -> None:
+    assert (
+        edited(f"ExecStart=etcd --force-new-cluster{value} \\\n", "") == "ExecStart=etcd --force-new-cluster=false \\\n"
+    )
