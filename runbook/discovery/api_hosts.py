@@ -83,7 +83,7 @@ def refuse_half(seen: Sequence[HostSurvey], stored: StoredNodes, again: Again, *
         typed = {name for s in seen for name in s.called}
         hosts = [_address(name, places) for name, places in known(seen, stored).items() if not places & typed]
         said = f"etcd is external: there is no API server on {listed(s.word for s in members)}"
-        means = "a plan names the API servers that use this etcd, because a restore must stop them, and none of their hosts has answered"
+        means = "a plan needs the hosts of the API servers that use this etcd, and none of them has answered"
         step = NextStep(again(hosts or ["HOST"]), "with the hosts of all API servers")
     else:
         return

@@ -87,6 +87,21 @@ def _alone(n: Target) -> str:
     return ",".join(f"{n.name}={url}" for url in n.node.peer_urls)
 
 
+class ForbidEmptyStart(MendManifest, id="ForbidEmptyStart"):
+    """As :class:`MendForRestore`, only on a host without data. A lost key may be all that keeps its etcd down."""
+
+    label, changes_short = "Keep etcd on {it} from starting empty", "how etcd may start"
+    undo_short = "the settings stay"
+    after = after_undo = "an etcd without data fails instead of starting a new cluster"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        edit = (*editor(n).save_and_stop("etcd"), editor(n).edit_etcd(_alone(n)))
+        return [*(host.without_data(n, one) for one in edit), *editor(n).put_back("etcd"), self.mark(n)]
+
+    def done(self, n: Target) -> Probe:
+        return self.marked(n)
+
+
 class StartKubelet(StartServices, id="StartKubelet"):
     """Start the container runtime and the kubelet, which a restore needs on every host."""
 
