@@ -59,8 +59,8 @@ def examine(
     nodes = [Target(plan, RunInputs(run="triage"), node) for node in heard]
     hosts_of = {node.name: s for node, s in heard.items()}
     apart = {node: s for node, s in membership.clients(plan, seen).items() if s not in heard.values()}
-    apis = {Target(plan, RunInputs(run="triage"), node): s for node, s in apart.items() if not s.silent}
-    with contextlib.closing(connect([*nodes, *apis], Claim(0))) as hosts:
+    apis = [(Target(plan, RunInputs(run="triage"), node), s) for node, s in apart.items() if not s.silent]
+    with contextlib.closing(connect([*nodes, *(n for n, _ in apis)], Claim(0))) as hosts:
         prefix = next((s.prefix for s in seen if s.api), ETCD_PREFIX)
         members, answers = _look(hosts, nodes, hosts_of, len(seen) - len(nodes) - len(apart), prefix, tell)
         lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.member for b in s.backups)
@@ -118,15 +118,15 @@ def _look(
     return members, {name: {**first[name], **second[name], **views[name]} for name in first}
 
 
-def _clients(hosts: Hosts, seen: Mapping[Target, HostSurvey], quorum: bool) -> list[Member]:
+def _clients(hosts: Hosts, seen: Sequence[tuple[Target, HostSurvey]], quorum: bool) -> list[Member]:
     """Look at the hosts that have only an API server."""
     if not seen:
         return []
     before = time.time()
-    first = _ask(hosts, {n.name: host_state.first_questions(n, s) for n, s in seen.items()})
+    first = _ask(hosts, {n.name: host_state.first_questions(n, s) for n, s in seen})
     between = (before, time.time())
-    second = _ask(hosts, {n.name: host_state.second_questions(n, s, first[n.name], quorum) for n, s in seen.items()})
-    found = (host_state.member(n, s, first[n.name], second[n.name], between) for n, s in seen.items())
+    second = _ask(hosts, {n.name: host_state.second_questions(n, s, first[n.name], quorum) for n, s in seen})
+    found = (host_state.member(n, s, first[n.name], second[n.name], between) for n, s in seen)
     return [replace(m, unverified=True) for m in found]
 
 
