@@ -151,7 +151,7 @@ def mend(desk: Responder) -> list[str]:
 
 
 def test_triage_restarts_an_api_server_and_replaces_a_member(desk: Responder) -> None:
-    do(desk, "stop m2", "wipe m2")
+    do(desk, "stop m2", "wipe m2", "start m2")
     on(desk, "a2", "systemctl stop kubelet; crictl stop $(crictl ps -q --name kube-apiserver)")
     untouched = on(desk, "a1", "crictl ps -q --name kube-apiserver")
     assert sorted(mend(desk)) == ["replace-member", "restart"]
@@ -160,7 +160,7 @@ def test_triage_restarts_an_api_server_and_replaces_a_member(desk: Responder) ->
 
 
 def test_triage_restores_from_the_last_disk(desk: Responder) -> None:
-    do(desk, "stop m1 m2", "wipe m1 m2")
+    do(desk, "stop m2 m3", "wipe m2 m3", "start m2 m3")
     assert mend(desk) == ["survivor"]
     assert_serves(desk, "later")
 
