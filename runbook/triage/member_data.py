@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from runbook.base.errors import Refused
 from runbook.model.recovery_url import FRESHEST
-from runbook.snapshots.recovery.candidate import Candidate, Relation, relation, voters_at_start
+from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, relation, voters_at_start
 from runbook.snapshots.recovery.disks import Disk, State, Verdict, in_parallel
 from runbook.snapshots.recovery.election import Election, Standing, elect, figures, is_wiped, started_empty
 from runbook.snapshots.recovery.history import events
@@ -141,15 +141,22 @@ def _database_ahead(candidates: Sequence[Candidate], members: Sequence[Member]) 
 
 
 def _precedes(one: Candidate, later: Candidate) -> bool:
-    """A restore by hand begins a new history with the same IDs. Without one, each revision has an entry."""
+    """A restore by hand begins a new history with the same IDs. Without one, each revision has an entry.
+
+    Without a database, only a log that begins with kubeadm's setup shows that there was no restore.
+    """
     own, theirs = one.database, later.database
+    if own.members:
+        ids, spare = frozenset(own.members), own.applied - own.revision
+        earlier = 0 < own.revision <= theirs.revision and 0 <= spare <= theirs.applied - theirs.revision
+    else:
+        ids = membership(one).voters
+        earlier = bool(one.log and one.log.first_index == 1 and len(ids) > 1 and one.configured)
     return (
-        not (one.log and one.log.restored)
+        earlier
+        and not (one.log and one.log.restored)
         and len(theirs.members) > 1
-        and bool(own.members)
-        and own.members.keys() <= {*theirs.members, *theirs.removed}
-        and 0 < own.revision <= theirs.revision
-        and 0 <= own.applied - own.revision <= theirs.applied - theirs.revision
+        and ids <= {*theirs.members, *theirs.removed}
         and max(own.term, one.log_end[0]) <= theirs.term
         and max(own.applied, one.log_end[1]) <= theirs.applied
     )

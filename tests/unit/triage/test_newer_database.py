@@ -1,0 +1,32 @@
+"""Some hosts have lost their logs, and the others their databases. When is a database the newest state of those logs?"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.snapshots.format.position import Position
+from runbook.triage import member_data
+from tests.unit.snapshots.recovery.test_election import member
+
+
+def hosts(**log):
+    """The database of m1 is ahead of the log of m2."""
+    return [replace(member(1, 300, 3), log=None), replace(member(2, 250, **log), database=Position())]
+
+
+def test_a_whole_log_of_the_cluster_gives_way() -> None:
+    assert member_data._elect(hosts(configured=True), []).winner == "m1"
+
+
+@pytest.mark.parametrize(
+    "log",
+    [{"restored": True}, {"first": 4}, {"voters": (1, 2, 9)}, {"voters": (2,)}, {"configured": False}],
+    ids=str,
+)
+def test_a_log_that_may_be_of_a_later_history_does_not(log: dict) -> None:
+    with pytest.raises(Refused) as caught:
+        member_data._elect(hosts(**{"configured": True, **log}), [])
+    assert caught.value.reference == "members-disagree"
