@@ -121,7 +121,12 @@ class Member:
 
     @property
     def lost_keys(self) -> tuple[str, ...]:
-        """Its lost files, if a renewal makes them all anew: those are the keys of kubeadm's certificates for etcd."""
+        """Its lost files, if a renewal makes them all anew: those are the keys of kubeadm's certificates for etcd.
+
+        With its key, an etcd starts at once. So one with wrong data is left to a person.
+        """
+        if self.data in (Data.EMPTY, Data.FOREIGN, Data.CORRUPT):
+            return ()
         own = {f"{posixpath.dirname(self.node.paths.etcd_ca)}/{name}.key" for name in ("server", "peer")}
         return self.lost_files if own >= {*self.lost_files} and not self.unit else ()
 

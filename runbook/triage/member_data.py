@@ -143,7 +143,7 @@ def _database_ahead(candidates: Sequence[Candidate], members: Sequence[Member]) 
 def _precedes(one: Candidate, later: Candidate) -> bool:
     """A restore by hand begins a new history with the same IDs. Without one, each revision has an entry.
 
-    Without a database, only a log that begins with kubeadm's setup shows that there was no restore.
+    Without a database, only a whole log with kubeadm's setup shows that there was no restore.
     """
     own, theirs = one.database, later.database
     if own.members:
@@ -151,7 +151,8 @@ def _precedes(one: Candidate, later: Candidate) -> bool:
         earlier = 0 < own.revision <= theirs.revision and 0 <= spare <= theirs.applied - theirs.revision
     else:
         ids = membership(one).voters
-        earlier = bool(one.log and one.log.first_index == 1 and len(ids) > 1 and one.configured)
+        whole = bool(one.log and one.log.first_index == 1) and one.intact and not one.shortened
+        earlier = whole and len(ids) > 1 and one.configured
     return (
         earlier
         and not (one.log and one.log.restored)

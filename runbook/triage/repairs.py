@@ -92,7 +92,7 @@ def _renew(c: Cluster) -> Work:
             work.by_hand += obstacles
         else:
             apart = m.data in (Data.EMPTY, Data.FOREIGN)  # its API server would show the workers another cluster
-            apart |= m.broken and bool(m.lost_keys)  # with its key, an etcd with wrong data could start
+            apart |= m.broken and bool(m.lost_keys)  # without usable data, there is nothing to start
             work.repairs.append(Repair(Verb.RENEW, m.name, m.stray, m.config_file, files_only=apart))
     return work
 

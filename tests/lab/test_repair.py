@@ -150,6 +150,17 @@ def test_the_expired_certificate_of_a_kubelet_is_renewed(desk: Responder) -> Non
     finish(desk)
 
 
+def test_a_first_node_without_data_does_not_start_empty_with_its_new_key(desk: Responder) -> None:
+    do(desk, "stop m1", "wipe m1", "remove-key m1", "start m1")
+    desk.runbook("run", plan(desk, {"renewCertificates": "m1", "filesOnly": True}), "--yes")
+    finish(desk)
+    on(desk, "m1", "ls /etc/kubernetes/pki/etcd/peer.key && systemctl restart kubelet && sleep 10")
+    assert not on(desk, "m1", "find /var/lib/etcd -name '*.wal'")
+    desk.runbook("run", plan(desk, {"replace": "m1"}, nodes="m2 m3 m1"), "--yes")
+    desk.assert_whole()
+    finish(desk)
+
+
 def test_an_alarm_is_cleared_with_the_leader_defragmented_last(desk: Responder) -> None:
     def statuses() -> list[dict]:
         return json.loads(desk.etcdctl("m1", "endpoint", "status", "--cluster", "-w", "json"))

@@ -95,10 +95,12 @@ def test_fresh_hosts(desk: RealDesk, s3: LabS3, monkeypatch: pytest.MonkeyPatch)
     new.runbook("finish", "--yes")
     assert [sh(whole, host, FILES) for host in new.lab.nodes] == empty
 
-    endpoint = f"{new.lab.nodes[1].ip}:6443"
+    (home := desk.home / "again").mkdir()  # with a journal of its own
+    new, endpoint = replace(new, home=home), f"{new.lab.nodes[1].ip}:6443"
     write_plan(new, url, endpoint)
     new.kill_at(("run", new.plan, "--yes"), begins("RegisterNodes"))
     new.runbook("resume")
+    whole.kubeconfig.write_text(whole.kubeconfig.read_text().replace(ENDPOINT, endpoint))
     new.over = datetime.datetime.now(datetime.UTC)
     assert_back(new, (early, late), token)
     assert sh(whole, worker, SERVER) == f"https://{endpoint}\n"

@@ -353,3 +353,5 @@ def test_a_lost_key_of_kubeadm_is_made_anew_first(states: str) -> None:
     first, *others = (found := cluster(states)).members
     first = replace(first, lost_files=("/etc/kubernetes/pki/etcd/peer.key",))
     assert decide(replace(found, members=(first, *others)))[0].id is Kind.RENEW
+    wrong = replace(found, members=(replace(first, data=Data.FOREIGN), *others))
+    assert Kind.RENEW not in [way.id for way in decide(wrong) if way.open]

@@ -1,4 +1,4 @@
-"""Some hosts have lost their logs, and the others their databases. When is a database the newest state of those logs?"""
+"""Some hosts have lost their logs, and the others their databases. When does a database win over those logs?"""
 
 from __future__ import annotations
 

@@ -21,6 +21,12 @@ def without_data(n: Target, command: Command) -> Command:
     return replace(command, argv=("sh", "-c", scripts.WITHOUT_DATA, "runbook", repair_files.wal(n.node), *command.argv))
 
 
+def without_key(n: Target, command: Command) -> Command:
+    """Return the command so that it runs only if etcd has lost one of its keys."""
+    of_etcd, *_ = repair_files.certificate_places(n.node)
+    return replace(command, argv=("sh", "-c", scripts.WITHOUT_KEY, "runbook", of_etcd, *command.argv))
+
+
 def aside(n: Target, at: int) -> str:
     """Return the hidden directory for the data that this repair sets aside. `finish` removes it."""
     return f"{n.node.paths.data_dir}/.{n.bound.run}.{at + 1}.old"

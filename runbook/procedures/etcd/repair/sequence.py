@@ -107,8 +107,8 @@ def _steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:
             targets = [repair.target for _, repair in entries]
             yield from (kind(*entries[0], targets) for kind in (services.MendForRestore, services.StartKubelet))
         elif verb is Verb.RENEW:  # all files first: with expired ones on its peers, no API server gets ready
-            yield from (services.ForbidEmptyStart(at, repair) for at, repair in entries if repair.files_only)
-            yield from (services.RenewCertificates(*entry) for entry in entries)
+            for first in (services.MendBeforeKey, services.RenewCertificates):
+                yield from (first(*entry) for entry in entries)
             # A newcomer's old data must not start: with another one's, it could form the old cluster again.
             joining = {later.target for later in repairs[entries[0][0] :] if later.verb in JOINING}
             started = [(at, repair) for at, repair in entries if not (repair.target in joining or repair.files_only)]

@@ -8,7 +8,7 @@ from dataclasses import replace
 from runbook.cluster import clients, repair_files
 from runbook.cluster.commands import in_run, script
 from runbook.model.services import CLIENTS, COMPONENTS
-from runbook.model.step import Action, Probe, Target
+from runbook.model.step import Action, Command, Probe, Target
 from runbook.procedures.etcd.repair import etcd, host, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.supervisors.registry import editor, editors, supervisor
@@ -72,34 +72,35 @@ class MendForRestore(MendManifest, id="MendForRestore"):
     changes_short = "how etcd may start"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [
-            *editor(n).save_and_stop("etcd"),
-            editor(n).edit_etcd(),
-            host.without_data(n, editor(n).edit_etcd(_alone(n))),
-            supervisor(n).start("etcd"),
-        ]
+        return _mend(n)
 
     def done(self, n: Target) -> Probe:
         return editor(n).etcd_mended(_alone(n))
+
+
+def _mend(n: Target) -> list[Command]:
+    return [
+        *editor(n).save_and_stop("etcd"),
+        editor(n).edit_etcd(),
+        host.without_data(n, editor(n).edit_etcd(_alone(n))),
+        supervisor(n).start("etcd"),
+    ]
 
 
 def _alone(n: Target) -> str:
     return ",".join(f"{n.name}={url}" for url in n.node.peer_urls)
 
 
-class ForbidEmptyStart(MendManifest, id="ForbidEmptyStart"):
-    """As :class:`MendForRestore`, only on a host without data. A lost key may be all that keeps its etcd down."""
+class MendBeforeKey(MendForRestore, id="MendBeforeKey"):
+    """As :class:`MendForRestore`, only on a host whose etcd has lost a key: with its new one, it starts at once."""
 
-    label, changes_short = "Keep etcd on {it} from starting empty", "how etcd may start"
-    undo_short = "the settings stay"
-    after = after_undo = "an etcd without data fails instead of starting a new cluster"
+    label = "Mend etcd's settings on {it}, if a key is lost"
 
     def do(self, n: Target) -> Sequence[Action]:
-        edit = (*editor(n).save_and_stop("etcd"), editor(n).edit_etcd(_alone(n)))
-        return [*(host.without_data(n, one) for one in edit), *editor(n).put_back("etcd"), self.mark(n)]
+        return [host.without_key(n, one) for one in _mend(n)]
 
     def done(self, n: Target) -> Probe:
-        return self.marked(n)
+        return Probe(tuple(replace(one, ask=host.without_key(n, one.ask)) for one in super().done(n).questions))
 
 
 class StartKubelet(StartServices, id="StartKubelet"):

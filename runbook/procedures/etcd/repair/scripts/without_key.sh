@@ -1,0 +1,8 @@
+# Arguments: the directory of etcd's certificates, command. Runs the command only if etcd has lost one of its keys.
+
+for stem in "$1/server" "$1/peer"; do
+  if [ -e "$stem.crt" ] && [ ! -e "$stem.key" ]; then
+    shift
+    exec "$@"
+  fi
+done
