@@ -142,7 +142,10 @@ def test_a_renewal_starts_nothing_of_an_empty_cluster() -> None:
     plan, _ = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)
     for entries_ in (plan.repair, of_header({"repair": as_journalled(plan.repair)})):
         steps = [step for step in procedure(entries_, ["m1", "m2", "m3"]).steps if isinstance(step, RepairStep)]
-        assert [type(step).__name__ for step in steps if step.repair.target == "m1"] == ["RenewCertificates"]
+        assert [type(step).__name__ for step in steps if step.repair.target == "m1"] == [
+            "MendBeforeKey",
+            "RenewCertificates",
+        ]
         assert "RestartClients" in [type(step).__name__ for step in steps if step.repair.target == "m3"]
 
 
