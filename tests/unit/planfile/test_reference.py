@@ -40,6 +40,7 @@ SPECS: dict[str, dict[str, Any]] = {
     BACKUP: {"store": {"url": "s3://bucket/prod"}, "nodes": NODES},
 }
 API_HOST = "spec.controlPlane.hosts[]"
+FRESH = "spec.restore.freshHosts"
 DESCRIBED = {"spec.nodes[].clientURLs": ["https://10.0.1.10:2379"], "spec.follow": {}}
 """Defaults that follow from other keys, for the node above."""
 
@@ -71,11 +72,14 @@ def test_every_key_is_there_once(kind: str) -> None:
 
 
 def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None, within: str = "") -> object:
-    """The plan as the program has it, with one more key. It has an API host if that key, or ``within``, needs one."""
+    """The plan as the program has it, with one more key. It has the section that this key, or ``within``, needs."""
     plan: Any = {"apiVersion": "runbook/v1", "kind": kind, "metadata": {"name": "prod"}, "spec": SPECS[kind]}
     plan = yaml.safe_load(yaml.safe_dump(plan))
     if API_HOST in (within or key):
         plan["spec"]["controlPlane"] = {"hosts": [{"name": "a1", "host": "api1"}]}
+    if FRESH in (within or key):
+        plan["spec"]["snapshot"] = {"from": "s3://bucket/prod?latest=verified"}
+        plan["spec"]["restore"] = {"freshHosts": {"endpoint": "a:1", "oldEndpoint": "a:1", "files": ["/etc/x"]}}
     if key:
         at = plan
         *parents, last = key.replace("[]", ".0").split(".")
@@ -101,12 +105,12 @@ def test_the_defaults_are_those_of_the_program(kind: str, tmp_path: Path) -> Non
     plain = loaded(tmp_path, kind)
 
     def without(key: Key) -> object:
-        return loaded(tmp_path, kind, within=key.path) if API_HOST in key.path else plain
+        return loaded(tmp_path, kind, within=key.path) if API_HOST in key.path or FRESH in key.path else plain
 
     def default(key: Key) -> object:
         return DESCRIBED[key.path] if key.path in DESCRIBED else key.part["default"]
 
-    needed = ("spec.verify.checks", "spec.notify[].urlFrom.env")  # the plan above would lack them
+    needed = ("spec.verify.checks", "spec.notify[].urlFrom.env", FRESH)  # the plan above would lack them
     optional = [key for key in keys(kind) if key.default != "**required**" and key.path not in needed]
     optional = [
         key for key in optional if key.path not in ("spec.targets.rto", "spec.targets.rpo", "spec.evidence.url")
