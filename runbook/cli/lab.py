@@ -16,6 +16,7 @@ from runbook.base.text import plural
 from runbook.lab.errors import LabError
 from runbook.lab.handle import WAL_DIR
 from runbook.lab.lab import Lab
+from runbook.lab.units import CHOICES
 
 if TYPE_CHECKING:
     from runbook.lab.lab import Lab
@@ -88,6 +89,11 @@ def lab(context: click.Context, name: str | None) -> None:
 @click.option(
     "--api-hosts", type=int, default=0, help="External etcd: the API servers get hosts of their own, a1, a2, …"
 )
+@click.option(
+    "--units",
+    type=click.Choice(CHOICES),
+    help="Run etcd under systemd, or all of the control plane.",
+)
 @click.option("--wal-dir", is_flag=True, help="Put etcd's WAL into a separate directory, /var/lib/etcd-wal/wal.")
 @click.option("--user", default="ops", show_default=True, help="A second user besides root, with passwordless sudo.")
 @click.option(
@@ -102,9 +108,9 @@ def lab(context: click.Context, name: str | None) -> None:
 @OUTPUT
 @click.pass_context
 @tells
-def up(context: click.Context, wal_dir: bool, output: str, **shape: Any) -> None:
+def up(context: click.Context, wal_dir: bool, units: str | None, output: str, **shape: Any) -> None:
     """Boot a lab and wait until it is healthy."""
-    made = Lab.up(context.obj, wal_dir=WAL_DIR if wal_dir else "", **shape)
+    made = Lab.up(context.obj, wal_dir=WAL_DIR if wal_dir else "", units=units or "", **shape)
     status = made.status()
     hosts = "\n".join(f"  {h['name']}  {h['alias']}  {h['ip']}" for h in status["hosts"])
     ssh = f"ssh -F {made.ssh_config} m1"

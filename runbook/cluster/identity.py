@@ -15,6 +15,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import IntEnum
 
+from runbook.model.plan import Plan
+from runbook.model.services import SYSTEMD
+
 KUBEADM_CONFIG = "/configmaps/kube-system/kubeadm-config"
 """The end of the ConfigMap's key. The API server's ``--etcd-prefix`` comes before it."""
 KUBE_SYSTEM = "/namespaces/kube-system"
@@ -33,6 +36,33 @@ _INSTALLED = ("deployments", "daemonsets", "statefulsets", "secrets", "persisten
 _SHORT_LIVED = ("events", "leases", "masterleases", "other")
 _SKEW = 60
 """Seconds by which an API server's clock may be ahead of the clock that dates a snapshot."""
+
+
+@dataclass(frozen=True)
+class Setup:
+    """The object that shows that a cluster was set up, and has not started empty. ``key``: how its key goes on."""
+
+    name: str
+    key: str
+
+    def question(self, prefix: str) -> tuple[str, ...]:
+        """Return etcdctl's arguments that print a key if there is such an object. No quorum is needed."""
+        some = ("--prefix", "--limit=1") if self.key.endswith("/") else ()
+        return ("get", prefix + self.key, *some, "--keys-only", "--consistency=s")
+
+    def is_shown_by(self, key: bytes) -> bool:
+        """Return True for the key of such an object. kubeadm's ConfigMap counts in every cluster."""
+        return is_kubeadm_config(key) or (self.key.endswith("/") and self.key.encode() in key)
+
+
+BY_KUBEADM = Setup("ConfigMap kubeadm-config", KUBEADM_CONFIG)
+BY_WORKLOADS = Setup("Deployment", "/deployments/")
+"""Weaker evidence, because a client may write one into a cluster that has started empty."""
+
+
+def setup_of(plan: Plan) -> Setup:
+    """Kubeadm makes no units. Without its ConfigMap, only workloads tell a cluster from one that has started empty."""
+    return BY_WORKLOADS if plan.runs_as.control_plane == SYSTEMD else BY_KUBEADM
 
 
 @dataclass(frozen=True)

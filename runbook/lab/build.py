@@ -19,6 +19,7 @@ from runbook.lab.health import wait_healthy
 from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, SHARED, Host, counts
 from runbook.lab.pki import ClusterPki
 from runbook.lab.process import script
+from runbook.lab.units import ETCD_SETTINGS
 
 BRIDGE = f"link set lo up\nlink add br0 type bridge\naddr add {OPERATOR_IP}/24 dev br0\nlink set br0 up"
 
@@ -28,6 +29,7 @@ def build(
     hosts: Sequence[Host],
     *,
     wal_dir: str,
+    units: str,
     user: str,
     disk: str,
     wait: float,
@@ -56,6 +58,7 @@ def build(
                 **counts(hosts),
                 "names": [host.name for host in hosts if host.port],
                 "wal_dir": wal_dir,
+                "units": units,
                 "user": user,
                 "disk": disk,
                 "etcd": tools.etcd_version(),
@@ -115,7 +118,7 @@ def furnish(
         for host in hosts:
             disk = HostDisk(f"{inside}{lab.layout.disk(host.name)}", host, hosts)
             disk.system(str(spec["user"]), keys[host], public)
-            disk.kubernetes(pki, str(spec["wal_dir"]), str(spec["etcd"]))
+            disk.kubernetes(pki, str(spec["wal_dir"]), str(spec["etcd"]), str(spec["units"]))
             if host.etcd and not host.worker:
                 disk.bootstrap()
         spec["binds"] = [*base.result(), *((source, f"{SHARED}/{name}") for name, source in shared.items())]
@@ -169,4 +172,6 @@ def settle(lab: LabHandle, wait: float) -> None:
     wait_healthy(lab, wait)
     for host in lab.nodes:
         lab.exec(host.name, ["rm", "-f", f"{GUEST}/etc/bootstrap-etcd"], check=True)
+        if lab.spec["units"]:  # as Kubespray does after the installation
+            lab.exec(host.name, ["sed", "-i", "$a ETCD_INITIAL_CLUSTER_STATE=existing", ETCD_SETTINGS], check=True)
     first_objects(lab)

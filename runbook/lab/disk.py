@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import secrets
 import shutil
@@ -14,7 +15,8 @@ from pathlib import Path
 import yaml
 
 import runbook
-from runbook.lab.guest.wire import STANDALONE
+from runbook.lab import units
+from runbook.lab.guest.wire import STANDALONE, UNITS
 from runbook.lab.layout import GUEST, Host
 from runbook.lab.manifests import manifests
 from runbook.lab.pki import ClusterPki, Files
@@ -27,13 +29,14 @@ STAND_INS = {
     "kubelet": "kubelet.main",
     "crictl": "crictl.main",
     "systemctl": "systemctl.main",
+    "journalctl": "systemctl.journalctl",
     "kube-apiserver": "apiserver.main",
     "kube-scheduler": "controllers.scheduler",
     "kube-controller-manager": "controllers.controller_manager",
 }
 GUEST_MODULES = (
     "kernel", "wire", "runtime", "init", "kubelet", "node", "podwatch", "kubeapi", "kubeobjects", "jsonhttp", "etcdkv",
-    "apiserver", "apiwatch", "controllers", "crictl", "systemctl",
+    "apiserver", "apiwatch", "controllers", "crictl", "services", "systemctl",
 )  # fmt: skip
 # Empty on every host: this machine's own data, which a host must not see, and directories that a host fills itself.
 EMPTY = {
@@ -133,8 +136,8 @@ def write_base(base: Path, tools: Toolchain) -> list[tuple[str, str]]:
         shutil.copy2(own / name, base / "usr/local/bin" / name)
         os.chmod(base / "usr/local/bin" / name, 0o755)  # noqa: S103 - a program
     # In both directories: this machine may have a real one, which would find no systemd.
-    for place in ("usr/local/bin/systemctl", "usr/bin/systemctl"):
-        (base / place).symlink_to(f"{GUEST}/bin/systemctl")
+    for place, name in itertools.product(("usr/local/bin", "usr/bin"), ("systemctl", "journalctl")):
+        (base / place / name).symlink_to(f"{GUEST}/bin/{name}")
     (base / ".stamp.json").unlink(missing_ok=True)
     hide_the_rest(base / "opt")
     return binds
@@ -261,11 +264,12 @@ class HostDisk:
         self.folder(f"home/{user}", 0o755)
         os.chown(self.upper / "home" / user, USER_ID, USER_ID)
 
-    def kubernetes(self, pki: ClusterPki, wal_dir: str, etcd: str) -> None:
-        """Write kubeadm's and the kubelet's files; `etcd` is its version."""
+    def kubernetes(self, pki: ClusterPki, wal_dir: str, etcd: str, as_units: str) -> None:
+        """Write the control plane's and the kubelet's files; `etcd` is its version."""
         control = [h for h in self.everyone if not h.worker]
         files: Files = {}
-        self.folder("etc/kubernetes/manifests", 0o755)
+        for folder in ("etc/kubernetes/manifests", UNITS.lstrip("/")):
+            self.folder(folder, 0o755)
         if self.host.api:
             servers = [h for h in control if h.api] if self.host.worker else [self.host]
             files["kubelet.conf"], pem = pki.kubelet(self.host, [f"https://{h.ip}:6443" for h in servers])
@@ -276,10 +280,24 @@ class HostDisk:
             files["pki/ca.crt"] = pki.ca.crt
         else:
             files |= pki.control_plane(self.host)
-            for name, text in manifests(self.host, control, wal_dir, etcd).items():
-                self.write(f"/etc/kubernetes/manifests/{name}", text, 0o600)
+            for name, text in manifests(self.host, control, wal_dir, etcd, external=bool(as_units)).items():
+                if units.is_unit(service := name.removesuffix(".yaml"), as_units):
+                    self.unit(service, units.files(yaml.safe_load(text)))
+                else:
+                    self.write(f"/etc/kubernetes/manifests/{name}", text, 0o600)
         for path, content in files.items():
             self.write(f"/etc/kubernetes/{path}", content, 0o644 if path.endswith((".crt", ".pub")) else 0o600)
+
+    def unit(self, name: str, files: Mapping[str, str]) -> None:
+        """Write a unit's files, and install its program."""
+        for path, text in files.items():
+            self.write(path, text)
+        program = f"{units.PROGRAMS}/{name}"
+        if name in STAND_INS:
+            self.write(program, units.program(name), 0o755)
+        else:
+            (link := self.upper / program.lstrip("/")).parent.mkdir(parents=True, exist_ok=True)
+            link.symlink_to(f"{GUEST}/bin/{name}")
 
     def bootstrap(self) -> None:
         """Let all etcd members of the new lab start at once; see `runtime.bootstrap_args`."""

@@ -34,7 +34,7 @@ def first_objects(lab: LabHandle) -> None:
 
     def write() -> None:
         with contextlib.closing(api_client(lab, lab.api_hosts[0], 10.0)) as client:
-            for path, body in base_objects():
+            for path, body in base_objects(by_kubeadm=lab.spec.get("units") != "all"):
                 status, answer = client.request("PUT", path, body)
                 if status >= 300:
                     said = answer.get("message", status)
@@ -43,7 +43,7 @@ def first_objects(lab: LabHandle) -> None:
     lab.in_operator(write)
 
 
-def base_objects() -> Iterator[tuple[str, Json]]:
+def base_objects(*, by_kubeadm: bool = True) -> Iterator[tuple[str, Json]]:
     """Yield path and object."""
     for name in NAMESPACES:
         yield f"/api/v1/namespaces/{name}", {"metadata": {"name": name}, "status": {"phase": "Active"}}
@@ -56,6 +56,9 @@ def base_objects() -> Iterator[tuple[str, Json]]:
         role = {"apiGroup": RBAC, "kind": "ClusterRole", "name": "cluster-admin"}
         subjects = [{"apiGroup": RBAC, "kind": "Group", "name": group}]
         yield f"/apis/{RBAC}/v1/clusterrolebindings/{name}", {"roleRef": role, "subjects": subjects}
+    if not by_kubeadm:
+        yield "/apis/apps/v1/namespaces/kube-system/deployments/coredns", {"spec": {"replicas": 0}}
+        return
     yield (
         "/api/v1/namespaces/kube-system/configmaps/kubeadm-config",
         {"data": {"ClusterConfiguration": "apiVersion: kubeadm.k8s.io/v1beta3\nkind: ClusterConfiguration\n"}},

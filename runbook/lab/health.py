@@ -89,7 +89,8 @@ def status(lab: LabHandle) -> dict[str, Any]:
             return list(pool.map(lambda host: host_status(lab, host), lab.hosts))
 
     about = {key: spec[key] for key in ("nodes", "workers", "wal_dir", "user")} | {
-        "api_hosts": spec.get("api_hosts", 0)
+        "api_hosts": spec.get("api_hosts", 0),
+        "units": spec.get("units", ""),
     }
     paths = {
         "directory": lab.dir,

@@ -25,6 +25,7 @@ class Lab(LabHandle):
         nodes: int = 3,
         workers: int = 0,
         api_hosts: int = 0,
+        units: str = "",
         wal_dir: str = "",
         user: str = "ops",
         disk: str = "6g",
@@ -38,7 +39,8 @@ class Lab(LabHandle):
         `wal_dir` gives etcd a separate WAL directory, with its parent as the volume; `disk` limits each host's disk
         (memory, allocated as it fills); `etcd` is "3.6", "3.7" or a directory of programs. Raises LabUsageError if a
         lab of that name is up; LabError if it does not boot (then nothing is left) or does not become healthy (then it
-        stays). With `api_hosts`, the API servers have that many hosts of their own, and etcd is external.
+        stays). With `api_hosts`, the API servers have that many hosts of their own, and etcd is external. With
+        `units`, systemd runs "etcd", or "all" of the control plane.
 
         `names` are valid host names for all hosts, workers last. `shared` maps a path below `layout.SHARED` to a
         directory of this machine, which every host can read there.
@@ -46,7 +48,7 @@ class Lab(LabHandle):
         lab = cls(name)
         check(nodes, workers, wal_dir, user, disk, api_hosts)
         hosts = make_hosts(nodes, workers, names, api_hosts)
-        build(lab, hosts, wal_dir=wal_dir, user=user, disk=disk, wait=wait, etcd=etcd, shared=shared or {})
+        build(lab, hosts, wal_dir=wal_dir, units=units, user=user, disk=disk, wait=wait, etcd=etcd, shared=shared or {})
         return lab
 
     def wait_healthy(self, timeout: float = 60.0) -> None:

@@ -8,9 +8,9 @@ from typing import Any
 
 import yaml
 
+from runbook.lab.guest.wire import KUBERNETES
 from runbook.lab.layout import Host
 
-KUBERNETES = "v1.30.14"
 IMAGES = "images.lab.invalid"  # kubeadm's imageRepository; nothing is ever pulled
 IMAGE_3_5 = "3.5.15-0"
 """kubeadm 1.30's tag, used for every 3.5; for other series the tag is the program's own version."""
@@ -18,13 +18,19 @@ PKI = "/etc/kubernetes/pki"
 Json = dict[str, Any]
 
 
-def manifests(host: Host, control_plane: Sequence[Host], wal_dir: str = "", etcd: str = "") -> dict[str, str]:
-    """Return file name → content of /etc/kubernetes/manifests on this host; `etcd` is its version."""
+def manifests(
+    host: Host, control_plane: Sequence[Host], wal_dir: str = "", etcd: str = "", *, external: bool = False
+) -> dict[str, str]:
+    """Return file name → content of /etc/kubernetes/manifests on this host; `etcd` is its version.
+
+    With `external`, the flags are those of an external etcd even if the host has an API server too.
+    """
     members, pods = [one for one in control_plane if one.etcd], []
+    stacked = host.etcd and host.api and not external
     if host.etcd:
-        pods.append(_etcd(host, members, wal_dir, etcd))
+        pods.append(_etcd(host, members, wal_dir, etcd, stacked))
     if host.api:
-        servers = ["127.0.0.1"] if host.etcd else [member.ip for member in members]
+        servers = ["127.0.0.1"] if stacked else [member.ip for member in members]
         pods += [_api_server(host, servers), _controller_manager(), _scheduler()]
     return {f"{pod['metadata']['name']}.yaml": _dump(pod) for pod in pods}
 
@@ -47,10 +53,10 @@ def _newer_flags(etcd: str) -> dict[str, str]:
     return {"feature-gates": "InitialCorruptCheck=true", "watch-progress-notify-interval": "5s"}
 
 
-def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str) -> Json:
+def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str, stacked: bool) -> Json:
     # A manifest lists the members at the time of its join. After `kubeadm upgrade`, it lists only its own member.
     # kubeadm's guide for external etcd lists all members everywhere, and has no listener on the loopback address.
-    known = control_plane[: control_plane.index(host) + 1] if host.api else control_plane
+    known = control_plane[: control_plane.index(host) + 1] if stacked else control_plane
     flags = {
         "advertise-client-urls": f"https://{host.ip}:2379",
         "cert-file": f"{PKI}/etcd/server.crt",
@@ -59,7 +65,7 @@ def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str) ->
         **_newer_flags(etcd),
         "initial-advertise-peer-urls": f"https://{host.ip}:2380",
         "initial-cluster": ",".join(f"{h.name}=https://{h.ip}:2380" for h in known),
-        **({"initial-cluster-state": "existing"} if len(known) > 1 and host.api else {}),
+        **({"initial-cluster-state": "existing"} if len(known) > 1 and stacked else {}),
         "key-file": f"{PKI}/etcd/server.key",
         "listen-client-urls": "https://127.0.0.1:2379," * host.api + f"https://{host.ip}:2379",
         "listen-metrics-urls": "http://127.0.0.1:2381",

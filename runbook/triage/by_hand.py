@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from runbook.base.errors import NextStep
 from runbook.checks.commands import ssh_command
 from runbook.triage.decision import to_investigate
-from runbook.triage.facts import ETCD, KUBELET, Cluster
+from runbook.triage.facts import KUBELET, Cluster
 from runbook.triage.host_state import OWN
 
 
@@ -27,9 +27,9 @@ def investigation(c: Cluster) -> Iterator[NextStep]:
             yield NextStep(
                 ssh_command(m.node, "journalctl", "-u", KUBELET, "-n", "50", "--no-pager"), "shows the kubelet's log"
             )
-        elif found.log == ETCD and m.unit:
-            words = ("journalctl", "-u", m.unit, "-n", "200", "--no-pager")
-            yield NextStep(ssh_command(m.node, *words), f"shows the log of etcd on {m.name}")
+        elif found.log and (unit := m.unit_of(found.log)):
+            words = ("journalctl", "-u", unit, "-n", "200", "--no-pager")
+            yield NextStep(ssh_command(m.node, *words), f"shows the log of {found.log} on {m.name}")
         elif found.log:
             log = f'crictl ps -a -q {OWN} --name "^{found.log}$" | head -n 1 | xargs -r crictl logs --tail 200'
             yield NextStep(ssh_command(m.node, "sh", "-c", log), f"shows the log of {found.log} on {m.name}")

@@ -204,7 +204,7 @@ def _investigate(c: Cluster) -> Way:
         hashes = listed(f"{m.name} has {m.hash}" for m in c.members if m.hash is not None)
         evidence.insert(0, f"the members' hashes differ at revision {c.compared}, and no majority agrees: {hashes}")
     if _may_be_empty(c):
-        evidence.append("the cluster may have started empty: it has no kubeadm-config, and is behind the snapshot")
+        evidence.append(f"the cluster may have started empty: it has no {c.setup.name}, and is behind the snapshot")
     if not evidence:
         return Way(Kind.INVESTIGATE, False, "no fault was found that the other ways leave open")
     outage = "none for etcd" if c.quorum else "until the cause is corrected"
@@ -397,7 +397,7 @@ def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
             danger = "every API server may read from it, and kubelets then delete their pods: stop that etcd now"
         yield "empty-cluster", f"a new, empty cluster has started on {names(empty)}, and can look healthy; {danger}"
     if c.unconfigured:
-        yield "no-kubeadm-config", "the cluster has no ConfigMap kubeadm-config: make sure that its data is yours"
+        yield "no-kubeadm-config", f"the cluster has no {c.setup.name}: make sure that its data is yours"
     for m in (m for m in c.clients if m.silent):
         yield "api-host-silent", f"the API server's host {m.name} did not answer: {m.why}"
     if c.quorum and c.voters == 2:

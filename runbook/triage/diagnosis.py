@@ -24,7 +24,7 @@ _REMEDIES = {
 }
 _OF_UNITS = {
     Cause.MEMORY: "give the host more memory, or raise the unit's limit",
-    Cause.ADDRESS: "give the host the address that etcd's settings name",
+    Cause.ADDRESS: "give the host the address that the unit's settings name",
     Cause.CERTIFICATE: "put the certificate and its key back, or let the cluster's installer issue them again",
     Cause.FLAG: "correct that setting in the unit's files",
     Cause.VERSION: "install the version of etcd that last ran on this data",
@@ -157,7 +157,7 @@ def _pod(m: Member, pod: str) -> Diagnosis | None:
             return Diagnosis(
                 m, ended.cause, f"{pod} on {m.name} ended for a reason that is gone: {ended.line}", log=pod
             )
-        remedies = _REMEDIES | _OF_UNITS if m.unit and pod == ETCD else _REMEDIES
+        remedies = _REMEDIES | _OF_UNITS if m.unit_of(pod) else _REMEDIES
         remedy = remedies.get(ended.cause, "correct the cause that its log names")
         log = KUBELET if ended.cause is Cause.NOT_CREATED else pod
         of_host = ended.cause in (Cause.DISK, Cause.PORT, Cause.FLAG, Cause.CERTIFICATE) and pod == ETCD

@@ -13,7 +13,7 @@ from runbook.base.untrusted import ParseError
 from runbook.checks.preflight.members import statuses
 from runbook.cluster import etcd
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.cluster.identity import KUBEADM_CONFIG
+from runbook.cluster.identity import setup_of
 from runbook.discovery.draft import Draft
 from runbook.discovery.observations import HostSurvey, target
 from runbook.discovery.questions import QUICK
@@ -67,7 +67,7 @@ def examine(
         cluster = Cluster(members, 0, draft.source, found=tuple(url for _, url in sorted(lying, reverse=True)[:3]))
         silent = (Member(node, why=s.silent) for node, s in apart.items() if s.silent)
         clients = (*_clients(hosts, apis, cluster.quorum), *silent)
-        cluster = replace(cluster, stacked=plan.is_stacked, clients=clients)
+        cluster = replace(cluster, stacked=plan.is_stacked, clients=clients, setup=setup_of(plan))
         tell(f"the logs and databases of {listed(hosts_of)}")
         with host_disks(nodes) as disks:
             in_parallel(disks, Disk.read_log)
@@ -131,7 +131,7 @@ def _clients(hosts: Hosts, seen: Sequence[tuple[Target, HostSurvey]], quorum: bo
 
 
 def _of_etcd(n: Target, seen: HostSurvey, m: Member, prefix: str) -> dict[str, Command]:
-    config = ("get", prefix + KUBEADM_CONFIG, "--keys-only", "--consistency=s")
+    config = setup_of(n.plan).question(prefix)
     patient = QUICK * SECOND_CHANCE
     asked = {"config": host_state.etcdctl(n, seen, *config, timeout=patient, form="simple")} if m.answers else {}
     if m.serves and not m.learner:

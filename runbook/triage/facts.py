@@ -9,6 +9,7 @@ from urllib.parse import quote
 
 from runbook.base.text import listed
 from runbook.cluster.certificates import BACKDATED
+from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.discovery.draft import Source
 from runbook.model import services
 from runbook.model.plan import Node
@@ -99,6 +100,8 @@ class Member:
     room_to_defragment: bool = True
     unit: str = ""
     """The name of etcd's unit; "" for a static pod."""
+    client_units: bool = False
+    """Whether its API server and controllers are units."""
     switched_off: bool = False
     """Whether somebody has stopped the unit, so that systemd does not try it again."""
     blank: bool = False
@@ -144,6 +147,10 @@ class Member:
     def wrong_clock(self) -> bool:
         """Whether its host's clock is too far off to judge or renew a certificate."""
         return abs(self.clock) > BACKDATED
+
+    def unit_of(self, service: str) -> str:
+        """Return the unit of a service; "" for a static pod."""
+        return self.unit if service == ETCD else f"{service}.service" * self.client_units
 
     def exit_of(self, pod: str) -> Exit | None:
         """Return why that pod fails, if it does."""
@@ -230,7 +237,8 @@ class Cluster:
     roster: tuple[Listed, ...] = ()
     """The member list in the freshest data; empty if there is no such data."""
     unconfigured: bool = False
-    """Whether the cluster that serves lacks kubeadm's ConfigMap, and its log does not say why."""
+    """Whether the cluster that serves lacks the object in ``setup``, and its log does not say why."""
+    setup: Setup = BY_KUBEADM
     compared: int = 0
     """The revision at which the members' hashes were taken; 0 if fewer than two members have one."""
     set_aside: tuple[SetAside, ...] = ()

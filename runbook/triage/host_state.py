@@ -77,8 +77,7 @@ def second_questions(n: Target, seen: HostSurvey, first: Answers, quorum_possibl
     asked = {key: again[key] for key in again if slow[key] and quorum_possible}
     pods = n.plan.pods(n.node) if "containers" in first and first["containers"].code != NOT_INSTALLED else ()
     asked |= {f"exit {pod}": script(LAST_EXIT, pod) for pod in pods}
-    if n.plan.units(n.node):
-        asked[f"exit {ETCD}"] = script(TELLING, *unit.last_exit(n.plan.runs_as.etcd_unit).words())
+    asked |= {f"exit {name}": script(TELLING, *unit.last_exit(own).words()) for name, own in _units(n).items()}
     return asked | _services(n)
 
 
@@ -87,8 +86,13 @@ def may_run_etcd(n: Target, first: Answers) -> bool:
     return ETCD not in _stopped(n, first)
 
 
+def _units(n: Target) -> dict[str, str]:
+    """Return the host's units, by service."""
+    return {name: n.plan.runs_as.unit_of(name) for name in n.plan.units(n.node)}
+
+
 def _services(n: Target) -> dict[str, Command]:
-    asked = {"unit": unit.idle(n.plan.runs_as.etcd_unit)} if n.plan.units(n.node) else {}
+    asked = {"idle": unit.idle(*units.values())} if (units := _units(n)) else {}
     pods = {"kubelet": ask("systemctl", "is-active", KUBELET), "containers": script(CONTAINERS)}
     return asked | pods if n.plan.pods(n.node) else asked
 
@@ -154,6 +158,7 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
         room_to_defragment=not (own and free) or (free[0] - WAL_FILE_KIB) * 1024 > own[0].db_size,
         no_manifest=tuple(_unconfigured(n, seen, own_unit)),
         unit=n.plan.runs_as.etcd_unit * node.is_member,
+        client_units=API in _units(n),
         switched_off=bool(own_unit and own_unit.facts.get("ActiveState") == "inactive"),
         stray="" if n.plan.runs_as.etcd_unit else seen.looked.words.get("stray", ""),
         lost_addresses=() if own else tuple(_lost_addresses(seen)),
@@ -168,7 +173,7 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
 
 def _unconfigured(n: Target, seen: HostSurvey, own: Unit | None) -> Iterator[str]:
     """A unit that is held, although no run has the lock, was left so when its member was removed."""
-    if n.plan.units(n.node) and not (seen.member and own and not own.is_held):
+    if ETCD in _units(n) and not (seen.member and own and not own.is_held):
         yield ETCD
     yield from (pod for pod in n.plan.pods(n.node) if f"{pod}.yaml" not in seen.looked.files)
 
@@ -182,8 +187,7 @@ def _api_said(result: Result) -> str:
 
 
 def _stopped(n: Target, answers: Answers) -> Iterator[str]:
-    if "unit" in answers and answers["unit"].out.strip():
-        yield ETCD
+    yield from (name for name, own in _units(n).items() if own in answers["idle"].out.split())
     if not (pods := n.plan.pods(n.node)):
         return
     if not answers["kubelet"].ok:

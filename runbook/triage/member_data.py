@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base.errors import Refused
+from runbook.cluster.identity import BY_KUBEADM
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, relation, voters_at_start
 from runbook.snapshots.recovery.disks import Disk, State, Verdict, in_parallel
@@ -27,13 +28,13 @@ _BY_EXIT = {Cause.DATABASE: Data.DAMAGED, Cause.LOG: Data.DAMAGED, Cause.REMOVED
 def judge(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool], since: float) -> Cluster:
     """Add what the disks show; they are in the order of the members. Raises Refused if their histories compete.
 
-    ``configured`` says for each etcd that answers whether it has kubeadm's ConfigMap.
+    ``configured`` says for each etcd that answers whether it has the object in ``cluster.setup``.
     """
     everyone = [disk.candidate() for disk in disks]
     empty = {one.name for one in everyone if _is_empty(one, everyone, configured)}
     candidates = [one for one in everyone if one.name not in empty]
     serving = [m for m in cluster.members if m.serves and m.name not in empty]
-    if not any(configured.get(m.name) for m in serving):
+    if cluster.setup is not BY_KUBEADM or not any(configured.get(m.name) for m in serving):
         _refuse_empty_quorum(candidates, serving)
     chosen = _elect(candidates, cluster.members)
     horizon = max((disk.compacted for disk in disks if _is_ours(disk, chosen)), default=0)

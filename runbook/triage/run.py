@@ -9,7 +9,6 @@ from pathlib import Path
 from runbook.base.errors import NextStep, Refused
 from runbook.discovery import api_hosts
 from runbook.discovery.init import Request, ask_hosts, plan_from
-from runbook.discovery.output_file import NO_PLAN
 from runbook.planfile import load as planfile
 from runbook.triage import membership, restores
 from runbook.triage.by_hand import investigation
@@ -33,14 +32,6 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     apart = (any(s.runs_as.etcd_unit for s in seen) or api_hosts.is_external(seen)) and not any(
         s.member and s.api and not s.runs_as.etcd_unit for s in seen
     )
-    if apart and (units := [s for s in seen if s.api and s.api.unit]):
-        raise Refused(
-            f"the API server on {units[0].word} is a unit, and triage can only judge a cluster that kubeadm has made",
-            reference="etcd-external",
-            true=NO_PLAN,
-            means="runbook can restore and repair this cluster, but cannot tell its data from an empty cluster's",
-            next=(NextStep(replace(asked, verb="init", out=None).typed(), "writes a plan for a restore"),),
-        )
     # A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others.
     planned = [s for s in seen if s.member or s.silent or (apart and (s.api_only or "kubeconfig" in s.looked.words))]
     made = plan_from(asked, planned if any(s.member for s in seen) else seen, snapshot)

@@ -13,13 +13,12 @@ from runbook.checks.preflight.members import all_statuses, members_listing, own_
 from runbook.checks.repair.walk import INTERRUPTS, Walk
 from runbook.cluster import clients, etcd, membership
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.cluster.identity import KUBEADM_CONFIG
+from runbook.cluster.identity import setup_of
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.repair import CORRUPT, JOINING, LEAVING, NOSPACE, Verb
-from runbook.model.services import SYSTEMD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import longer
 
@@ -76,10 +75,7 @@ class Quorum(Check, id="Quorum"):
         return self._of_cluster(n, "$PREFIX") if n.node.is_member else ()
 
     def _of_cluster(self, n: Target, prefix: str) -> Sequence[Command]:
-        key = (
-            (prefix + KUBEADM_CONFIG,) if _is_kubeadms(n.plan) else (f"{prefix}/deployments/", "--prefix", "--limit=1")
-        )
-        config = clients.etcdctl(n, "get", *key, "--keys-only", "--consistency=s", timeout=30, early=True)
+        config = clients.etcdctl(n, *setup_of(n.plan).question(prefix), timeout=30, early=True)
         api = [clients.kubectl(n, "get", "--raw", "/readyz")] if n.plan.is_stacked else []
         return [longer(members_listing(n)), longer(all_statuses(n)), config, *api]
 
@@ -147,7 +143,7 @@ class Quorum(Check, id="Quorum"):
         """The data that is set aside may be the right one."""
         dropped = list(dict.fromkeys(r.target for r in plan.repair if r.verb in (*LEAVING, *JOINING)))
         if dropped and views[witness].unconfigured:
-            sign = "ConfigMap kubeadm-config" if _is_kubeadms(plan) else "Deployment"
+            sign = setup_of(plan).name
             saw = (
                 f"the cluster on {witness} has no {sign}, so it may have started empty; the repair "
                 f"would put its data in the place of that on {listed(dropped)}"
@@ -163,11 +159,6 @@ class Quorum(Check, id="Quorum"):
                     yield self.warns(
                         name, f"{saw}; its writes are lost", "its data is set aside until `runbook finish`"
                     )
-
-
-def _is_kubeadms(plan: Plan) -> bool:
-    """Kubeadm makes no units. Without its ConfigMap, only workloads tell a cluster from one that has started empty."""
-    return plan.runs_as.control_plane != SYSTEMD
 
 
 class SameData(Check, id="SameData"):

@@ -25,6 +25,7 @@ from runbook.lab.guest.apiwatch import Selector, watch
 from runbook.lab.guest.etcdkv import Etcd, b64
 from runbook.lab.guest.jsonhttp import Answer, Client, Request, client_context, serve
 from runbook.lab.guest.kubeapi import rfc3339
+from runbook.lab.guest.wire import KUBERNETES
 
 START_LIMIT = 20.0  # seconds within which etcd must answer; then it gives up, like the real one
 RBAC_LOADS = 1.0  # seconds after its start in which it forbids everything that needs a right; the real one: 0.5 to 2
@@ -109,7 +110,12 @@ class ApiServer:
     def route(self, request: Request, target: kubeobjects.Target | None, as_table: bool) -> tuple[int, Json]:
         """Find the resource or document that a request means."""
         if request.path == "/version":
-            return 200, {"major": "1", "minor": "30", "gitVersion": "v1.30.14+runbook-lab", "platform": "linux/amd64"}
+            return 200, {
+                "major": "1",
+                "minor": "30",
+                "gitVersion": f"{KUBERNETES}+runbook-lab",
+                "platform": "linux/amd64",
+            }
         if (found := kubeobjects.discovery(request.path)) is not None:
             return 200, found
         if target is None:
@@ -257,6 +263,9 @@ def give_up(error: str) -> int:
 
 def main(argv: list[str]) -> int:
     """Serve until killed; return 1 if there is no certificate, or etcd does not answer in time."""
+    if argv == ["--version"]:
+        print(f"Kubernetes {KUBERNETES}")
+        return 0
     kernel.set_process_name("kube-apiserver")
     server = ApiServer(parse_flags(argv))
     try:

@@ -16,56 +16,11 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from runbook.lab.guest import kernel
+from runbook.lab.guest import kernel, services
 from runbook.lab.guest.runtime import Runtime
 from runbook.lab.guest.wire import RUNNING, SOCKET
 
-SERVICES = {
-    "kubelet": ["/opt/runbook-lab/bin/kubelet"],
-    "ssh": ["/usr/sbin/sshd", "-D", "-E", "/var/log/sshd.log"],
-}
-ALIASES = {"sshd": "ssh"}
 Json = dict[str, Any]
-
-
-class Service:
-    """A program that runs until it is stopped, and is restarted if it ends on its own."""
-
-    def __init__(self, name: str, argv: list[str]) -> None:
-        self.name, self.argv = name, argv
-        self.pid = 0
-        self.wanted = False
-        self.since = time.time()
-        self.start_at = 0.0  # monotonic; systemd's RestartSec
-
-    def start(self) -> None:
-        """Start it if it is not running."""
-        self.wanted = True
-        if self.pid:
-            return
-        self.since = time.time()
-        self.pid = os.fork()
-        if self.pid == 0:
-            try:
-                os.setsid()
-                signal.set_wakeup_fd(-1)
-                log = os.open(f"/var/log/{self.name}.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640)
-                os.dup2(log, 1)
-                os.dup2(log, 2)
-                os.execvpe(self.argv[0], self.argv, dict(os.environ))  # noqa: S606 - no shell is needed
-            finally:
-                os._exit(203)
-
-    def stop(self) -> None:
-        """Ask it to end. Only its main process: containers and sessions continue, as under KillMode=process."""
-        self.wanted = False
-        if self.pid:
-            os.kill(self.pid, signal.SIGTERM)
-
-    def ended(self) -> None:
-        """Record that it has ended; if it should run, it is restarted a little later."""
-        self.pid, self.since = 0, time.time()
-        self.start_at = time.monotonic() + 1.0
 
 
 class Init:
@@ -73,7 +28,7 @@ class Init:
 
     def __init__(self) -> None:
         self.runtime = Runtime()
-        self.services = {name: Service(name, argv) for name, argv in SERVICES.items() if os.path.exists(argv[0])}
+        self.services = services.at_boot()
         self.waiting: list[tuple[Callable[[], bool], socket.socket, Json]] = []
         self.clients: dict[int, tuple[socket.socket, bytes]] = {}
         self.listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
@@ -89,8 +44,7 @@ class Init:
 
     def run(self) -> None:
         """Run forever."""
-        for service in self.services.values():
-            service.start()
+        self._start_due()
         while True:
             readable, _, _ = select.select(
                 [self.listener, self.wake, *(c for c, _ in self.clients.values())], [], [], self._nap()
@@ -130,7 +84,7 @@ class Init:
                 return
             for service in self.services.values():
                 if service.pid == pid:
-                    service.ended()
+                    service.ended(status)
             self.runtime.ended(pid, status)
 
     def _read(self, client: socket.socket) -> None:
@@ -202,30 +156,26 @@ class Init:
         self.runtime.remove(request["id"])
         return None, {"id": request["id"]}
 
+    def do_reload(self, _request: Json) -> tuple[None, Json]:
+        """Read the units' files again."""
+        services.reload(self.services)
+        return None, {}
+
     def do_service(self, request: Json) -> tuple[Callable[[], bool] | None, Json]:
-        """Handle systemctl's start, stop, restart and show; answer when that is done."""
+        """Handle systemctl's start, stop, restart, kill and show; answer when that is done, unless with `no_block`."""
         name = request["name"].removesuffix(".service")
-        service = self.services.get(ALIASES.get(name, name))
+        service = self.services.get(services.ALIASES.get(name, name))
         if service is None:
             return None, {"unknown": True}
-        answer: Json = {"name": service.name, "pid": service.pid, "wanted": service.wanted, "since": service.since}
         verb, old = request["verb"], service.pid
-        if verb == "stop":
+        if verb == "kill":
+            service.send(request["signal"])
+        if verb in ("stop", "restart"):
             service.stop()
-            return lambda: not service.pid, answer
-        if verb == "restart":
-            service.stop()
-            service.wanted, service.start_at = True, 0.0
-
-            def restarted() -> bool:
-                if service.pid == 0:
-                    service.start()
-                return service.pid != old
-
-            return restarted, answer
-        if verb == "start":
+        if verb in ("start", "restart"):
             service.start()
-        return None, answer
+        waits = old and verb in ("stop", "restart") and not request.get("no_block")
+        return (lambda: service.pid != old) if waits else None, service.state()
 
 
 def _reply(client: socket.socket, answer: Json) -> None:

@@ -1,4 +1,4 @@
-"""A stand-in for systemctl: `is-active`, `start`, `stop`, `restart`, `status`, `show`, and some verbs that do nothing.
+"""Stand-ins for systemctl and journalctl, with the verbs and options that runbook and a responder use.
 
 Its output and exit codes are the real one's: 0; 3 not active; 4 no such unit; 5 no such unit to act on.
 """
@@ -6,6 +6,7 @@ Its output and exit codes are the real one's: 0; 3 not active; 4 no such unit; 5
 from __future__ import annotations
 
 import os
+import signal
 import sys
 import time
 from typing import Any
@@ -13,12 +14,29 @@ from typing import Any
 from runbook.lab.guest.wire import ask
 
 Json = dict[str, Any]
-ACTING = ("start", "stop", "restart")
+Options = dict[str, list[str]]
+ACTING = ("start", "stop", "restart", "kill")
+WITH_VALUE = {"--property": "-p", "--signal": "-s", "--lines": "-n", "--unit": "-u", "--output": "-o"}
 
 
-def service(verb: str, name: str) -> Json:
+def parse(argv: list[str]) -> tuple[list[str], Options]:
+    """Return the words, and the values of each option by its short name."""
+    words, options, rest = [], Options(), iter(argv)
+    for word in rest:
+        if word == "--":
+            words += rest
+        elif not word.startswith("-"):
+            words.append(word)
+        else:
+            name, value = word.partition("=")[::2] if word.startswith("--") else (word[:2], word[2:])
+            name = WITH_VALUE.get(name, name)
+            options.setdefault(name, []).append(value or (next(rest, "") if name in WITH_VALUE.values() else ""))
+    return words, options
+
+
+def service(verb: str, name: str, **more: object) -> Json:
     """Ask the host's first process about a service."""
-    return ask({"op": "service", "verb": verb, "name": name})
+    return ask({"op": "service", "verb": verb, "name": name, **more})
 
 
 def unit(name: str) -> str:
@@ -26,14 +44,15 @@ def unit(name: str) -> str:
     return name if "." in name else f"{name}.service"
 
 
-def act(verb: str, names: list[str]) -> int:
-    """Start, stop or restart units."""
-    code = 0
+def act(verb: str, names: list[str], options: Options) -> int:
+    """Start, stop, restart or signal units."""
+    code, wanted = 0, options.get("-s", ["TERM"])[-1]
+    number = int(wanted) if wanted.isdigit() else signal.Signals["SIG" + wanted.removeprefix("SIG")]
     for name in names:
         if os.geteuid() != 0:
             print(f"Failed to {verb} {unit(name)}: Interactive authentication required.", file=sys.stderr)
             code = 1
-        elif service(verb, name).get("unknown"):
+        elif service(verb, name, signal=number, no_block="--no-block" in options).get("unknown"):
             print(f"Failed to {verb} {unit(name)}: Unit {unit(name)} not found.", file=sys.stderr)
             code = 5
     return code
@@ -44,25 +63,26 @@ def is_active(names: list[str], quiet: bool) -> int:
     codes = []
     for name in names:
         state = service("show", name)
-        active = bool(state.get("pid"))
-        codes.append(4 if state.get("unknown") else 0 if active else 3)
+        codes.append(4 if state.get("unknown") else 0 if state["active"] == "active" else 3)
         if not quiet:
-            print("active" if active else "activating" if state.get("wanted") else "inactive")
+            print(state.get("active", "inactive"))
     return 0 if 0 in codes else max(codes, default=1)
 
 
-def status(names: list[str]) -> int:
-    """Print the status for people."""
+def for_people(verb: str, names: list[str]) -> int:
+    """Print the units' status, or for `cat` their files."""
     code = 0
     for name in names:
         state = service("show", name)
         if state.get("unknown"):
             print(f"Unit {unit(name)} could not be found.", file=sys.stderr)
             return 4
+        if verb == "cat":
+            print("\n".join(f"# {path}\n{text}" for path, text in state["texts"].items()))
+            continue
         since = time.strftime("%a %Y-%m-%d %H:%M:%S UTC", time.gmtime(state["since"]))
-        active = f"active (running) since {since}" if state["pid"] else f"inactive (dead) since {since}"
         print(f"{'●' if state['pid'] else '○'} {unit(name)} - runbook lab\n     Loaded: loaded ({unit(name)}; enabled)")
-        print(f"     Active: {active}")
+        print(f"     Active: {state['active']} ({'running' if state['pid'] else 'dead'}) since {since}")
         if state["pid"]:
             print(f"   Main PID: {state['pid']}")
         else:
@@ -70,50 +90,64 @@ def status(names: list[str]) -> int:
     return code
 
 
-def properties(names: list[str], wanted: list[str], value_only: bool) -> int:
-    """Print properties for `show`."""
+def _properties(state: Json) -> list[tuple[str, object]]:
+    if state.get("unknown"):
+        return [("LoadState", "not-found"), ("ActiveState", "inactive"), ("SubState", "dead"), ("MainPID", 0)]
+    paths, ended = list(state["texts"]), os.waitstatus_to_exitcode(state["last_status"])
+    optional = ((path.lstrip("-"), "yes" if path.startswith("-") else "no") for path in state["EnvironmentFile"])
+    return [
+        *(("LoadState", "loaded"), ("ActiveState", state["active"]), ("UnitFileState", "enabled")),
+        *(("SubState", "running" if state["pid"] else "dead"), ("MainPID", state["pid"])),
+        ("NeedDaemonReload", "yes" if state["outdated"] else "no"),
+        *(("FragmentPath", "".join(paths[:1])), ("DropInPaths", " ".join(paths[1:]))),
+        ("Environment", " ".join(state["Environment"])),
+        *(("EnvironmentFiles", f"{path} (ignore_errors={ignored})") for path, ignored in optional),
+        *(("ExecStart", f"{{ path={line.split()[0]} ; argv[]={line} }}") for line in state["ExecStart"]),
+        *(("ExecMainPID", state["last_pid"]), ("ExecMainCode", 1 + (ended < 0)), ("ExecMainStatus", abs(ended))),
+    ]
+
+
+def show(names: list[str], wanted: list[str], value_only: bool) -> int:
+    """Print properties."""
     for name in names:
-        state = service("show", name)
-        pid = state.get("pid", 0)
-        known = {
-            "Id": unit(name),
-            "LoadState": "not-found" if state.get("unknown") else "loaded",
-            "ActiveState": "active" if pid else "inactive",
-            "SubState": "running" if pid else "dead",
-            "MainPID": str(pid),
-        }
-        for key in wanted or list(known):
-            if key in known:
-                print(known[key] if value_only else f"{key}={known[key]}")
+        for key, value in [("Id", unit(name)), *_properties(service("show", name))]:
+            if key in wanted or not wanted:
+                print(value if value_only else f"{key}={value}")
     return 0
 
 
 def main(argv: list[str]) -> int:
     """Run one command."""
-    words = [a for a in argv if not a.startswith("-")]
-    flags = [a for a in argv if a.startswith("-")]
-    asked = [f.removeprefix("--property=").removeprefix("-p") for f in flags if f.startswith(("-p", "--property="))]
-    if "-p" in argv[:-1]:
-        after = argv[argv.index("-p") + 1]
-        asked.append(after)
-        words.remove(after)
-    wanted = [p for text in asked for p in text.split(",") if p]
-    verb, names = (words[0], words[1:]) if words else ("", [])
+    words, options = parse(argv)
+    verb, *names = words or [""]
     if verb in ACTING:
-        return act(verb, names)
+        return act(verb, names, options)
     if verb == "is-active":
-        return is_active(names, "-q" in flags or "--quiet" in flags)
-    if verb == "status":
-        return status(names)
+        return is_active(names, "-q" in options or "--quiet" in options)
+    if verb in ("status", "cat"):
+        return for_people(verb, names)
     if verb == "show":
-        return properties(names, wanted, "--value" in flags)
-    if verb == "is-enabled":
+        return show(names, [name for text in options.get("-p", []) for name in text.split(",")], "--value" in options)
+    if verb == "daemon-reload":
+        ask({"op": "reload"})
+    elif verb == "is-enabled":
         print("enabled")
-        return 0
-    if verb in ("daemon-reload", "enable", "disable", "reset-failed"):
-        return 0
-    print(f"Unknown command verb {verb}.", file=sys.stderr)
-    return 1
+    elif verb not in ("enable", "disable", "reset-failed"):
+        print(f"Unknown command verb {verb}.", file=sys.stderr)
+        return 1
+    return 0
+
+
+def journalctl(argv: list[str]) -> int:
+    """Print the end of a unit's log. With `_PID=`, only what its last process wrote."""
+    words, options = parse(argv)
+    fields = dict(word.partition("=")[::2] for word in words)
+    state = service("show", options.get("-u", [fields.get("_SYSTEMD_UNIT", "")])[-1])
+    if not state.get("unknown") and os.path.exists(state["log"]):
+        with open(state["log"], "rb") as log:
+            log.seek(state["log_from"] if "_PID" in fields else 0)
+            sys.stdout.buffer.writelines(log.readlines()[-int(options.get("-n", ["0"])[-1]) :])
+    return 0
 
 
 if __name__ == "__main__":

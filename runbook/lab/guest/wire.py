@@ -6,8 +6,10 @@ import json
 import time
 from typing import Any
 
+KUBERNETES = "v1.30.14"
 SOCKET = "/run/runbook-lab/init.sock"
-STANDALONE = "/etc/systemd/system/kubelet.service.d/20-etcd-service-manager.conf"
+UNITS = "/etc/systemd/system"
+STANDALONE = f"{UNITS}/kubelet.service.d/20-etcd-service-manager.conf"
 """With this drop-in of kubeadm's guide for external etcd, the kubelet has no API server."""
 STATE = "/run/runbook-lab/containers"  # the containers, as JSON files
 BOOTING = 5.0  # seconds within which a booting host begins to listen

@@ -36,6 +36,7 @@ class Candidate:
     why: str = ""
     shortened: bool = False
     """The log may have been cut, so it is no part of a majority."""
+    setup: identity.Setup = identity.BY_KUBEADM
 
     @property
     def log_end(self) -> tuple[int, int]:
@@ -55,12 +56,12 @@ class Candidate:
 
     @cached_property
     def configured(self) -> bool:
-        """Whether the log has a write of kubeadm's ConfigMap."""
-        wanted = identity.KUBEADM_CONFIG.encode()
+        """Whether the log has a write that shows the cluster's setup."""
+        wanted = {identity.KUBEADM_CONFIG.encode(), self.setup.key.encode()}
         for _, data in self.entries.between(0, self.log_end[1]):
-            if wanted in data:
+            if any(part in data for part in wanted):
                 writes = requests.possible_writes(*requests.request(data))
-                if any(k == requests.PUT and identity.is_kubeadm_config(w.get(requests.KEY, b"")) for k, w in writes):
+                if any(k == requests.PUT and self.setup.is_shown_by(w.get(requests.KEY, b"")) for k, w in writes):
                     return True
         return False
 
@@ -80,15 +81,12 @@ class Candidate:
         members = f"cluster {log.cluster_id:x} of {size} member{'s' * (size != 1)}" if size else ""
         origin = "restored from a snapshot" if log.restored else ""
         if size == 1 and started_empty(self):
-            origin = "started alone and empty, without kubeadm-config"
+            origin = f"started alone and empty, without a {self.setup.name}"
         return listed(filter(None, [end, stored or self.why, members, origin, log.why]))
 
 
 def started_empty(candidate: Candidate) -> bool:
-    """Return True for a cluster that began on an empty disk, and that kubeadm never set up.
-
-    The log must be complete to show that. An etcd that is not kubeadm's looks the same.
-    """
+    """Return True for a cluster that began on an empty disk, and that was never set up. Only a whole log shows that."""
     log = candidate.log
     if not log or not candidate.intact or log.first_index != 1 or log.restored:
         return False

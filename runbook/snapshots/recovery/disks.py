@@ -19,6 +19,7 @@ from urllib.parse import urlsplit
 
 from runbook.base.errors import Refused
 from runbook.base.shell import load
+from runbook.cluster import identity
 from runbook.cluster.clients import etcdctl
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
@@ -86,6 +87,7 @@ class Disk(ABC):
 
     parallel = True
     """Whether it may be read in another thread."""
+    setup = identity.BY_KUBEADM
 
     def __init__(self, name: str) -> None:
         self.name, self.why, self.silent = name, "", False
@@ -112,7 +114,7 @@ class Disk(ABC):
 
     def candidate(self) -> Candidate:
         """Return what was read, for the election."""
-        return Candidate(self.name, self.log, self.entries, self.position, self.why, self.shortened)
+        return Candidate(self.name, self.log, self.entries, self.position, self.why, self.shortened, self.setup)
 
     def has_grown(self, applied: int) -> bool:
         """Return True if a copy that ends at this entry shows that a running etcd went on since the first look."""
@@ -342,6 +344,7 @@ class HostDisk(Disk):
 
     def __init__(self, n: Target, window: int = WINDOW, *, member_dir: str = "", wal_dir: str = "") -> None:
         super().__init__(n.name)
+        self.setup = identity.setup_of(n.plan)
         self._target, self._paths, self._no_quorum = n, n.node.paths, False
         self._link = Link(Address.to(n.name, n.node.host, n.node.ssh), window)
         self._set_aside, member = bool(member_dir), member_dir or f"{self._paths.data_dir}/member"

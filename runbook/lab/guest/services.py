@@ -1,0 +1,136 @@
+"""The services of a host's first process: its own two, and the units in ``/etc/systemd/system``.
+
+A unit has ``ExecStart``, ``Environment``, ``EnvironmentFile``, ``ConditionPathExists`` and drop-ins. As with systemd, a
+change of its files counts only after a reload. It runs as root, is active once it has a process, and always restarts.
+"""
+
+from __future__ import annotations
+
+import errno
+import glob
+import os
+import shlex
+import signal
+import time
+from typing import Any
+
+from runbook.lab.guest.wire import UNITS
+
+OWN = {
+    "kubelet": "/opt/runbook-lab/bin/kubelet",
+    "ssh": "/usr/sbin/sshd -D -E /var/log/sshd.log",
+}
+ALIASES = {"sshd": "ssh"}
+RESTART_SEC = 1.0
+Json = dict[str, Any]
+
+
+def _read(path: str) -> str:
+    with open(path) as file:
+        return file.read()
+
+
+def _texts(name: str) -> dict[str, str]:
+    """Return the unit's file and its drop-ins, by path."""
+    paths = [*glob.glob(f"{UNITS}/{name}.service"), *sorted(glob.glob(f"{UNITS}/{name}.service.d/*.conf"))]
+    return {path: _read(path) for path in paths}
+
+
+def _pairs(text: str) -> list[tuple[str, str]]:
+    lines = (line.strip() for line in text.replace("\\\n", " ").splitlines())
+    found = (line.partition("=") for line in lines if not line.startswith(("#", ";")))
+    return [(key.strip(), value.strip()) for key, equals, value in found if equals]
+
+
+class Service:
+    """A program that runs until it is stopped, and is restarted if it ends on its own."""
+
+    def __init__(self, name: str, wanted: bool) -> None:
+        self.name, self.wanted, self.log = name, wanted, f"/var/log/{name}.log"
+        self.texts: dict[str, str] = {}
+        self.pid = self.last_pid = self.last_status = self.log_from = 0
+        self.stopping = False
+        self.since = time.time()
+        self.start_at = 0.0  # monotonic
+
+    def setting(self, key: str) -> list[str]:
+        """Return the loaded values of a key. An empty value drops those before it."""
+        found = [OWN[self.name]] if key == "ExecStart" and self.name in OWN else []
+        for value in (value for text in self.texts.values() for its, value in _pairs(text) if its == key):
+            found = [*found, value] if value else []
+        return found
+
+    def start(self) -> None:
+        """Start it if its conditions hold. One that is stopping starts once it has ended."""
+        conditions = self.setting("ConditionPathExists")
+        self.wanted = all(os.path.exists(path.lstrip("!")) != path.startswith("!") for path in conditions)
+        if self.pid or not self.wanted:
+            return
+        self.since, self.last_status = time.time(), 0
+        self.log_from = os.path.getsize(self.log) if os.path.exists(self.log) else 0
+        self.pid = self.last_pid = os.fork()
+        if self.pid == 0:
+            try:
+                self._become()
+            finally:
+                os._exit(203)
+
+    def _become(self) -> None:
+        os.setsid()
+        signal.set_wakeup_fd(-1)
+        log = os.open(self.log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640)
+        os.dup2(log, 1)
+        os.dup2(log, 2)
+        env = {**os.environ, "GOMAXPROCS": "1"}  # as for a container
+        env |= dict(word.split("=", 1) for value in self.setting("Environment") for word in shlex.split(value))
+        for path in self.setting("EnvironmentFile"):
+            if not path.startswith("-") or os.path.exists(path[1:]):
+                env |= {key: value.strip("\"'") for key, value in _pairs(_read(path.lstrip("-")))}
+        argv = shlex.split(self.setting("ExecStart")[0])
+        try:
+            os.execve(argv[0], argv, env)  # noqa: S606 - no shell is needed
+        except OSError as error:
+            if error.errno == errno.ENOEXEC:  # a stand-in; see `runbook.lab.units.program`
+                os.execve("/bin/sh", ["sh", *argv], env)  # noqa: S606 - this is the shell
+
+    def send(self, number: int) -> None:
+        """Signal only its main process: containers and sessions continue, as under KillMode=process."""
+        if self.pid:
+            os.kill(self.pid, number)
+
+    def stop(self) -> None:
+        """Ask it to end."""
+        if not self.stopping:
+            self.send(signal.SIGTERM)
+        self.wanted, self.stopping = False, bool(self.pid)
+
+    def ended(self, status: int) -> None:
+        """Record that it has ended. Unless that was asked for, its restart waits a little."""
+        self.start_at = time.monotonic() + RESTART_SEC * (not self.stopping)
+        self.pid, self.since, self.last_status, self.stopping = 0, time.time(), status, False
+
+    def state(self) -> Json:
+        """Return what `systemctl` and `journalctl` show."""
+        running = "deactivating" if self.stopping else "active"
+        kept = ("name", "pid", "since", "last_pid", "last_status", "log", "log_from", "texts")
+        return {
+            **{key: getattr(self, key) for key in kept},
+            **{key: self.setting(key) for key in ("ExecStart", "Environment", "EnvironmentFile")},
+            "active": running if self.pid else "activating" if self.wanted else "inactive",
+            "outdated": self.name not in OWN and self.texts != _texts(self.name),
+        }
+
+
+def reload(services: dict[str, Service], *, boots: bool = False) -> None:
+    """Load all units. Every unit counts as enabled."""
+    for path in glob.glob(f"{UNITS}/*.service"):
+        name = os.path.basename(path).removesuffix(".service")
+        if name not in OWN:
+            services.setdefault(name, Service(name, boots)).texts = _texts(name)
+
+
+def at_boot() -> dict[str, Service]:
+    """Return all services, due to start."""
+    found = {name: Service(name, True) for name, command in OWN.items() if os.path.exists(command.split()[0])}
+    reload(found, boots=True)
+    return found
