@@ -37,5 +37,5 @@ def _unit(name: str, start: str) -> dict[str, str]:
 
 
 def program(name: str) -> str:
-    """Return the text of a stand-in's program. It has no ``#!``, because runbook refuses a unit that starts a script."""
+    """Return a stand-in's program. It has no ``#!``, because runbook refuses a unit that starts a script."""
     return f'exec {GUEST}/bin/{name} "$@"\n'

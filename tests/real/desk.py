@@ -120,6 +120,11 @@ class RealDesk(Keeper):
         self.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
         return done.stderr
 
+    def write_backup(self, **changes: Any) -> Path:
+        """The members and their certificates are as `init` finds them, on any layout."""
+        found = yaml.safe_load(self.runbook("init", "--kind", "backup", *self.hosts()).stdout)["spec"]
+        return super().write_backup(**{key: found[key] for key in ("nodes", "paths", "etcd") if key in found} | changes)
+
     def hosts(self) -> list[str | Path]:
         """The options that name all control-plane hosts, and the login."""
         hosts = [word for host in self.lab.hosts if not host.worker for word in ("--host", f"root@{host.ip}")]

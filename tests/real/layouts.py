@@ -3,17 +3,47 @@
 from __future__ import annotations
 
 import json
+import tarfile
+from dataclasses import replace
 
 import pytest
 
 from tests.faults.kit import begins
-from tests.real import external_etcd, members, repairs
+from tests.real import external_etcd, members, repairs, schedules, workloads
+from tests.real.api import namespace, unique
 from tests.real.desk import RealDesk
 from tests.real.judge import watches_end
 from tests.real.kubespray import sh
+from tests.real.schedules import machine, s3  # noqa: F401 - fixtures
 from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
+
+
+def taken_over(desk: RealDesk) -> None:
+    """A namespace is deleted. Triage's restore to the moment before is killed, and another machine ends it."""
+    api, shop = desk.api, unique("shop")
+    api.apply(namespace(shop))
+    with Writer(desk.lab) as writer:
+        writer.wait_for(20)
+        deletion = workloads.delete_namespace(api, shop)
+        writer.wait_for(20)
+    plan = desk.triage("point-in-time")
+    assert "member://freshest?until=" in plan.read_text()
+    (home := desk.home / "elsewhere").mkdir()
+    other = replace(desk, home=home)
+    with other.outage("run, adopt and resume"):
+        desk.kill_at(("run", plan, "--yes"), begins("StartEtcd"))
+        other.runbook("adopt", *desk.hosts())
+        other.runbook("diagnose", desk.lines()[0]["run"], "-o", home / "diagnosis.tar.gz")
+        other.runbook("resume")
+    with tarfile.open(home / "diagnosis.tar.gz") as archive:
+        logs = [archive.extractfile(file).read() for file in archive if "etcd-log" in file.name]
+    assert [b"raft" in log for log in logs] == [True] * 3
+    assert writer.lost() == writer.between(deletion)
+    assert api.get(f"/api/v1/namespaces/{shop}")["status"]["phase"] == "Active"
+    other.judge("resume")
+    other.runbook("finish", "--yes")
 
 
 @pytest.mark.external_etcd
@@ -52,3 +82,13 @@ def test_replaced_external_member(desk: RealDesk) -> None:
         assert repairs.loop(desk) == ["replace-member"]
     repairs.assert_whole(desk, writer, external_etcd.name)
     assert [sh(lab, host, servers) for host in lab.api_hosts] == before
+
+
+@pytest.mark.external_etcd
+def test_external_timers(desk: RealDesk, s3, machine) -> None:  # noqa: F811
+    schedules.test_timers(desk, s3, machine)
+
+
+@pytest.mark.external_etcd
+def test_external_taken_over(desk: RealDesk) -> None:
+    taken_over(desk)

@@ -10,11 +10,12 @@ import yaml
 from runbook.supervisors.systemd import unit
 from tests.faults.kit import begins
 from tests.lab.kit import BUMP
-from tests.real import kubespray, members, repairs
+from tests.real import kubespray, layouts, members, repairs, schedules
 from tests.real.api import Api
 from tests.real.desk import RealDesk
 from tests.real.judge import eventually, servers_not_ready, watches_end
 from tests.real.kubespray import UNITS, sh, write
+from tests.real.schedules import machine, s3  # noqa: F401 - fixtures
 from tests.real.writer import Writer
 from tests.support.units import DEBIAN
 from tests.unit.supervisors.unit_texts import CASES
@@ -114,16 +115,8 @@ def test_turning_back_with_units(desk: RealDesk) -> None:
     assert left(desk) == before
 
 
-def test_backup_of_units(desk: RealDesk) -> None:
-    """`init` writes a backup plan that `snapshot save` takes."""
-    plan = desk.home / "backup.yaml"
-    desk.runbook("init", "--kind", "backup", *desk.hosts(), "-o", plan)
-    written = yaml.safe_load(plan.read_text())
-    written["spec"]["store"]["url"] = f"file://{desk.home}/store"
-    plan.write_text(yaml.safe_dump(written))
-    (desk.home / "store").mkdir()
-    desk.runbook("snapshot", "save", plan)
-    desk.runbook("snapshot", "verify", f"file://{desk.home}/store?latest=verified")
+def test_units_timers(desk: RealDesk, s3, machine) -> None:  # noqa: F811
+    schedules.test_timers(desk, s3, machine)
 
 
 def test_replaced_unit(desk: RealDesk) -> None:
@@ -142,6 +135,10 @@ def test_replaced_unit(desk: RealDesk) -> None:
     sh(lab, third, "sed -i /FORCE_NEW_CLUSTER=false/d /etc/etcd.env")
 
 
+def test_units_taken_over(desk: RealDesk) -> None:
+    layouts.taken_over(desk)
+
+
 def test_control_plane_units(desk: RealDesk) -> None:
     """The API servers and the controllers are units too."""
     kubespray.control_plane_as_units(desk.lab)
@@ -154,6 +151,21 @@ def test_control_plane_units(desk: RealDesk) -> None:
     desk.judge("run")
     roll_back(desk, early, late)
     assert left(desk) == before
+
+
+def test_repaired_control_plane_units(desk: RealDesk) -> None:
+    """On that control plane, a member loses its data, and an API server is stopped."""
+    lab, (first, second, third) = desk.lab, desk.lab.nodes
+    if sh(lab, first, "ls /etc/kubernetes/manifests"):
+        kubespray.control_plane_as_units(lab)
+        eventually("the API servers answer", lambda: servers_not_ready(lab))
+    desk.seen = desk.revision_shown()
+    with Writer(lab, first) as writer:
+        sh(lab, second, f"{members.WIPE}; systemctl kill -s KILL etcd")
+        sh(lab, third, "systemctl stop --no-block kube-apiserver; systemctl kill -s KILL kube-apiserver || :")
+        writer.wait_for(20)
+        assert repairs.loop(desk) == ["replace-member", "restart"]
+    repairs.assert_whole(desk, writer, kubespray.member)
 
 
 def test_surviving_unit(desk: RealDesk) -> None:

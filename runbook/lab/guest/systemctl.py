@@ -21,7 +21,8 @@ WITH_VALUE = {"--property": "-p", "--signal": "-s", "--lines": "-n", "--unit": "
 
 def parse(argv: list[str]) -> tuple[list[str], Options]:
     """Return the words, and the values of each option by its short name."""
-    words, options, rest = [], Options(), iter(argv)
+    words: list[str] = []
+    options, rest = Options(), iter(argv)
     for word in rest:
         if word == "--":
             words += rest
