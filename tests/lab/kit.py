@@ -14,6 +14,7 @@ import re
 import shutil
 import signal
 import subprocess
+import tarfile
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -21,6 +22,7 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+import zstandard
 
 from runbook.lab import Lab
 from runbook.runs.journal import Line, read
@@ -201,6 +203,12 @@ class Desk:
         newest = self.lines()[0]["run"]
         document: dict[str, Any] = json.loads(self.runbook("status", newest, "--output", "json").stdout)
         return document
+
+    def diagnosed_logs(self) -> list[bytes]:
+        """The logs of etcd that ``runbook diagnose`` collects for the open run."""
+        self.runbook("diagnose", "-o", file := self.home / "diagnosis.tar.zst")
+        with zstandard.open(file, "rb") as stream, tarfile.open(fileobj=stream, mode="r|") as archive:
+            return [archive.extractfile(one).read() for one in archive if "etcd-log" in one.name]
 
     # Independent eyes.
 

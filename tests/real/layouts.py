@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import tarfile
 from dataclasses import replace
 
 import pytest
@@ -35,11 +34,8 @@ def taken_over(desk: RealDesk) -> None:
     with other.outage("run, adopt and resume"):
         desk.kill_at(("run", plan, "--yes"), begins("StartEtcd"))
         other.runbook("adopt", *desk.hosts())
-        other.runbook("diagnose", desk.lines()[0]["run"], "-o", home / "diagnosis.tar.gz")
+        assert [b"raft" in log for log in other.diagnosed_logs()] == [True] * 3
         other.runbook("resume")
-    with tarfile.open(home / "diagnosis.tar.gz") as archive:
-        logs = [archive.extractfile(file).read() for file in archive if "etcd-log" in file.name]
-    assert [b"raft" in log for log in logs] == [True] * 3
     assert writer.lost() == writer.between(deletion)
     assert api.get(f"/api/v1/namespaces/{shop}")["status"]["phase"] == "Active"
     other.judge("resume")

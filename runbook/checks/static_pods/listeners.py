@@ -124,7 +124,8 @@ class Listeners(Check, id="Listeners"):
         if not is_node(n):
             return ()
         pods = [name for name in (ETCD, API) if has_pods(n) and not n.plan.runs_as.unit_of(name)]
-        return [script(LOOK, "|".join(map(str, [*ports(n.node), METRICS_PORT])), *pods), read_config(n)]
+        units = [n.plan.runs_as.unit_of(name) for name in n.plan.units(n.node) if name in (ETCD, API)]
+        return [script(LOOK, "|".join(map(str, [*ports(n.node), METRICS_PORT])), *units, *pods), read_config(n)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each socket separately: programs may share a port on different addresses. A dead cluster has none."""
@@ -184,7 +185,7 @@ class Listeners(Check, id="Listeners"):
 def _strange(found: ListeningSockets, socket: Socket, name: str, unit: str) -> bool:
     """Return True if no process of the socket belongs to the unit or container; without one, if no container runs."""
     if unit:
-        return not any(found.unit(pid) == unit for _, pid in socket.processes)
+        return not any(found.unit(pid) == unit or found.is_container(pid, unit) for _, pid in socket.processes)
     if not socket.processes:
         return name not in found.containers
     return not any(found.is_container(pid, name) for _, pid in socket.processes)

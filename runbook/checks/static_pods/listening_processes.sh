@@ -1,6 +1,6 @@
-# Arguments: ports joined by |, then names of containers. Prints the sockets that listen on these ports, with their
-# processes; the running containers of these names, with their processes; and for each listening process its ID, its
-# ancestors and its control groups.
+# Arguments: ports joined by |, then names of containers or units. Prints the sockets that listen on these ports, with
+# their processes; the running containers and the units, with their processes; and for each listening process its ID,
+# its ancestors and its control groups.
 # shellcheck disable=SC1007  # sets line to an empty string
 
 set -u
@@ -11,6 +11,10 @@ sockets=$(ss -Hltnp) || { echo "ss failed" >&2; exit 3; }
 sockets=$(printf '%s\n' "$sockets" | grep -E ":($ports) ")
 printf '%s\n' "$sockets" | sed -n 's/^./listen &/p'
 for name in "$@"; do
+  case $name in *.service)
+    printf 'container %s /%s %s\n' "$name" "$name" "$(systemctl show -p MainPID -- "$name" | cut -d = -f 2)"
+    continue ;;
+  esac
   ids=$(crictl ps -q --label io.kubernetes.pod.namespace=kube-system \
     --label "io.kubernetes.container.name=$name") || { echo "runtime failed"; exit 0; }
   for id in $ids; do

@@ -133,4 +133,6 @@ def at_boot() -> dict[str, Service]:
     """Return all services, due to start."""
     found = {name: Service(name, True) for name, command in OWN.items() if os.path.exists(command.split()[0])}
     reload(found, boots=True)
+    if found.keys() - OWN.keys():
+        os.makedirs("/run/systemd/system")  # by which programs tell that systemd runs; see sd_booted(3)
     return found

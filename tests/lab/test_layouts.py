@@ -1,0 +1,213 @@
+"""One contract for every layout and both supervisors. Each plan is the one that `init` or `triage` writes.
+
+A client's log of acknowledged writes is the truth, and etcd is asked for it on every member.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+from runbook.lab import Lab
+from runbook.runs.journal import Line
+from tests.faults.kit import begins
+from tests.faults.triage.damage import NAMESPACE, takes_writes
+from tests.faults.triage.kit import Responder
+from tests.lab.conftest import NAME, eventually
+from tests.lab.kit import BUMP
+from tests.lab.repairkit import on, writing
+from tests.waits import set_waits
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
+LAYOUTS = {
+    "stacked": {},
+    "external": {"api_hosts": 2},
+    "etcd-unit": {"units": "etcd"},
+    "all-units": {"units": "all"},
+}
+with_units = pytest.mark.parametrize("layout", ["etcd-unit", "all-units"], indirect=True)
+FILES = """
+cd /etc; find systemd/system kubernetes/manifests etcd.env -type d -print -o -exec cksum {} + 2> /dev/null | sort
+find /var/lib /var/lib/etcd -maxdepth 1 \\( -name '.*' -o -name '*-runbook*' \\) ! -empty
+"""
+RUNNING = "pgrep -x 'etcd|kube-apiserver' || :"
+Moment = tuple[str, ...]
+
+
+class Operator(Responder):
+    def logins(self, user: str = "root", hosts: str = "") -> list[str]:
+        apart = [f"--host={user}@{host.ip}" for host in self.lab.api_hosts if not host.etcd]
+        return [*apart, *super().logins(user, hosts)]
+
+    def init(self, source: str | Path) -> None:
+        self.runbook("init", *self.logins(), f"--snapshot={source}", "-o", self.plan, "--force")
+        assert "WARNING" not in self.plan.read_text()
+
+    def files(self) -> dict[str, str]:
+        """By host, the services' settings, and what a run may leave."""
+        return {host.name: on(self, host.name, FILES) for host in self.lab.hosts}
+
+    def serves(self, era: str) -> None:
+        self.lab.wait_healthy(180)
+        for node in self.lab.nodes:
+            takes_writes(self, node.name)
+            assert self.get(node.name, "era") == era
+
+    def mend(self) -> list[str]:
+        """Run triage's plans until it recommends nothing, and return its ways."""
+        ways: list[str] = []
+        while (said := self.triage("-o", "plans"))["recommended"] != "nothing" and len(ways) < 4:
+            ways.append(said["recommended"])
+            self.runbook("run", self.home / said["ways"][ways[-1]]["plan"], "--yes")
+            self.runbook("finish", "--yes")
+        return ways
+
+    def killed_at_a_new_moment(self, words: tuple[str | Path, ...], seen: set[Moment]) -> Moment:
+        """Return the moment, or () if there was no new one, and the run is killed before its verification."""
+
+        def is_new(line: Line) -> bool:
+            return moment(line) not in {(), *seen} or line.get("step") == "VerifyCluster"
+
+        self.stops_between_commands = True
+        found = moment(self.kill_at(words, is_new, after=len(self.lines())))
+        seen.add(found)
+        print("killed after", found)
+        return found
+
+
+def moment(line: Line) -> Moment:
+    """A changing command has ended on its first host, or a step is done."""
+    if line["event"] == "end" and ".do." in line["key"]:
+        return line["step"], line["key"].rpartition(".")[2]
+    done = (line["event"], line.get("to")) == ("step", "DONE") and line["step"] != "VerifyCluster"
+    return (line["step"],) if done else ()
+
+
+@pytest.fixture(scope="module", params=LAYOUTS)
+def layout(request: pytest.FixtureRequest) -> Iterator[Lab]:
+    try:
+        yield Lab.up(f"{NAME}-layout", wait=180, **LAYOUTS[request.param])
+    finally:
+        Lab(f"{NAME}-layout").down()
+
+
+@pytest.fixture
+def desk(layout: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Operator:
+    set_waits(monkeypatch, kubelet_relist=2)
+    found = Operator(layout, tmp_path)
+    layout.wait_healthy(180)
+    found.take_snapshot()
+    return found
+
+
+def test_a_restore_and_its_rollback_are_resumed_after_each_command(desk: Operator) -> None:
+    before, shown = desk.files(), desk.revision("m1")
+    with writing(desk, "m1") as writes:
+        desk.init(desk.snapshot)
+    for words, era in ((("run", desk.plan, "--yes"), "kept"), (("rollback", "--discard-writes"), "lost")):
+        seen, command = set[Moment](), words
+        while desk.killed_at_a_new_moment(command, seen):
+            command = ("resume",)
+        desk.runbook("resume")
+        assert len(seen) > 15
+        desk.serves(era)
+        assert desk.revision("m1") > shown + BUMP // 2
+        shown = desk.revision("m1")
+        lost = set(writes.acknowledged) if era == "kept" else set()
+        assert [writes.missing(desk, node.name) for node in desk.lab.nodes] == [lost] * 3
+    desk.runbook("finish", "--yes")
+    assert desk.files() == before
+
+
+@pytest.mark.sweep
+def test_a_restore_is_rolled_back_after_each_command(desk: Operator) -> None:
+    before, seen = desk.files(), set[Moment]()
+    while True:
+        desk.lab.snapshot(desk.snapshot)
+        desk.put("era", era := f"after snapshot {len(seen)}")
+        desk.init(desk.snapshot)
+        desk.forget_runs()
+        found = desk.killed_at_a_new_moment(("run", desk.plan, "--yes"), seen)
+        desk.runbook("rollback", "--discard-writes")
+        desk.serves(era)
+        if not desk.status()["closed"]:
+            desk.runbook("finish", "--yes")
+        assert desk.files() == before, found
+        if not found:
+            break
+    assert len(seen) > 15
+
+
+def test_a_reboot_starts_nothing_and_another_machine_takes_over(desk: Operator) -> None:
+    before, lab = desk.files(), desk.lab
+    desk.init(desk.snapshot)
+    desk.kill_at(("run", desk.plan, "--yes"), begins("SwapData"))
+    lab.crash("m2")
+    lab.boot("m2")
+    eventually("m2 answers", lambda: lab.status()["hosts"][1]["ssh"], every=1)
+    on(desk, "m3", "systemctl restart kubelet etcd kube-apiserver || :")
+    (home := desk.home / "elsewhere").mkdir()
+    other = Operator(lab, home)
+    other.runbook("adopt", *desk.logins())
+    assert [b"raft" in log for log in other.diagnosed_logs()] == [True] * 3
+    assert {on(desk, host.name, RUNNING) for host in lab.hosts} == {""}
+    other.runbook("resume")
+    desk.serves("kept")
+    other.runbook("finish", "--yes")
+    assert desk.files() == before
+
+
+def test_a_followed_backup_has_every_write(desk: Operator) -> None:
+    file, store = desk.home / "backup.yaml", desk.home / "store"
+    store.mkdir(mode=0o700)
+    plan = yaml.safe_load(desk.runbook("init", "--kind=backup", *desk.logins()).stdout)
+    plan["spec"] |= {"store": {"url": f"file://{store}"}, "follow": {"every": "1s"}}
+    file.write_text(yaml.safe_dump(plan))
+    desk.runbook("snapshot", "save", file)
+    desk.runbook("snapshot", "follow", file, "--once")
+    desk.put("era", "followed")
+    desk.runbook("snapshot", "follow", file, "--once")
+    desk.put("era", "too late")
+    desk.init(f"file://{store}?latest")
+    desk.runbook("run", desk.plan, "--yes")
+    desk.serves("followed")
+    desk.runbook("finish", "--yes")
+
+
+def test_triage_undoes_a_deletion(desk: Operator) -> None:
+    desk.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
+    on(desk, desk.lab.api_hosts[0].name, "kubectl --kubeconfig=/etc/kubernetes/admin.conf delete ns payments")
+    desk.put("era", "after the deletion")
+    assert desk.mend() == ["point-in-time"]
+    desk.serves("lost")
+    assert desk.get("m3", NAMESPACE)
+
+
+@with_units
+def test_triage_replaces_a_member_and_starts_what_is_stopped(desk: Operator) -> None:
+    with writing(desk, "m1") as writes:
+        on(desk, "m2", "systemctl stop etcd; rm -r /var/lib/etcd/member; systemctl start etcd")
+        on(desk, "m3", "systemctl stop kubelet kube-apiserver; pkill -KILL -x kube-apiserver || :")
+        assert sorted(desk.mend()) == ["replace-member", "restart"]
+    desk.serves("lost")
+    assert not writes.missing(desk, "m2")
+
+
+@with_units
+def test_triage_prefers_the_last_disk_to_a_majority_that_has_started_empty(desk: Operator) -> None:
+    with writing(desk, "m3") as writes:
+        desk.serves("lost")
+    for node in desk.lab.nodes:
+        on(desk, node.name, "systemctl stop etcd")
+    for name in ("m1", "m2"):
+        on(desk, name, "rm -r /var/lib/etcd/member; sed -i s/STATE=existing/STATE=new/ /etc/etcd.env")
+        on(desk, name, "systemctl start etcd")
+    takes_writes(desk, "m1")
+    assert not desk.get("m1", "era")
+    assert desk.mend() == ["survivor"]
+    desk.serves("lost")
+    assert not writes.missing(desk, "m1")
