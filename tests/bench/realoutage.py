@@ -97,15 +97,19 @@ def on_nodes(lab: Lab, *argv: str) -> None:
         lab.exec(host.name, argv, check=True)
 
 
-def prepare(desk: RealDesk) -> None:
-    """What is done in quiet times: runbook's plan, and the script's tools. runbook does not find those."""
-    lab = desk.lab
+def write_plan(desk: RealDesk) -> None:
     desk.furnish()
-    lab.snapshot(desk.snapshot)
+    desk.lab.snapshot(desk.snapshot)
     desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan)
     plan = yaml.safe_load(desk.plan.read_text())
     del plan["spec"]["snapshot"]["sha256"]  # each restore has a snapshot of its own
     desk.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
+
+
+def prepare(desk: RealDesk) -> None:
+    """What is done in quiet times: runbook's plan, and the script's tools. runbook does not find those."""
+    lab = desk.lab
+    write_plan(desk)
     on_nodes(lab, "mkdir", "-p", "/opt/backup")
     files = [str(desk.tools() / name) for name in ("etcdctl", "etcdutl")]
     for host in lab.nodes:

@@ -9,6 +9,7 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
+import pyrage
 import pytest
 import yaml
 
@@ -161,11 +162,14 @@ def test_a_reboot_starts_nothing_and_another_machine_takes_over(desk: Operator) 
     assert desk.files() == before
 
 
-def test_a_followed_backup_has_every_write(desk: Operator) -> None:
+def test_a_followed_backup_has_every_write(desk: Operator, monkeypatch: pytest.MonkeyPatch) -> None:
     file, store = desk.home / "backup.yaml", desk.home / "store"
     store.mkdir(mode=0o700)
     plan = yaml.safe_load(desk.runbook("init", "--kind=backup", *desk.logins()).stdout)
-    plan["spec"] |= {"store": {"url": f"file://{store}"}, "follow": {"every": "1s"}}
+    key = pyrage.x25519.Identity.generate()
+    (identity := desk.home / "identity.txt").write_text(f"{key}\n")
+    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(identity))
+    plan["spec"] |= {"store": {"url": f"file://{store}"}, "encrypt": {"recipients": [str(key.to_public())]}}
     file.write_text(yaml.safe_dump(plan))
     desk.runbook("snapshot", "save", file)
     desk.runbook("snapshot", "follow", file, "--once")

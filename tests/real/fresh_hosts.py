@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import datetime
 import json
-import time
 from dataclasses import replace
 
 import pytest
@@ -15,7 +14,7 @@ from runbook.lab.layout import Host
 from tests.faults.kit import begins
 from tests.real import encryption
 from tests.real.api import Api, pod
-from tests.real.cluster import ENDPOINT, TOOK, not_ready
+from tests.real.cluster import ENDPOINT, not_ready
 from tests.real.desk import RealDesk
 from tests.real.judge import eventually
 from tests.real.kubespray import sh
@@ -82,12 +81,9 @@ def test_fresh_hosts(desk: RealDesk, s3: LabS3, monkeypatch: pytest.MonkeyPatch)
     for host in old.nodes:
         old.crash(host.name)
 
-    begun = time.monotonic()
     write_plan(new, url)
     new.runbook("run", new.plan, "--yes")
     assert not not_ready(new.lab)
-    new.figures["from init --fresh-hosts until all nodes are Ready"] = time.monotonic() - begun
-    new.figures["kubeadm init and two joins"] = float((whole.dir / TOOK).read_text())
     new.over = datetime.datetime.now(datetime.UTC)
     assert_back(new, (early, late), token)
     new.seen = new.revision_shown()

@@ -25,5 +25,5 @@ EOF
 # etcd refuses a change until all members have been connected for five seconds.
 again() {
   [ "$(cut -d. -f1 /proc/uptime)" -lt "$end" ] || exit 1
-  sleep 1
+  sleep 0.2
 }
