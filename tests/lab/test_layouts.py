@@ -195,7 +195,8 @@ def test_triage_undoes_a_deletion(desk: Operator) -> None:
 def test_triage_replaces_a_member_and_starts_what_is_stopped(desk: Operator) -> None:
     with writing(desk, "m1") as writes:
         on(desk, "m2", "systemctl stop etcd; rm -r /var/lib/etcd/member; systemctl start etcd")
-        on(desk, "m3", "systemctl stop kubelet kube-apiserver; pkill -KILL -x kube-apiserver || :")
+        on(desk, "m3", "systemctl stop --no-block kube-apiserver || systemctl stop kubelet")
+        on(desk, "m3", "pkill -KILL -x kube-apiserver || :")
         assert sorted(desk.mend()) == ["replace-member", "restart"]
     desk.serves("lost")
     assert not writes.missing(desk, "m2")
