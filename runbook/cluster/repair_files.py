@@ -50,6 +50,14 @@ def certificate_places(node: Node) -> tuple[str, str, str]:
     return of_etcd, posixpath.dirname(of_etcd), posixpath.dirname(posixpath.dirname(of_etcd))
 
 
+def renewal_places(n: Target) -> tuple[str, str, str]:
+    """Return the same three on any layout. Another installer keeps etcd's certificates apart from kubeadm's."""
+    if n.plan.is_stacked:
+        return certificate_places(n.node)
+    configs = posixpath.dirname(n.node.paths.kubeconfig)
+    return posixpath.dirname(n.node.paths.etcd_ca), f"{configs}/pki", configs
+
+
 def kubelet_renewed(n: Target) -> str:
     """Return the file that exists while the kubelet has not read its new certificate."""
     return in_run(n, "kubelet-renewed")

@@ -10,11 +10,13 @@ from runbook.model.repair import JOINING, LEAVING, THROUGH_A_MEMBER, Repair, Ver
 from runbook.model.services import SYSTEMD
 from runbook.planfile import rules
 from runbook.planfile.builder import built_repair
+from runbook.planfile.layout import CONTROL_PLANE
 from runbook.planfile.problems import Where, shown
 from runbook.planfile.rules import API_HOSTS, ETCD_RUNS_AS, SPEC, Complaint, View, choice, node_names
 
 REPAIRS: Where = (*SPEC, "repair")
 MOST = 99
+WITHOUT_MEMBER = (Verb.RESTART, Verb.RENEW)
 OPTIONS = {
     "manifestFrom": (Verb.RESTART, Verb.RENEW, *JOINING, Verb.PREPARE),
     "configFile": (Verb.RESTART, Verb.RENEW, Verb.ADD, *LEAVING, Verb.PREPARE),
@@ -64,8 +66,9 @@ def _entry(view: View, at: Where, names: Sequence[str]) -> Iterator[Complaint]:
     named = [] if verb in (Verb.CLEAR_ALARM, Verb.REMOVE) else [((*at, str(verb)), entry[verb])]
     if entry[verb] in _api_only(view):
         named = []
-        if verb is not Verb.RESTART:
-            yield (*at, str(verb)), f"found {shown(entry[verb])}, which has no member; allowed there: {Verb.RESTART}"
+        if verb not in WITHOUT_MEMBER:
+            allowed = ", ".join(WITHOUT_MEMBER)
+            yield (*at, str(verb)), f"found {shown(entry[verb])}, which has no member; allowed there: {allowed}"
     yield from _in_layout(view, at, verb)
     for where, name in (*named, *view.texts((*at, "thenStart"))):
         if names and name not in names:
@@ -82,8 +85,8 @@ def _api_only(view: View) -> list[str]:
 
 def _in_layout(view: View, at: Where, verb: Verb) -> Iterator[Complaint]:
     is_unit = view.get(ETCD_RUNS_AS) == SYSTEMD
-    if verb is Verb.RENEW and (is_unit or view.get(API_HOSTS)):
-        yield (*at, str(verb)), "runbook renews only the certificates of kubeadm's stacked etcd; use the installer"
+    if verb is Verb.RENEW and view.get(CONTROL_PLANE) == SYSTEMD:
+        yield (*at, str(verb)), "runbook renews only the certificates of kubeadm's control plane; use the installer"
     if verb is Verb.PREPARE and is_unit:
         yield (*at, str(verb)), "a unit needs no preparation for a restore; remove this entry"
     for key in (key for key in ("manifestFrom", "configFile") if is_unit and view.get((*at, key))):

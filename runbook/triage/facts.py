@@ -58,6 +58,8 @@ class Member:
     api_ready: bool = False
     stopped: tuple[str, ...] = ()
     expired: tuple[str, ...] = ()
+    not_renewable: tuple[str, ...] = ()
+    """Why a repair cannot renew them on this host. Only asked unless etcd is stacked."""
     full: bool = False
     no_manifest: tuple[str, ...] = ()
     stray: str = ""

@@ -15,7 +15,8 @@ from runbook.base.untrusted import ParseError
 from runbook.checks.commands import ask, script
 from runbook.checks.preflight import certificates
 from runbook.checks.preflight.members import statuses
-from runbook.cluster import clients
+from runbook.checks.repair.hosts import RENEWAL_LACKS
+from runbook.cluster import clients, repair_files
 from runbook.cluster.certificates import certificate
 from runbook.discovery import questions
 from runbook.discovery.observations import HostSurvey, host_of, target
@@ -69,8 +70,10 @@ def second_questions(n: Target, seen: HostSurvey, first: Answers, quorum_possibl
     """
     stopped = set(_stopped(n, first))
     serves = not n.node.is_member or any(status.leader for status in statuses(first["status"]))
+    expired = [] if n.plan.is_stacked else _invalid(first["certificates"])[0]
+    renewal = {"renewal": script(RENEWAL_LACKS, *repair_files.renewal_places(n), *expired)} if expired else {}
     if serves and first["api"].ok and not stopped:
-        return {}
+        return renewal
     needed = {ETCD, API} if n.plan.is_stacked else {API}
     slow = {"status": not serves and ETCD not in stopped, "api": not first["api"].ok and not needed & stopped}
     again = _health(n, seen, questions.QUICK * SECOND_CHANCE)
@@ -78,7 +81,7 @@ def second_questions(n: Target, seen: HostSurvey, first: Answers, quorum_possibl
     pods = n.plan.pods(n.node) if "containers" in first and first["containers"].code != NOT_INSTALLED else ()
     asked |= {f"exit {pod}": script(LAST_EXIT, pod) for pod in pods}
     asked |= {f"exit {name}": script(TELLING, *unit.last_exit(own).words()) for name, own in _units(n).items()}
-    return asked | _services(n)
+    return asked | renewal | _services(n)
 
 
 def may_run_etcd(n: Target, first: Answers) -> bool:
@@ -153,6 +156,7 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
         api_said=_api_said(answers["api"]),
         stopped=tuple(_stopped(n, answers)),
         kubelet_fails=all("kubelet" in one and one["kubelet"].out.strip() == "activating" for one in (first, answers)),
+        not_renewable=tuple(map(printable, answers["renewal"].out.splitlines())) if "renewal" in answers else (),
         full=full,
         has_room=bool(free) and not full and "100%" not in answers["inodes"].out,
         room_to_defragment=not (own and free) or (free[0] - WAL_FILE_KIB) * 1024 > own[0].db_size,

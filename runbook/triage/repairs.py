@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from runbook.base.text import listed
+from runbook.cluster.identity import BY_KUBEADM
 from runbook.cluster.repair_files import RESET
 from runbook.model.repair import JOINING, NOSPACE, Repair, Verb
 from runbook.supervisors.systemd.unit import hold_of
@@ -81,19 +82,17 @@ def _renew(c: Cluster) -> Work:
     for m in to_renew(c):
         if authorities := [path for path in m.expired if posixpath.basename(path) == "ca.crt"]:
             work.by_hand.append(f"rotate {listed(authorities)} on {m.name}, and restart etcd there: no CA is renewed")
-        elif not c.stacked:
-            how = (
-                "with the cluster's installer"
-                if any(one.unit for one in c.members)
-                else "with `kubeadm certs renew`, where the CA's key is"
-            )
-            work.by_hand.append(f"renew {listed(m.expired)} of {m.name} {how}, and restart what uses them")
+        elif m.not_renewable or c.setup is not BY_KUBEADM:
+            of_kubeadm = not any(one.unit for one in c.members)
+            how = "with `kubeadm certs renew`, where the CA's key is" if of_kubeadm else "with the cluster's installer"
+            why = f" ({'; '.join(m.not_renewable)})" if m.not_renewable else ""
+            work.by_hand.append(f"renew {listed(m.expired)} of {m.name} {how}, and restart what uses them{why}")
         elif obstacles := list(_obstacles(m)):
             work.by_hand += obstacles
         else:
             apart = m.data in (Data.EMPTY, Data.FOREIGN)  # its API server would show the workers another cluster
             apart |= m.broken and bool(m.lost_keys)  # without usable data, there is nothing to start
-            work.repairs.append(Repair(Verb.RENEW, m.name, m.stray, m.config_file, files_only=apart))
+            work.repairs.append(replace(_entry(Verb.RENEW, m), manifest_from=m.stray, files_only=apart))
     return work
 
 

@@ -16,7 +16,7 @@ import yaml
 from runbook.lab import Lab
 from runbook.runs.journal import Line
 from tests.faults.kit import begins
-from tests.faults.triage.damage import NAMESPACE, takes_writes
+from tests.faults.triage.damage import NAMESPACE, expire, takes_writes
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import NAME, eventually
 from tests.lab.kit import BUMP
@@ -198,6 +198,18 @@ def test_triage_replaces_a_member_and_starts_what_is_stopped(desk: Operator) -> 
         on(desk, "m3", "systemctl stop --no-block kube-apiserver || systemctl stop kubelet")
         on(desk, "m3", "pkill -KILL -x kube-apiserver || :")
         assert sorted(desk.mend()) == ["replace-member", "restart"]
+    desk.serves("lost")
+    assert not writes.missing(desk, "m2")
+
+
+@pytest.mark.parametrize("layout", ["external", "etcd-unit"], indirect=True)
+def test_triage_renews_certificates(desk: Operator) -> None:
+    api = desk.lab.api_hosts[-1].name
+    expire(("etcd/server.crt", "etcd/peer.crt"), desk, "m2")
+    expire(("apiserver.crt",), desk, api)
+    on(desk, api, "crictl stop --timeout 0 $(crictl ps -q --name kube-apiserver)")
+    with writing(desk, "m1") as writes:
+        assert desk.mend() == ["renew-certificates"]
     desk.serves("lost")
     assert not writes.missing(desk, "m2")
 

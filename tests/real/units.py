@@ -7,6 +7,7 @@ import json
 import pytest
 import yaml
 
+from runbook.procedures.etcd.repair.scripts import RENEW
 from runbook.supervisors.systemd import unit
 from tests.faults.kit import begins
 from tests.lab.kit import BUMP
@@ -135,6 +136,21 @@ def test_replaced_unit(desk: RealDesk) -> None:
     sh(lab, third, "sed -i /FORCE_NEW_CLUSTER=false/d /etc/etcd.env")
 
 
+def test_expired_beside_units(desk: RealDesk) -> None:
+    """On all hosts, the certificates of etcd, of the control plane and of the kubelet have expired."""
+    lab = desk.lab
+    with Writer(lab) as writer:
+        writer.wait_for(20)
+    desk.seen = desk.revision_shown()
+    expire = RENEW.replace("-days 365", "-days -1").replace("2592000", "999999999")
+    places = (kubespray.SSL, "/etc/kubernetes/pki", "/etc/kubernetes", "/root/valid", "/root/kubelet")
+    for host in lab.nodes:
+        lab.exec(host.name, ["sh", "-c", expire, "expire", *places], timeout=300, check=True)
+        sh(lab, host, "systemctl restart --no-block etcd; pkill -KILL -x kube-apiserver")
+    assert repairs.loop(desk) == ["renew-certificates"]
+    repairs.assert_whole(desk, writer, kubespray.member)
+
+
 def test_units_taken_over(desk: RealDesk) -> None:
     layouts.taken_over(desk)
 
@@ -216,7 +232,7 @@ def test_member_beside_a_worker(desk: RealDesk) -> None:
 
 
 @pytest.mark.nodes(1)
-def test_package_without_tls(desk: RealDesk) -> None:
+def test_package_without_tls(desk: RealDesk, monkeypatch: pytest.MonkeyPatch) -> None:
     """One member as Debian's package runs it: as another user, on its default URLs. Then etcd's data is lost."""
     lab, (host,) = desk.lab, desk.lab.nodes
     kubespray.control_plane_as_units(lab)
@@ -230,9 +246,13 @@ def test_package_without_tls(desk: RealDesk) -> None:
     eventually("the API server answers", lambda: servers_not_ready(lab))
     with Writer(lab) as writer:
         writer.wait_for(5)
-    sh(lab, host, "etcdctl snapshot save /root/etcd.db; systemctl stop etcd; rm -r /var/lib/etcd/default/member")
-    desk.runbook("init", *desk.hosts(), "--snapshot", f"host://{host.name}/root/etcd.db", "-o", desk.plan)
-    desk.runbook("run", desk.plan, "--yes")
+    assert repairs.loop(desk) == []
+    desk.store.mkdir(mode=0o700)
+    desk.write_backup()
+    desk.runbook("snapshot", "follow", desk.backup, "--once")
+    sh(lab, host, "systemctl stop etcd; rm -r /var/lib/etcd/default/member")
+    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(desk.identity))
+    desk.runbook("run", desk.triage("snapshot", "--snapshot", f"file://{desk.store}?latest"), "--yes")
     assert writer.stored() == writer.acknowledged
     desk.runbook("finish", "--yes")
     lab.crash(host.name)  # the next scenario needs a new cluster

@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 from runbook.backup import bundling
 from runbook.backup.member_choice import described, require_unlocked
 from runbook.base.shell import load
+from runbook.cluster import clients
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
@@ -52,12 +53,15 @@ class Member:
     def status(self) -> Status:
         """Return the status of a member that is fit to be followed."""
         node, at = self._target.node, time.time()
-        if not node.has_tls:
-            raise Unreadable(f"{node.client_urls[0]} has no TLS, and runbook can follow only an etcd that has")
-        access = (node.paths.etcd_ca, node.paths.etcd_cert, node.paths.etcd_key)
-        result = self._run(STATUS, urlsplit(node.client_urls[0]).netloc, *access)
+        if node.has_tls:
+            access = (node.paths.etcd_ca, node.paths.etcd_cert, node.paths.etcd_key)
+            result = self._run(STATUS, urlsplit(node.client_urls[0]).netloc, *access)
+        else:  # openssl speaks no plain HTTP, but such an etcd is a unit, and its host has etcdctl
+            ask = clients.etcdctl(self._target, "endpoint", "status", "-w", "json", timeout=TIME, early=True)
+            (result,) = self._ask([ask])
         try:
-            said = json.loads(result.out[result.out.index("{") :])
+            said, _ = json.JSONDecoder().raw_decode(result.out, result.out.index("{"))
+            said = said.get("Status", said)
             if not said.get("leader") or said.get("isLearner") or "CORRUPT" in str(said.get("errors")):
                 raise Unreadable("etcd has no leader, is a learner, or has the alarm CORRUPT")
             cluster, revision = int(said["header"]["cluster_id"]), int(said["header"]["revision"])

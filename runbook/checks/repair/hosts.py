@@ -74,8 +74,8 @@ class RepairFiles(Check, id="RepairFiles"):
 
 
 def _starts(n: Target, service: str) -> bool:
-    """Beside a unit, only a restart concerns the static pods."""
-    return service == ETCD or Verb.RESTART in repair_order.verbs(n.plan, n.name)
+    """Beside a unit, only a restart and a renewal concern the static pods."""
+    return service == ETCD or bool({Verb.RESTART, Verb.RENEW} & repair_order.verbs(n.plan, n.name))
 
 
 def _in_the_way(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
@@ -97,7 +97,7 @@ def _in_the_way(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator
         yield f"a new member would delete {listed(hidden)}", "type `runbook finish` for the run that has left them"
     if joins and Verb.RENEW not in verbs and (files := lacks.get("certificate", [])):
         do = f"if they have expired, put `renewCertificates: {node.name}` first"
-        do = do if plan.is_stacked else "issue them again, with the cluster's installer"
+        do += "" if plan.is_stacked else "; or issue them again, with the cluster's installer"
         yield f"a new member would fail, because these are missing or have expired: {listed(files)}", do
 
 
@@ -191,7 +191,7 @@ class Renewal(Check, id="Renewal"):
         """The time, and what is in the way."""
         if Verb.RENEW not in repair_order.verbs(n.plan, n.name):
             return ()
-        return [ask("date", "+%s"), script(RENEWAL_LACKS, *repair_files.certificate_places(n.node))]
+        return [ask("date", "+%s"), script(RENEWAL_LACKS, *repair_files.renewal_places(n))]
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The local time, just before the hosts are queried."""

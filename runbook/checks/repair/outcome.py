@@ -86,7 +86,7 @@ def _subjects(plan: Plan) -> list[str]:
 
 def _has_clients(n: Target) -> bool:
     """Whether the repair has started the host's API server."""
-    restarted = Verb.RESTART in repair_order.verbs(n.plan, n.name)
+    restarted = bool({Verb.RESTART, Verb.RENEW} & repair_order.verbs(n.plan, n.name))
     return n.name in _subjects(n.plan) and n.node.is_api_host and (n.plan.is_stacked or restarted)
 
 

@@ -1,19 +1,24 @@
-# Arguments: the three directories of renewable.sh. Prints why certificates cannot be renewed, a reason on each line.
-# Each one is signed once, in memory.
+# Arguments: the three directories of renewable.sh, then files that must be among the renewed ones. Prints why
+# certificates cannot be renewed, a reason on each line. Each one is signed once, in memory.
 # shellcheck disable=SC2034 # renewable.sh reads the variables
 
 of_etcd=$1 pki=$2 configs=$3
+shift 3
 command -v openssl > /dev/null || { echo "the program openssl is missing"; exit 0; }
 files=$(certificate_files)
-[ -n "$files" ] || { echo "$pki has no certificate"; exit 0; }
+[ -n "$files" ] || { echo "the host has no certificate that runbook renews"; exit 0; }
+real=$(printf '%s\n' "$files" | while IFS= read -r file; do readlink -f -- "$file"; done)
+for file in "$@"; do
+  printf '%s\n' "$real" | grep -qxF -- "$(readlink -f -- "$file")" || echo "runbook does not know $file"
+done
 printf '%s\n' "$files" | while IFS= read -r file; do
   if ! ca=$(signer_of "$file"); then
     echo "no CA on this host has signed $file"
-  elif [ ! -r "$ca.key" ]; then
-    echo "$ca.key is missing: that CA is external"
-  elif ! lasts "$ca.crt" 0; then
-    echo "$ca.crt has expired itself"
+  elif [ ! -r "$(key_of "$ca")" ]; then
+    echo "$(key_of "$ca") is missing: the key of that CA is elsewhere"
+  elif ! lasts "$ca" 0; then
+    echo "$ca has expired itself"
   elif ! signed_again "$file" "$ca" > /dev/null 2>&1; then
-    echo "openssl cannot sign $file again with $ca.key"
+    echo "openssl cannot sign $file again with $(key_of "$ca")"
   fi
 done | sort -u

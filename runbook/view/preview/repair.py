@@ -37,7 +37,7 @@ def service(plan: Plan) -> list[str]:
     said = []
     if verbs & {*LEAVING, *JOINING} and not plan.is_stacked:
         said.append("the API servers keep running, with the other members in their --etcd-servers; a request may fail")
-    elif verbs & {Verb.RENEW, *LEAVING, *JOINING}:
+    if Verb.RENEW in verbs or (plan.is_stacked and verbs & {*LEAVING, *JOINING}):
         said.append("one API server is stopped at a time, and the requests to that host fail meanwhile")
     if verbs & {Verb.CLEAR_ALARM}:
         said.append("each member pauses while it defragments; writes fail until the alarm is disarmed")

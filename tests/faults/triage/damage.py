@@ -60,7 +60,8 @@ def expire(names: tuple[str, ...], desk: Desk, host: str) -> None:
     def read(name: str) -> bytes:
         return desk.lab.exec_bytes(host, ["cat", f"{PKI}/{name}"]).stdout
 
-    key, end = serialization.load_pem_private_key(read("etcd/ca.key"), None), datetime.now(UTC) - timedelta(days=1)
+    signer = read("etcd/ca.key" if "etcd" in names[0] else "ca.key")
+    key, end = serialization.load_pem_private_key(signer, None), datetime.now(UTC) - timedelta(days=1)
     assert isinstance(key, ec.EllipticCurvePrivateKey)
     for name in names:
         old = x509.load_pem_x509_certificate(read(name))

@@ -11,9 +11,10 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
+from runbook.checks.repair.hosts import RENEWAL_LACKS
 from runbook.lab.layout import Host
 from runbook.lab.manifests import manifests
-from runbook.lab.pki import Authority
+from runbook.lab.pki import CLIENT, Authority
 from runbook.procedures.etcd.repair import scripts
 from runbook.supervisors.static_pods import pod_manifest, repair_scripts
 
@@ -110,6 +111,27 @@ def test_a_renewal_keeps_names_usages_and_key_replaces_a_lost_key_and_its_undo_s
     assert (made.public_key(), (of_etcd / "server.key").stat().st_mode & 0o777) == (read("server").public_key(), 0o600)
     assert read("server").extensions.get_extension_for_class(x509.SubjectAlternativeName).value[0].value == "m1"
     read("server").verify_directly_issued_by(read("ca"))
+
+
+def test_of_another_installers_certificates_only_those_that_are_due_are_renewed(tmp_path: Path) -> None:
+    ca, words = Authority("etcd-ca"), (tmp_path, tmp_path / "pki", tmp_path)
+    issued = {"member-a": ca.issue("a", [CLIENT], days=-1), "admin-a": ca.issue("a", [CLIENT], days=36500)}
+    for name, (certificate, key) in {"ca": tuple(ca.files("ca").values()), **issued}.items():
+        (tmp_path / f"{name}.pem").write_bytes(certificate)
+        (tmp_path / f"{name}-key.pem").write_bytes(key)
+
+    def lacks(*expired: Path) -> str:
+        return subprocess.check_output(["sh", "-c", RENEWAL_LACKS, "runbook", *words, *expired], text=True)
+
+    assert (lacks(tmp_path / "member-a.pem"), "own.pem" in lacks(tmp_path / "own.pem")) == ("", True)
+    away = (tmp_path / "ca-key.pem").rename(tmp_path / "away")
+    assert "ca-key.pem is missing" in lacks()
+    away.rename(tmp_path / "ca-key.pem")
+    for _ in range(2):
+        assert sh(scripts.RENEW, *words, tmp_path / "old", tmp_path / "kubelet") == 0
+    old, new = map(x509.load_pem_x509_certificate, (issued["member-a"][0], (tmp_path / "member-a.pem").read_bytes()))
+    assert (new.public_key(), new.not_valid_after_utc.year > old.not_valid_after_utc.year) == (old.public_key(), True)
+    assert (tmp_path / "admin-a.pem").read_bytes() == issued["admin-a"][0]
 
 
 def test_before_a_restore_an_etcd_without_a_log_may_only_join(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from runbook.cluster import clients, repair_files
 from runbook.cluster.commands import in_run, script
 from runbook.model.services import CLIENTS, COMPONENTS
-from runbook.model.step import Action, Command, Probe, Target
+from runbook.model.step import NOTHING, Action, Command, Probe, Target
 from runbook.procedures.etcd.repair import etcd, host, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.supervisors.registry import editor, editors, supervisor
@@ -120,11 +120,7 @@ class RenewCertificates(RepairStep, id="RenewCertificates"):
     doing = "runbook was renewing the certificates"
 
     def do(self, n: Target) -> Sequence[Action]:
-        words = (
-            *repair_files.certificate_places(n.node),
-            in_run(n, "old-certificates"),
-            repair_files.kubelet_renewed(n),
-        )
+        words = (*repair_files.renewal_places(n), in_run(n, "old-certificates"), repair_files.kubelet_renewed(n))
         return [script(scripts.RENEW, *words, timeout=n.plan.timeouts.command), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
@@ -141,36 +137,47 @@ class RenewCertificates(RepairStep, id="RenewCertificates"):
 class RestartClients(RepairStep, id="RestartClients"):
     """Restart the API server and the controllers, and the kubelet if its certificate is new.
 
-    etcd keeps running: it reads its certificates for each new connection (``transport.TLSInfo``). A host without a
-    write-ahead log is left alone.
+    etcd keeps running: it reads its certificates for each new connection (``transport.TLSInfo``). With stacked etcd, a
+    host without a write-ahead log is left alone.
     """
 
     label, changes_short, undo_short = "Restart the API server on {it}", "3 pods restart", "start it again"
     after = "the certificates were renewed, and what uses them was restarted if the member has data"
+    after_alone = "the certificates were renewed, and the API server was restarted if the host has one"
     after_undo = "the manifests that the repair had removed are back"
     doing = "runbook was restarting the API server and the controllers"
 
     def do(self, n: Target) -> Sequence[Action]:
-        health, wait = (*etcd.etcdctl(n, 5), "endpoint", "health"), n.plan.timeouts.api_server
-        ready = clients.kubectl(n, "get", "--raw", "/readyz", timeout=5).words()
-        words = (str(RECONNECTS), str(int(wait)), str(len(health)), *health, *ready)
-        awaited = replace(script(scripts.AWAIT_API, *words, timeout=wait + 2 * RECONNECTS), waits="the API server")
-        restart = (
-            *editor(n).save_and_stop(*CLIENTS),
-            supervisor(n).start(*CLIENTS),
-            editor(n).wake("etcd"),
-            awaited,
-        )
-        return [*(host.with_data(n, one, otherwise="skip") for one in restart), self.mark(n)]
+        clients_of, wakes = editors(n)[-1], [each.wake("etcd") for each in editors(n)]
+        restart = [*clients_of.save_and_stop(*CLIENTS), clients_of.start(*CLIENTS)] if n.node.is_api_host else []
+        if n.plan.is_stacked:
+            return [
+                *(host.with_data(n, one, otherwise="skip") for one in (*restart, *wakes, _await_api(n))),
+                self.mark(n),
+            ]
+        if n.node.is_member:
+            wakes[0] = host.with_data(n, wakes[0], otherwise="skip")
+        return [*restart, *wakes, *([_await_api(n)] if restart else []), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)
 
     def clue(self, n: Target) -> Probe:
-        return supervisor(n).log_tail("kube-apiserver")
+        return supervisor(n).log_tail("kube-apiserver") if n.node.is_api_host else NOTHING
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return editor(n).put_back(*CLIENTS)
+        return editors(n)[-1].put_back(*CLIENTS) if n.node.is_api_host else []
 
     def undone(self, n: Target) -> Probe:
-        return editor(n).are_back(*CLIENTS)
+        return editors(n)[-1].are_back(*CLIENTS) if n.node.is_api_host else NOTHING
+
+
+def _await_api(n: Target) -> Command:
+    """Wait for the API server if it has an etcd. One that uses all members shows that itself, once it has started."""
+    wait = int(n.plan.timeouts.api_server)
+    ready = clients.kubectl(n, "get", "--raw", "/readyz", timeout=5).words()
+    health, patience = clients.kubectl(n, "get", "--raw", "/readyz/etcd", timeout=5).words(), wait
+    if n.plan.is_stacked:
+        health, patience = (*etcd.etcdctl(n, 5), "endpoint", "health"), RECONNECTS
+    words = (str(patience), str(wait), str(len(health)), *health, *ready)
+    return replace(script(scripts.AWAIT_API, *words, timeout=wait + patience + RECONNECTS), waits="the API server")

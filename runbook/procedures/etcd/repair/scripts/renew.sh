@@ -11,12 +11,12 @@ umask 077
 of_etcd=$1 pki=$2 configs=$3 old=$4 kubelet=$5
 mkdir -p -- "$old"
 files=$(certificate_files)
-[ -n "$files" ] || { echo "$pki has no certificate" >&2; exit 1; }
+[ -n "$files" ] || exit 0 # a repetition, if only due ones are renewed here
 while IFS= read -r file; do
   real=$(readlink -f -- "$file")
   ca=$(signer_of "$real") || { echo "no CA on this host has signed $file" >&2; exit 1; }
-  key=${file%.crt}.key public=
-  if [ "${file%/*}" = "$of_etcd" ] && [ ! -e "$key" ]; then
+  key=$(key_of "$file") public=
+  if [ "${file%/*}" = "$of_etcd" ] && [ "${file##*.}" = crt ] && [ ! -e "$key" ]; then
     openssl genpkey -algorithm RSA -pkeyopt rsa_keygen_bits:2048 -out "$key.part" 2> /dev/null
     sync -d -- "$key.part"
     public=$(openssl pkey -pubout -in "$key.part")
