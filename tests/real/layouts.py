@@ -8,12 +8,11 @@ from dataclasses import replace
 import pytest
 
 from tests.faults.kit import begins
-from tests.real import external_etcd, members, repairs, schedules, workloads
+from tests.real import external_etcd, members, repairs, workloads
 from tests.real.api import namespace, unique
 from tests.real.desk import RealDesk
 from tests.real.judge import watches_end
 from tests.real.kubespray import sh
-from tests.real.schedules import machine, s3  # noqa: F401 - fixtures
 from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
@@ -78,11 +77,6 @@ def test_replaced_external_member(desk: RealDesk) -> None:
         assert repairs.loop(desk) == ["replace-member"]
     repairs.assert_whole(desk, writer, external_etcd.name)
     assert [sh(lab, host, servers) for host in lab.api_hosts] == before
-
-
-@pytest.mark.external_etcd
-def test_external_timers(desk: RealDesk, s3, machine) -> None:  # noqa: F811
-    schedules.test_timers(desk, s3, machine)
 
 
 @pytest.mark.external_etcd
