@@ -13,7 +13,7 @@ of_kubelet() {
 certificate_files() {
   for file in "$of_etcd/server.crt" "$of_etcd/peer.crt" "$of_etcd/healthcheck-client.crt" \
     "$pki/apiserver-etcd-client.crt"; do
-    if [ -e "$of_etcd/ca.key" ]; then if_any "$file"; else if_due "$file"; fi
+    if [ -e "$of_etcd/ca.key" ] || [ ! -e "$(key_of "$file")" ]; then if_any "$file"; else if_due "$file"; fi
   done
   for file in "$pki/apiserver.crt" "$pki/apiserver-kubelet-client.crt" "$pki/front-proxy-client.crt" \
     "$configs/admin.conf" "$configs/super-admin.conf" "$configs/controller-manager.conf" "$configs/scheduler.conf"; do

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.base.text import listed, plural
+from runbook.cluster.identity import setup_of
 from runbook.model import data_places
 from runbook.model.events import Event
 from runbook.model.plan import Plan, RestorePlan
@@ -36,7 +37,7 @@ def objections(hosts: Hosts, step: Step, nodes: Sequence[Target], past: RunState
         return {}
     places = {n.name: (data_places.before_swap(n), place_in_use(n).directory) for n in nodes}
     try:
-        found = later_writes(hosts, places, account)
+        found = later_writes(hosts, places, account, setup_of(nodes[0].plan))
     except OSError as error:
         found = {n.name: Later(silent=f"its log could not be copied: {error}") for n in nodes}
     views = {name: _view(later) for name, later in found.items()}

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from runbook.base.errors import Refused
+from runbook.cluster.identity import setup_of
 from runbook.model.recovery_url import FRESHEST
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
@@ -102,7 +103,7 @@ def read(hosts: Hosts, nodes: Sequence[Target]) -> Iterator[KeptData]:
     with contextlib.ExitStack() as held:
         disks = []
         for n in nodes:
-            disk = KeptDisk(hosts, n.name, kept_data.data_place(n), kept_data.log_place(n).directory)
+            disk = KeptDisk(hosts, n.name, kept_data.data_place(n), kept_data.log_place(n).directory, setup_of(n.plan))
             disks.append(held.enter_context(contextlib.closing(disk)))
             disk.read_position()
             disk.read_log()

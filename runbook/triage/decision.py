@@ -13,6 +13,7 @@ from typing import Literal
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed
+from runbook.cluster.identity import BY_KUBEADM
 from runbook.guidance import measured_outage
 from runbook.triage.deletions import last_burst
 from runbook.triage.diagnosis import Diagnosis, clock_of, diagnose, held_back
@@ -112,8 +113,14 @@ def _said(found: Sequence[Diagnosis]) -> str:
     return "; ".join(one.says for one in found)
 
 
-def _may_be_empty(c: Cluster) -> bool:
-    return c.unconfigured and (c.snapshot.revision or 0) > max(m.revision for m in c.members)
+def _may_be_empty(c: Cluster) -> str:
+    """Return why the cluster that serves may have started empty; "" if nothing suggests that."""
+    behind = (c.snapshot.revision or 0) > max(m.revision for m in c.members)
+    if behind and c.unconfigured:
+        return f"it has no {c.setup.name}, and is behind the snapshot"
+    if behind and c.quorum and c.setup is not BY_KUBEADM:
+        return "it is behind the snapshot"
+    return f"it has never had a {c.setup.name}; a newer --snapshot would show that" * (c.quorum and c.began_empty)
 
 
 def _nothing(c: Cluster) -> Way:
@@ -203,8 +210,8 @@ def _investigate(c: Cluster) -> Way:
     if c.disputed:
         hashes = listed(f"{m.name} has {m.hash}" for m in c.members if m.hash is not None)
         evidence.insert(0, f"the members' hashes differ at revision {c.compared}, and no majority agrees: {hashes}")
-    if _may_be_empty(c):
-        evidence.append(f"the cluster may have started empty: it has no {c.setup.name}, and is behind the snapshot")
+    if why := _may_be_empty(c):
+        evidence.append(f"the cluster may have started empty: {why}")
     if not evidence:
         return Way(Kind.INVESTIGATE, False, "no fault was found that the other ways leave open")
     outage = "none for etcd" if c.quorum else "until the cause is corrected"

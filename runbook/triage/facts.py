@@ -240,6 +240,8 @@ class Cluster:
     """The member list in the freshest data; empty if there is no such data."""
     unconfigured: bool = False
     """Whether the cluster that serves lacks the object in ``setup``, and its log does not say why."""
+    began_empty: bool = False
+    """Whether its whole log lacks that object too, while no other data shows that it has replaced another cluster."""
     setup: Setup = BY_KUBEADM
     compared: int = 0
     """The revision at which the members' hashes were taken; 0 if fewer than two members have one."""

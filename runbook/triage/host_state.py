@@ -126,13 +126,8 @@ def _certificates(node: Node) -> list[str]:
 
 def _named_certificates(seen: HostSurvey, configs: str) -> list[str]:
     """Outside kubeadm's stacked etcd, only the services' settings say where the certificates are."""
-    flags = (
-        (seen.member, ("trusted-ca-file", "cert-file", "peer-cert-file")),
-        (seen.api, ("client-ca-file", "tls-cert-file", "etcd-certfile", "kubelet-client-certificate")),
-    )
-    named = [service.file(flag) for service, own in flags if service for flag in own]
-    named += [f"{configs}/{name}.conf" for name in ("admin", "controller-manager", "scheduler") if seen.api]
-    return list(dict.fromkeys(filter(None, named)))
+    kubeconfigs = [f"{configs}/{name}.conf" for name in ("admin", "controller-manager", "scheduler") if seen.api]
+    return [*repair_files.named_certificates(seen.member, seen.api), *kubeconfigs]
 
 
 def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: tuple[float, float]) -> Member:

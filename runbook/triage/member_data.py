@@ -32,9 +32,15 @@ def judge(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool
     """
     everyone = [disk.candidate() for disk in disks]
     empty = {one.name for one in everyone if _is_empty(one, everyone, configured)}
+    unproven: set[str] = set()
+    if cluster.setup is not BY_KUBEADM:
+        unproven = {one.name for one in everyone if one.name in empty and not _had_other_data(one, everyone, cluster)}
+        empty -= unproven
     candidates = [one for one in everyone if one.name not in empty]
     serving = [m for m in cluster.members if m.serves and m.name not in empty]
-    if cluster.setup is not BY_KUBEADM or not any(configured.get(m.name) for m in serving):
+    if cluster.setup is not BY_KUBEADM:
+        _refuse_rivals(candidates, serving)
+    elif not any(configured.get(m.name) for m in serving):
         _refuse_empty_quorum(candidates, serving)
     chosen = _elect(candidates, cluster.members)
     horizon = max((disk.compacted for disk in disks if _is_ours(disk, chosen)), default=0)
@@ -57,6 +63,7 @@ def judge(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool
         voters_at_start=min((len(voters_at_start(one)) for one in everyone if one.name in keeping), default=0),
         roster=_roster(winner, disks, chosen),
         unconfigured=bool(answered) and not any(answered) and not any(deletion.key for deletion in deleted),
+        began_empty=chosen.winner in unproven,
         complete=chosen.complete,
         compacted=horizon,
         logged=logged,
@@ -87,6 +94,35 @@ def _is_empty(one: Candidate, everyone: Sequence[Candidate], configured: Mapping
     if is_wiped(one) and (len(everyone) > 1 or one.database.revision == 1):
         return True
     return any(_FIRST_OBJECT in data for _, data in one.entries.between(0, one.log_end[1]))
+
+
+def _had_other_data(one: Candidate, everyone: Sequence[Candidate], cluster: Cluster) -> bool:
+    """A real cluster may have no Deployment. It is a new one if it is alone, unused, or behind another history."""
+    if is_wiped(one) and (len(everyone) > 1 or one.database.revision == 1):
+        return True
+    others = (other for other in everyone if other is not one and relation(one, other) is not Relation.SAME)
+    return max([cluster.snapshot.revision or 0, *(other.database.revision for other in others)]) > _reach(one)
+
+
+def _reach(one: Candidate) -> int:
+    """An upper bound for the revision. Without a database, it holds only for a cluster that was never restored."""
+    return one.highest_revision or one.log_end[1]
+
+
+def _refuse_rivals(candidates: Sequence[Candidate], serving: Sequence[Member]) -> None:
+    """Anybody may write a Deployment into a cluster that started empty. So a majority overrules no other history.
+
+    Only a restore shows that somebody has chosen the data that serves.
+    """
+    ours = [one for one in candidates if one.log and one.name in {m.name for m in serving}]
+    for one in (one for one in candidates if ours and one.name not in {m.name for m in serving}):
+        relations = {relation(one, other) for other in ours}
+        chosen = any(other.log and other.log.restored for other in ours)
+        ahead = (one.database.revision or one.log_end[1]) > max(map(_reach, ours))
+        if Relation.SAME not in relations and (ahead or (Relation.DIFFERENT in relations and not chosen)):
+            said = f"{one.name} has another history than the cluster on {names(list(serving))}, which may have started "
+            said += f"empty, and nothing shows which is right; {figures(candidates)}"
+            raise Refused(said, reference="members-disagree")
 
 
 def _refuse_empty_quorum(candidates: Sequence[Candidate], serving: Sequence[Member]) -> None:

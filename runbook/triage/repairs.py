@@ -89,9 +89,11 @@ def _renew(c: Cluster) -> Work:
             work.by_hand.append(f"renew {listed(m.expired)} of {m.name} {how}, and restart what uses them{why}")
         elif obstacles := list(_obstacles(m)):
             work.by_hand += obstacles
+        elif m.broken and not c.stacked and ETCD not in m.stopped:
+            work.by_hand.append(f"stop etcd on {m.name}: with new certificates, the API servers would read its data")
         else:
             apart = m.data in (Data.EMPTY, Data.FOREIGN)  # its API server would show the workers another cluster
-            apart |= m.broken and bool(m.lost_keys)  # without usable data, there is nothing to start
+            apart |= m.broken and bool(m.lost_keys or not c.stacked)  # without usable data, there is nothing to start
             work.repairs.append(replace(_entry(Verb.RENEW, m), manifest_from=m.stray, files_only=apart))
     return work
 

@@ -87,6 +87,8 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
             if reason == identity.EMPTY:
                 saw = f"etcd answers on {', '.join(hosts)}, but seems to have started again empty: "
                 saw += "the ConfigMap kube-system/kubeadm-config is missing"
+                if identity.setup_of(plan) is not identity.BY_KUBEADM:
+                    saw = f"etcd answers on {', '.join(hosts)}; nothing shows whether it has started again empty"
                 do = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
                 if not plan.is_stacked:
                     do = "a disk may have newer data than the snapshot; to restore that instead, use member://freshest"

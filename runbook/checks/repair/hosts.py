@@ -10,12 +10,13 @@ from runbook.base.shell import Script
 from runbook.base.text import duration, listed, size
 from runbook.base.untrusted import ParseError, whole
 from runbook.checks.commands import ask, is_member, script
+from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.disk_space import ROOM
 from runbook.checks.preflight.members import own_status, statuses
-from runbook.checks.repair.walk import EDITED_FLAGS, removes_force
+from runbook.checks.repair.walk import CHOOSE_A_TIME, EDITED_FLAGS, last_api_server, removes_force
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods import manifests
-from runbook.cluster import repair_files, tools
+from runbook.cluster import clients, repair_files, tools
 from runbook.cluster.certificates import BACKDATED
 from runbook.cluster.repair_files import CERTIFICATES
 from runbook.model import repair_order
@@ -177,6 +178,14 @@ def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iter
         yield saw, "write each flag on a line of its own, as kubeadm does, and not as a variable"
 
 
+def _is_renewed(plan: Plan, node: Node) -> bool:
+    return Verb.RENEW in repair_order.verbs(plan, node.name)
+
+
+def _lacks(n: Target, *named: str) -> Command:
+    return script(RENEWAL_LACKS, *repair_files.renewal_places(n), *named)
+
+
 class Renewal(Check, id="Renewal"):
     """The hosts can sign their certificates again, and their clocks are right."""
 
@@ -188,10 +197,23 @@ class Renewal(Check, id="Renewal"):
         return any(repair.verb is Verb.RENEW for repair in plan.repair)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The time, and what is in the way."""
-        if Verb.RENEW not in repair_order.verbs(n.plan, n.name):
+        """The time and what is in the way. Outside stacked etcd, first the API server's state and the settings."""
+        date = ask("date", "+%s")
+        if n.plan.is_stacked:
+            return [date, _lacks(n)] if _is_renewed(n.plan, n.node) else ()
+        ready = clients.kubectl(n, "get", "--raw", "/readyz", timeout=5) if n.node.is_api_host else ask("false")
+        return [date, ready, read_config(n)]
+
+    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+        """What is in the way, also of the certificates that the services' settings name."""
+        if n.plan.is_stacked or not _is_renewed(n.plan, n.node):
             return ()
-        return [ask("date", "+%s"), script(RENEWAL_LACKS, *repair_files.renewal_places(n))]
+        config = config_of(n.plan, n.node, results[2])
+        return [_lacks(n, *repair_files.named_certificates(config.member, config.api))]
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """The same, for the preview."""
+        return [_lacks(n, "$CERTIFICATES")] if _is_renewed(n.plan, n.node) and not n.plan.is_stacked else ()
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The local time, just before the hosts are queried."""
@@ -200,7 +222,10 @@ class Renewal(Check, id="Renewal"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A new certificate gets its dates from the host's clock."""
         here, took = float(answers[""][0].out), answers[""][0].seconds
-        for node, (date, lacks) in heard(answers, plan.nodes):
+        ready = [node.name for node, results in heard(answers, plan.nodes) if results[1].ok and not plan.is_stacked]
+        if saw := last_api_server(ready, [r.target for r in plan.repair if r.verb is Verb.RENEW and not r.files_only]):
+            yield self.warns("", saw, CHOOSE_A_TIME)
+        for node, (date, *_, lacks) in heard(answers, [node for node in plan.nodes if _is_renewed(plan, node)]):
             off = (whole(date.out.strip()) or 0) - here
             if not -BACKDATED <= off <= AHEAD + took:
                 saw = f"the host's clock is {duration(round(abs(off)))} {'behind' if off < 0 else 'ahead of'} this one"

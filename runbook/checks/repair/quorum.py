@@ -10,10 +10,10 @@ from runbook.base.text import listed
 from runbook.checks.commands import script
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import all_statuses, members_listing, own_status, statuses
-from runbook.checks.repair.walk import INTERRUPTS, Walk
+from runbook.checks.repair.walk import CHOOSE_A_TIME, INTERRUPTS, Walk, last_api_server
 from runbook.cluster import clients, etcd, membership
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.cluster.identity import setup_of
+from runbook.cluster.identity import BY_KUBEADM, setup_of
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
@@ -94,15 +94,14 @@ class Quorum(Check, id="Quorum"):
         serving = {s.member_id for view in views.values() for s in view.everyone if s.leader and not s.is_learner}
         ready = [name for name, view in views.items() if view.api_ready]
         stopped = {repair.target for repair in plan.repair if repair.verb in (Verb.RENEW, *LEAVING)}
-        do = "choose a time at which that is acceptable, or first repair the other hosts"
-        if len(ready) == 1 and ready[0] in stopped:
-            yield self.warns(
-                "", f"{INTERRUPTS}: only the API server on {ready[0]} is ready, and the repair stops it", do
-            )
+        if saw := last_api_server(ready, stopped):
+            yield self.warns("", saw, CHOOSE_A_TIME)
         defragments = any(repair.verb is Verb.CLEAR_ALARM and repair.target == NOSPACE for repair in plan.repair)
         voters = max((sum(not m.is_learner for m in view.members) for view in views.values()), default=0)
         if defragments and serving and 2 * (len(serving) - 1) <= voters:
-            yield self.warns("", f"{INTERRUPTS} while a member defragments, because the others are no quorum", do)
+            yield self.warns(
+                "", f"{INTERRUPTS} while a member defragments, because the others are no quorum", CHOOSE_A_TIME
+            )
 
     def _witnesses(self, plan: Plan, views: dict[str, _View], names: Sequence[str]) -> Iterator[Finding]:
         first = views[names[0]]
@@ -148,7 +147,8 @@ class Quorum(Check, id="Quorum"):
                 f"the cluster on {witness} has no {sign}, so it may have started empty; the repair "
                 f"would put its data in the place of that on {listed(dropped)}"
             )
-            yield self.blocks(witness, saw, TRIAGE)
+            own = "; if that cluster is the right one, create a Deployment in it" * (setup_of(plan) is not BY_KUBEADM)
+            yield self.blocks(witness, saw, TRIAGE + own)
         for name in dropped:
             view = views.get(name)
             if view and view.own and view.own.cluster_id != cluster:

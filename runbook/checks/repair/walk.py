@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from runbook.base.text import listed
@@ -14,8 +14,16 @@ from runbook.model.plan import Plan
 from runbook.model.repair import JOINING, LEAVING, Repair, Verb
 
 INTERRUPTS = "the Kubernetes API is interrupted"
+CHOOSE_A_TIME = "choose a time at which that is acceptable, or first repair the other hosts"
 EDITED_FLAGS = ("initial-cluster", "initial-cluster-state", "force-new-cluster")
 """The only settings of etcd that a repair changes."""
+
+
+def last_api_server(ready: Sequence[str], stopped: Collection[str]) -> str:
+    """Return the warning if the repair stops the only API server that is ready, or else ""."""
+    if len(ready) == 1 and ready[0] in stopped:
+        return f"{INTERRUPTS}: only the API server on {ready[0]} is ready, and the repair stops it"
+    return ""
 
 
 def removes_force(written: str, serves: bool) -> str:

@@ -1,5 +1,5 @@
-# Arguments: the three directories of renewable.sh, then files that must be among the renewed ones. Prints why
-# certificates cannot be renewed, a reason on each line. Each one is signed once, in memory.
+# Arguments: the three directories of renewable.sh, then files that must be among the renewed ones if they have expired.
+# Prints why certificates cannot be renewed, a reason on each line. Each one is signed once, in memory.
 # shellcheck disable=SC2034 # renewable.sh reads the variables
 
 of_etcd=$1 pki=$2 configs=$3
@@ -9,6 +9,7 @@ files=$(certificate_files)
 [ -n "$files" ] || { echo "the host has no certificate that runbook renews"; exit 0; }
 real=$(printf '%s\n' "$files" | while IFS= read -r file; do readlink -f -- "$file"; done)
 for file in "$@"; do
+  if lasts "$file" 0; then continue; fi
   printf '%s\n' "$real" | grep -qxF -- "$(readlink -f -- "$file")" || echo "runbook does not know $file"
 done
 printf '%s\n' "$files" | while IFS= read -r file; do

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterable, Sequence
 from typing import IO
 
+from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.model.step import Command, Result
 from runbook.model.transport import Hosts
 from runbook.snapshots.format.bolt import Database
@@ -18,8 +19,9 @@ class KeptDisk(Disk):
 
     parallel = False  # the run's sessions belong to the engine's thread
 
-    def __init__(self, hosts: Hosts, name: str, directory: str, logs: str) -> None:
+    def __init__(self, hosts: Hosts, name: str, directory: str, logs: str, setup: Setup = BY_KUBEADM) -> None:
         super().__init__(name)
+        self.setup = setup
         self._hosts, self._snap, self._logs = hosts, f"{directory}/member/snap", logs
 
     def read_log(self, after: int = 0) -> None:

@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.model.step import Command, Result
 from runbook.model.transport import Hosts
 from runbook.snapshots.format.object_names import RESTLESS, name_of
@@ -46,9 +47,10 @@ class _Built:
     end: tuple[int, int]
     revision: int
     cluster_id: str
+    setup: Setup
 
     @classmethod
-    def of(cls, account: Mapping[str, Any]) -> _Built:
+    def of(cls, account: Mapping[str, Any], setup: Setup) -> _Built:
         """An account of runbook 0.2.0 has no standing, no cluster ID and no position."""
         notes = account["notes"]
         others = {note["data"]["name"] for note in notes if note["id"] == "other-history"}
@@ -58,7 +60,7 @@ class _Built:
             disks[data["name"]] = {"standing": Standing.OTHER if data["name"] in others else usual, **data}
         winner = disks.get(account["member"], {})
         end = (winner.get("term", 0), max(winner.get("index", 0), account.get("last_index", 0)))
-        return cls(disks, end, account["revision"], winner.get("cluster_id", ""))
+        return cls(disks, end, account["revision"], winner.get("cluster_id", ""), setup)
 
 
 @dataclass
@@ -91,13 +93,15 @@ class _Writes:
         return Later(max(least, len(self.found)), tuple(shown(name_of(key)) for key in list(keys)[:3]))
 
 
-def later_writes(hosts: Hosts, places: Mapping[str, tuple[str, str]], account: Mapping[str, Any]) -> dict[str, Later]:
+def later_writes(
+    hosts: Hosts, places: Mapping[str, tuple[str, str]], account: Mapping[str, Any], setup: Setup = BY_KUBEADM
+) -> dict[str, Later]:
     """Return the members of the account's history that have later writes, and those whose hosts do not answer.
 
     ``places`` has each member's data directory and the directory of its log. A write counts once it is in a log: etcd
     does not record in time whether it has acknowledged one. Raises OSError for this machine's disk.
     """
-    built = _Built.of(account)
+    built = _Built.of(account, setup)
     noted = {name: built.disks.get(name, {}) for name in places}
     asked = {n: data for n, data in noted.items() if data.get("standing") not in (Standing.EMPTY, Standing.OTHER)}
     ends = {name: Cut(data["index"], *data["end"]) for name, data in asked.items() if "end" in data}
@@ -130,7 +134,7 @@ def _of_member(
         files = []
     if writes.found or not files:
         return writes.later()
-    with contextlib.closing(KeptDisk(hosts, name, *place)) as disk:
+    with contextlib.closing(KeptDisk(hosts, name, *place, built.setup)) as disk:
         return _of_whole_disk(disk, built)
 
 

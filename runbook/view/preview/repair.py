@@ -37,12 +37,16 @@ def service(plan: Plan) -> list[str]:
     said = []
     if verbs & {*LEAVING, *JOINING} and not plan.is_stacked:
         said.append("the API servers keep running, with the other members in their --etcd-servers; a request may fail")
-    if Verb.RENEW in verbs or (plan.is_stacked and verbs & {*LEAVING, *JOINING}):
+    renewed = {repair.target for repair in plan.repair if repair.verb is Verb.RENEW and not repair.files_only}
+    restarts = any(node.name in renewed for node in plan.api_hosts)
+    if restarts or (plan.is_stacked and verbs & {*LEAVING, *JOINING}):
         said.append("one API server is stopped at a time, and the requests to that host fail meanwhile")
     if verbs & {Verb.CLEAR_ALARM}:
         said.append("each member pauses while it defragments; writes fail until the alarm is disarmed")
     if any(repair.then_start for repair in plan.repair):
         said.append("etcd may have no quorum from the stop of one member until the others run")
+    elif restarts and len(plan.api_hosts) == 1 and not plan.is_stacked:
+        said.append("the Kubernetes API is down while its only server restarts")
     elif members < 3:
         said.append("with fewer than three serving members, each restart of etcd interrupts the Kubernetes API")
     else:

@@ -78,7 +78,7 @@ def test_newer_writes_on_a_member_keep_the_api_servers_running(monkeypatch):
     header = {"seq": 1, "at": STAMP, "epoch": 0, "event": "run", "run": RUN, "recovered": {"member": "m1"}}
     life = Life(replace(usual, snapshot=replace(usual.snapshot, recovery=Recovery("freshest"))), [header])
 
-    def later_writes(_hosts, places, _account):
+    def later_writes(_hosts, places, _account, _setup):
         assert list(places) == ["m1", "m2", "m3"]
         return {"m2": Later(1)}
 

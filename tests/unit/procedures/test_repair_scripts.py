@@ -106,7 +106,14 @@ def test_a_renewal_keeps_names_usages_and_key_replaces_a_lost_key_and_its_undo_s
     assert (read("server"), (of_etcd / "peer.crt").read_bytes()) == (old, rekeyed)
 
     (of_etcd / "server.key").unlink()
-    assert sh(scripts.RENEW, of_etcd, of_etcd.parent, tmp_path, tmp_path / "again", tmp_path / "kubelet") == 0
+    places = (of_etcd, of_etcd.parent, tmp_path)
+    away = (of_etcd / "ca.key").rename(tmp_path / "away")
+    assert b"ca.key is missing" in subprocess.check_output(["sh", "-c", RENEWAL_LACKS, "runbook", *places])
+    away.rename(of_etcd / "ca.key")
+    for named in ("/etc/private/server.key", of_etcd / "server.key"):
+        assert (read("server").public_key(), (of_etcd / "server.key").exists()) == (old.public_key(), False)
+        (settings := tmp_path / "etcd.yaml").write_text(f"- --key-file={named}\n")
+        assert sh(scripts.RENEW, *places, tmp_path / "again", tmp_path / "kubelet", settings) == 0
     made = serialization.load_pem_private_key((of_etcd / "server.key").read_bytes(), None)
     assert (made.public_key(), (of_etcd / "server.key").stat().st_mode & 0o777) == (read("server").public_key(), 0o600)
     assert read("server").extensions.get_extension_for_class(x509.SubjectAlternativeName).value[0].value == "m1"
@@ -132,6 +139,12 @@ def test_of_another_installers_certificates_only_those_that_are_due_are_renewed(
     old, new = map(x509.load_pem_x509_certificate, (issued["member-a"][0], (tmp_path / "member-a.pem").read_bytes()))
     assert (new.public_key(), new.not_valid_after_utc.year > old.not_valid_after_utc.year) == (old.public_key(), True)
     assert (tmp_path / "admin-a.pem").read_bytes() == issued["admin-a"][0]
+
+
+@pytest.mark.parametrize(("before", "code"), [("true", 1), ("false", 0)])
+def test_an_api_server_that_was_ready_must_come_back(before: str, code: int, tmp_path: Path) -> None:
+    assert sh(scripts.NOTE_READY, tmp_path / "ready", before) == 0
+    assert sh(scripts.AWAIT_API, tmp_path / "ready", 0, 0, 1, "false", "false") == code
 
 
 def test_before_a_restore_an_etcd_without_a_log_may_only_join(tmp_path: Path) -> None:

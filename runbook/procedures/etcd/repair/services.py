@@ -96,6 +96,9 @@ class MendBeforeKey(MendForRestore, id="MendBeforeKey"):
 
     label = "Mend etcd's settings on {it}, if a key is lost"
 
+    def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
+        return tuple(n for n in super().hosts(nodes, workers) if n.plan.is_stacked)
+
     def do(self, n: Target) -> Sequence[Action]:
         return [host.without_key(n, one) for one in _mend(n)]
 
@@ -121,7 +124,7 @@ class RenewCertificates(RepairStep, id="RenewCertificates"):
 
     def do(self, n: Target) -> Sequence[Action]:
         words = (*repair_files.renewal_places(n), in_run(n, "old-certificates"), repair_files.kubelet_renewed(n))
-        return [script(scripts.RENEW, *words, timeout=n.plan.timeouts.command), self.mark(n)]
+        return [script(scripts.RENEW, *words, _etcds_settings(n), timeout=n.plan.timeouts.command), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)
@@ -132,6 +135,14 @@ class RenewCertificates(RepairStep, id="RenewCertificates"):
 
     def undone(self, n: Target) -> Probe:
         return self.marked(n, there=False)
+
+
+def _etcds_settings(n: Target) -> str:
+    """Only kubeadm's stacked etcd gets new keys."""
+    if not n.plan.is_stacked:
+        return ""
+    (name,) = supervisor(n).config_files("etcd")
+    return repair_files.config_file(n.plan, n.name) or f"{n.node.paths.manifests}/{name}"
 
 
 class RestartClients(RepairStep, id="RestartClients"):
@@ -157,7 +168,10 @@ class RestartClients(RepairStep, id="RestartClients"):
             ]
         if n.node.is_member:
             wakes[0] = host.with_data(n, wakes[0], otherwise="skip")
-        return [*restart, *wakes, *([_await_api(n)] if restart else []), self.mark(n)]
+        if not restart:
+            return [*wakes, self.mark(n)]
+        note = script(scripts.NOTE_READY, _was_ready(n), *_ready(n), timeout=n.plan.timeouts.command)
+        return [note, *restart, *wakes, _await_api(n), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)
@@ -172,12 +186,19 @@ class RestartClients(RepairStep, id="RestartClients"):
         return editors(n)[-1].are_back(*CLIENTS) if n.node.is_api_host else NOTHING
 
 
+def _was_ready(n: Target) -> str:
+    return in_run(n, "api-was-ready")
+
+
+def _ready(n: Target) -> Sequence[str]:
+    return clients.kubectl(n, "get", "--raw", "/readyz", timeout=5).words()
+
+
 def _await_api(n: Target) -> Command:
-    """Wait for the API server if it has an etcd. One that uses all members shows that itself, once it has started."""
+    """Wait for the API server if it has an etcd. One that uses all members shows that itself, or has been ready."""
     wait = int(n.plan.timeouts.api_server)
-    ready = clients.kubectl(n, "get", "--raw", "/readyz", timeout=5).words()
     health, patience = clients.kubectl(n, "get", "--raw", "/readyz/etcd", timeout=5).words(), wait
     if n.plan.is_stacked:
         health, patience = (*etcd.etcdctl(n, 5), "endpoint", "health"), RECONNECTS
-    words = (str(patience), str(wait), str(len(health)), *health, *ready)
+    words = (_was_ready(n), str(patience), str(wait), str(len(health)), *health, *_ready(n))
     return replace(script(scripts.AWAIT_API, *words, timeout=wait + patience + RECONNECTS), waits="the API server")

@@ -1,5 +1,6 @@
-# Arguments: seconds for etcd, seconds for the API server, the number of words that ask etcd for its health, those
-# words, then those that ask the API server. Without a quorum, no API server gets ready, and none is waited for.
+# Arguments: the file of note_ready.sh, seconds for etcd, seconds for the API server, the number of words that ask etcd
+# for its health, those words, then those that ask the API server. Without a quorum, no API server gets ready. So none is
+# waited for then, unless it was ready before its restart.
 
 set -u
 now() { cut -d. -f1 /proc/uptime; }
@@ -13,9 +14,9 @@ first() { # runs the first so many words
   shift "$total"
   "$@"
 }
-end=$(( $(now) + $1 )) patience=$2 words=$3
-shift 3
-until first "$words" "$@" > /dev/null 2>&1; do
+was_ready=$1 end=$(( $(now) + $2 )) patience=$3 words=$4
+shift 4
+until [ -e "$was_ready" ] || first "$words" "$@" > /dev/null 2>&1; do
   [ "$(now)" -lt "$end" ] || exit 0
   sleep 0.5
 done

@@ -1,0 +1,8 @@
+# Arguments: a file, then the words that ask the API server. Creates the file if the API server is ready.
+
+set -eu
+file=$1
+shift
+"$@" > /dev/null 2>&1 || exit 0
+touch -- "$file"
+sync -d -- "${file%/*}"

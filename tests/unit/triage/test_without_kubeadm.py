@@ -1,0 +1,104 @@
+"""A control plane of units has no ConfigMap of kubeadm. A Deployment, or the lack of one, proves nothing alone."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.cluster.identity import BY_WORKLOADS
+from runbook.discovery.draft import Source
+from runbook.snapshots.format.position import Position
+from runbook.snapshots.recovery.disks import CopiedDisk, State, Verdict
+from runbook.triage import member_data
+from runbook.triage.decision import Kind, Way, decide
+from runbook.triage.facts import Data
+from runbook.triage.repairs import REPAIRS
+from tests.unit.snapshots.recovery import test_election
+from tests.unit.snapshots.recovery.test_election import Kept, member, wiped
+from tests.unit.triage.test_decision import cluster
+
+
+@pytest.fixture(autouse=True)
+def deployments(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(test_election, "CONFIG", "/registry/deployments/kube-system/coredns")
+    monkeypatch.setattr(member_data, "events", lambda _disk: [])
+
+
+class Read(CopiedDisk):
+    def __init__(self, found) -> None:
+        super().__init__(Path("/nonexistent"), found.name)
+        self.close()
+        self.log, self.entries, self.position, self.setup = found.log, found.entries, found.database, BY_WORKLOADS
+
+    def verify(self, horizon=None):
+        return Verdict(State.VERIFIED) if self.log else Verdict(State.DAMAGED, "no-log")
+
+
+def way(states: str, *disks, snapshot: int = 0) -> Way:
+    source = Source("file:///s.db", revision=snapshot) if snapshot else Source()
+    found, read = cluster(states, stacked=False, setup=BY_WORKLOADS, snapshot=source), list(map(Read, disks))
+    said = {d.name: d.candidate().configured for d, m in zip(read, found.members, strict=True) if m.answers}
+    return decide(member_data.judge(found, read, said, 0))[0]
+
+
+def new(*nodes: int, **how):
+    return [member(node, 900, history="new", **how) for node in nodes]
+
+
+@pytest.mark.parametrize(
+    ("configured", "snapshot", "kind"),
+    [
+        (False, 0, Kind.INVESTIGATE),
+        (False, 100, Kind.INVESTIGATE),
+        (False, 50_000, Kind.SNAPSHOT),
+        (True, 100, Kind.NOTHING),
+        (True, 50_000, Kind.INVESTIGATE),
+    ],
+)
+def test_a_serving_cluster_is_restored_only_if_newer_data_shows_that_it_is_empty(configured, snapshot, kind) -> None:
+    assert way("up up up", *new(1, 2, 3, configured=configured), snapshot=snapshot).id is kind
+
+
+def test_a_last_disk_with_a_higher_revision_wins_over_a_majority_without_a_deployment() -> None:
+    assert way("up up killed", *new(1, 2), member(3, 50_000, first=49_900)).id is Kind.SURVIVOR
+
+
+def test_a_member_that_started_alone_is_replaced() -> None:
+    assert way("up up up", wiped(), *new(2, 3, configured=True)).id is Kind.REPLACE
+
+
+@pytest.mark.parametrize("configured", [True, False])
+@pytest.mark.parametrize("left", ["database", "log", "lower revision"])
+def test_a_majority_never_overrules_a_disk_that_may_be_the_real_cluster(left: str, configured: bool) -> None:
+    old = member(3, 50_000, first=49_900)
+    last = {
+        "database": replace(old, log=None, entries=Kept()),
+        "log": replace(old, database=Position()),
+        "lower revision": member(3, 800, configured=True),
+    }[left]
+    disks = (*new(1, 2, configured=configured), last)
+    if left == "database" and not configured:
+        assert way("up up killed", *disks).id is Kind.SURVIVOR
+        return
+    with pytest.raises(Refused) as caught:
+        way("up up killed", *disks)
+    assert (caught.value.reference, "kubeadm" in caught.value.message) == ("members-disagree", False)
+
+
+def test_a_member_that_has_only_lost_its_log_is_replaced() -> None:
+    *others, last = new(1, 2, 3, configured=True)
+    assert way("up up killed", *others, replace(last, log=None, entries=Kept())).id is Kind.REPLACE
+
+
+@pytest.mark.parametrize("data", [Data.CORRUPT, Data.DAMAGED, Data.EMPTY, Data.FOREIGN])
+def test_a_renewal_lets_no_api_server_read_wrong_data(data: Data) -> None:
+    def work(state: str):
+        found = cluster(f"up up {state}", stacked=False)
+        last = replace(found.members[2], data=data, expired=("server.crt",))
+        return REPAIRS[Kind.RENEW](replace(found, members=(*found.members[:2], last)))
+
+    assert [repair.files_only for repair in work("killed").repairs] == [True]
+    assert (work("waits").repairs, len(work("waits").by_hand)) == ([], 1)
