@@ -38,8 +38,7 @@ def test_a_member_is_replaced_in_each_layout(layout: str) -> None:
 
 
 REFUSED = {
-    "renewal of a unit": ("renewCertificates: m1", UNIT),
-    "renewal apart": ("renewCertificates: m1", APART),
+    "renewal of units": ("renewCertificates: m1", UNIT + "  controlPlane: {runsAs: systemd}\n"),
     "preparation of a unit": ("prepareRestore: m1", UNIT),
     "manifest of a unit": ("restart: m1, manifestFrom: /root/etcd.yaml", UNIT),
     "member of an API host": ("replace: api1", APART),
