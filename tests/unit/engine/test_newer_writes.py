@@ -21,7 +21,7 @@ class Logs(dict[str, Later]):
     life: Life
     once_stopped = False
 
-    def __call__(self, _: object, places: Collection[str], __: object) -> dict[str, Later]:
+    def __call__(self, _: object, places: Collection[str], __: object, _setup: object) -> dict[str, Later]:
         if self.once_stopped and replay(self.life.lines).steps.get("StopEtcd") != "DONE":
             return {}
         return {name: later for name, later in self.items() if name in places}
