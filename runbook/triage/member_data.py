@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base.errors import Refused
+from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, relation, voters_at_start
@@ -45,6 +46,8 @@ def judge(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool
     chosen = _elect(candidates, cluster.members)
     horizon = max((disk.compacted for disk in disks if _is_ours(disk, chosen)), default=0)
     verdicts = dict(zip(disks, in_parallel(disks, lambda disk: disk.verify(horizon)), strict=True))
+    if chosen:
+        _refuse_two_clusters({disk: verdicts[disk] for disk in disks if _is_ours(disk, chosen)}, chosen)
     members = []
     for m, disk in zip(cluster.members, disks, strict=True):
         data = Data.EMPTY if disk.name in empty else _state(m, disk, chosen, verdicts[disk])
@@ -135,6 +138,20 @@ def _refuse_empty_quorum(candidates: Sequence[Candidate], serving: Sequence[Memb
             said = f"the cluster on {names(list(serving))} may be new and empty, because it shows no kubeadm-config; "
             said += f"keep the data of {one.name}, which has a higher revision; {figures(candidates)}"
             raise Refused(said, reference="members-disagree")
+
+
+def _refuse_two_clusters(ours: Mapping[Disk, Verdict], chosen: Election) -> None:
+    """A cluster that is built anew has the old IDs, and any figures in time. Only the data shows that it is another.
+
+    As above, a restore shows that somebody has chosen.
+    """
+    known = {disk.name: verdict.cluster for disk, verdict in ours.items() if verdict.cluster}
+    own = {uid for name, uid in known.items() if chosen.standing[name] is Standing.SAME}
+    restored = any(disk.name == chosen.winner and disk.log and disk.log.restored for disk in ours)
+    if own and own != set(known.values()) and not restored:
+        uids = listed(f"{uid} on {name}" for name, uid in known.items())
+        said = f"the databases are of different Kubernetes clusters: kube-system has the UID {uids}"
+        raise Refused(f"{said}; {figures([disk.candidate() for disk in ours])}", reference="members-disagree")
 
 
 def _elect(candidates: Sequence[Candidate], members: Sequence[Member]) -> Election | None:

@@ -69,12 +69,16 @@ class State(StrEnum):
 
 @dataclass(frozen=True)
 class Verdict:
-    """Whether etcd can start on a disk, with all of its data. ``fault`` is an ID, and ``why`` its explanation."""
+    """Whether etcd can start on a disk, with all of its data. ``fault`` is an ID, and ``why`` its explanation.
+
+    ``cluster`` is the UID of the Kubernetes cluster in a verified database, also if the log is lost; "" if unknown.
+    """
 
     state: State
     fault: str = ""
     why: str = ""
     fingerprint: Fingerprint | None = None
+    cluster: str = ""
 
 
 class Disk(ABC):
@@ -194,13 +198,16 @@ class Disk(ABC):
         try:
             if self.silent:
                 raise Unanswered(self.why)
-            applied, fingerprint = self._verified_database(horizon)
+            applied, fingerprint, cluster = self._verified_database(horizon)
         except Changing as error:
             return Verdict(State.UNKNOWN, "changed-while-read", str(error))
         except (Unreadable, SourceTrouble) as error:
             return Verdict(State.UNKNOWN, "not-read", str(error))
         except Refused as error:
             return Verdict(State.DAMAGED, "database-damaged", error.message)
+        return replace(self._judge_log(applied, fingerprint), cluster=cluster)
+
+    def _judge_log(self, applied: int, fingerprint: Fingerprint | None) -> Verdict:
         log = self.log
         if not log:
             return Verdict(State.DAMAGED, "no-log", self.why)
@@ -213,20 +220,21 @@ class Disk(ABC):
             return Verdict(State.DAMAGED, "database-behind-snap-file", why)
         return Verdict(State.VERIFIED, fingerprint=fingerprint)
 
-    def _verified_database(self, horizon: int | None) -> tuple[int, Fingerprint | None]:
-        """Return the index of its last entry, and its fingerprint. Raises Refused for damage."""
+    def _verified_database(self, horizon: int | None) -> tuple[int, Fingerprint | None, str]:
+        """Return the index of its last entry, its fingerprint, and its cluster's UID. Raises Refused for damage."""
         with scratch.room(0) as copy, scratch.room(0) as spool, readable():
             self.copy_database(copy)
             database = opened(copy)
             comparison.has_a_logged_term(database, self.log)
             if database.asks_for_a_login():  # then the log does not show which requests were refused
                 collections.deque(verified_changes(database), 0)
-                return database.applied(), None
+                return database.applied(), None, ""
             keyspace = Keyspace(database, spool, horizon)
             if self.log and database.term() <= self.log.last_term:
                 comparison.ends_as_the_log(keyspace, self.entries, grown=self.has_grown(keyspace.applied))
                 comparison.has_the_logged_values(keyspace, self.entries)
-            return database.applied(), None if horizon is None else keyspace.fingerprint(horizon)
+            fingerprint = None if horizon is None else keyspace.fingerprint(horizon)
+            return database.applied(), fingerprint, keyspace.cluster_uid(self.setup)
 
     def _read(self, names: Sequence[str]) -> Log:
         self.entries.truncate(0)

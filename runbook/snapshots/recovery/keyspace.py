@@ -16,7 +16,9 @@ from collections.abc import Callable, Iterator
 from typing import IO, NamedTuple
 
 from runbook.base.errors import Refused
+from runbook.cluster.identity import KUBE_SYSTEM, Setup
 from runbook.snapshots.format.bolt import Database
+from runbook.snapshots.format.identity_keys import identity_of
 from runbook.snapshots.format.protobuf import varint
 from runbook.snapshots.format.verification import verified_changes
 from runbook.snapshots.recovery.fingerprint import Checksums, Fingerprint
@@ -166,6 +168,13 @@ class Keyspace:
             kind == pb.PUT or (kind == pb.DELETE and self._keys(request.get(pb.KEY, b""), request.get(pb.END, b"")))
             for kind, request in operations
         )
+
+    def cluster_uid(self, setup: Setup) -> str:
+        """Return the UID of the namespace kube-system; "" if it cannot be read, or the cluster was not set up."""
+        if not any(map(setup.is_shown_by, self._live)):
+            return ""
+        end = KUBE_SYSTEM.encode()
+        return identity_of({key: self._get(key).value for key in self._live if key.endswith(end)}).uid
 
     def leases(self) -> dict[int, int]:
         """Return the seconds of each lease that exists now."""

@@ -10,7 +10,9 @@ from dataclasses import replace
 import pytest
 from click.testing import CliRunner
 
+from runbook.base.errors import Refused
 from runbook.cli.snapshot.push import push
+from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS, Setup
 from runbook.discovery.draft import Source
 from runbook.snapshots.wal import records
 from runbook.triage.decision import Kind, decide, to_replace
@@ -28,11 +30,12 @@ pytestmark = pytest.mark.slow
 CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
 
 
-def judged(members: Sequence[real.Member], states: str, **configured: bool) -> Cluster:
+def judged(members: Sequence[real.Member], states: str, setup: Setup = BY_KUBEADM, **configured: bool) -> Cluster:
     with real.disks_of(members) as disks:
         for disk in disks:
+            disk.setup = setup
             disk.read_log()
-        c = cluster(states)
+        c = cluster(states, setup=setup)
         unread = tuple(replace(m, data=Data.UNKNOWN, has_database=True) for m in c.members)
         return judge(replace(c, members=unread), disks, configured, 0)
 
@@ -227,3 +230,37 @@ def test_a_snapshot_is_continued_to_the_end_of_the_newest_log(place: str, tmp_pa
             for disk in disks:
                 disk.read_log()
             assert _replay(cluster("wiped wiped wiped", snapshot=source), disks).revision == last
+
+
+@pytest.mark.parametrize("setup", [BY_KUBEADM, BY_WORKLOADS], ids=["kubeadm", "workloads"])
+@pytest.mark.parametrize(("states", "old", "new"), [("up up killed", 0, 30), ("killed killed killed", 30, 0)])
+def test_a_database_without_its_log_is_not_taken_for_a_cluster_that_was_built_anew(
+    states: str, old: int, new: int, setup: Setup
+) -> None:
+    """Both clusters have the same IDs, and the figures of one look like an earlier state of the other."""
+
+    def fill(members: Sequence[real.Member], uid: str, writes: int) -> None:
+        members[0].put("/registry/namespaces/kube-system", json.dumps({"metadata": {"uid": uid}}))
+        for key in (CONFIG if setup is BY_KUBEADM else "/registry/deployments/a/b", *["/key"] * writes):
+            members[0].put(key)
+        for member in members:
+            member.wait()
+        stop(*members)
+
+    with real.cluster(3) as members:
+        if old:  # a later term than the new cluster will reach
+            for turn in range(4):
+                status = [m.call("maintenance/status") for m in members]
+                for member in members:  # only the leader obeys
+                    member.call("maintenance/transfer-leadership", targetID=status[turn % 3]["header"]["member_id"])
+                    member.wait()
+        fill(members, "old-uid", old)
+        shutil.rmtree(members[2].data / "member/wal")
+        for member in members[:2]:
+            shutil.rmtree(member.data)
+            member.start(members)
+        members[0].wait()
+        fill(members[:2], "new-uid", new)
+        with pytest.raises(Refused) as caught:
+            judged(members, states, setup, **dict.fromkeys(("m1", "m2") * states.startswith("up"), True))
+    assert caught.value.reference == "members-disagree"
