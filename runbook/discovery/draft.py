@@ -74,6 +74,10 @@ class Draft:
     rbac: list[str] = field(default_factory=list)
     missing: list[str] = field(default_factory=list)
     """Addresses of members and API servers, certain or possible, that are on no given host."""
+    lacks_living: bool = False
+    """One of them is a member that runs."""
+    restores: bool = True
+    """False for a backup plan."""
     put_back: list[str] = field(default_factory=list)
     """The commands that move each misplaced etcd.yaml back to the kubelet's directory."""
     said: dict[str, dict[str, list[str]]] = field(default_factory=dict)
@@ -260,7 +264,10 @@ def _stranger(draft: Draft, m: Known) -> None:
     place = next((host_of(u) for u in m.peer_urls), "") or "HOST"
     add = f"run init again with --host {place} too"
     draft.missing.append(place)
-    if m.living:
+    draft.lacks_living |= bool(m.living)
+    if m.living and not draft.restores:
+        text = f"{who} is running, but not given with --host; backups would stop while the given hosts are down: {add}"
+    elif m.living:
         text = (
             f"DANGER: {who} is running, but not given with --host; a restore without it would leave two clusters: {add}"
         )

@@ -269,7 +269,7 @@ def _backup(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made:
         if any(s.etcd_only or s.runs_as.etcd_unit for s in seen)
         else NextStep(f"runbook snapshot schedule {name}", "prints a CronJob; with --systemd, a timer"),
     )
-    return Made(text, yaml.safe_load(text), draft, next_, warnings)
+    return Made(text, yaml.safe_load(text), draft, _with_missing(draft, again, next_), warnings)
 
 
 def _read_back(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made:
@@ -292,13 +292,15 @@ def _read_back(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made
         next_.append(NextStep(f"$EDITOR {name}", "set spec.snapshot.from to the snapshot"))
     checks = "runs all checks and shows every step; changes nothing"
     next_ += [NextStep(preview_command(draft, seen, name), checks), NextStep(run_command(draft, seen, name))]
-    if draft.missing:
-        next_.append(
-            NextStep(
-                again, f"adds the missing {'hosts' if draft.api_hosts else 'members'}, unless they are gone for good"
-            )
-        )
-    return Made(text, yaml.safe_load(text), draft, tuple(next_), warnings)
+    return Made(text, yaml.safe_load(text), draft, _with_missing(draft, again, next_), warnings)
+
+
+def _with_missing(draft: Draft, again: str, steps: Sequence[NextStep]) -> tuple[NextStep, ...]:
+    """Add the command with all hosts. It comes first if the plan lacks a member that runs."""
+    adds = f"adds the missing {'hosts' if draft.api_hosts else 'members'}"
+    if draft.lacks_living:
+        return (NextStep(again, adds), *steps)
+    return (*steps, *[NextStep(again, f"{adds}, unless they are gone for good")] * bool(draft.missing))
 
 
 def _expanded(node: Node) -> Node:

@@ -46,7 +46,7 @@ def judge(
     ``resolved``: the addresses of silent hosts, by host name; ``known``: which names and addresses known_hosts has;
     ``upload``: the directory with tools for the hosts. Only a plan that ``restores`` needs the API servers' hosts.
     """
-    made, stored, others = Draft(source=source, upload=upload), stored or StoredNodes(), seen
+    made, stored, others = Draft(source=source, upload=upload, restores=restores), stored or StoredNodes(), seen
     _locked([s for s in seen if s.holder and _in_outage(s)], "that run has stopped the services there")
     if api_hosts.is_external(seen) or api_hosts.lacks_one(seen, stored):
         apis = api_hosts.among(seen)
@@ -316,7 +316,7 @@ def _lists(made: Draft, seen: Sequence[HostSurvey]) -> None:
     asked = [s for s in seen if s.member]
     members = {name for s in asked for name in s.called}
     if made.runs_as.etcd_unit:
-        members |= {host_of(url) for node in made.nodes for url in node.client_urls}
+        members |= {*made.missing, *(host_of(url) for node in made.nodes for url in node.client_urls)}
     for s in asked:
         for text in s.member.dangers if s.member else ():
             made.warn(f"node {s.name}", f"{_file(s)}: {text}; `run` refuses that", s.name)

@@ -59,6 +59,14 @@ class Manifest:
         """True if neither file exists."""
         return self.place is None and self.saved is None
 
+    def changed_files(self) -> list[Manifest]:
+        """Return the files of a unit that differ, each by its path. A static pod has only its manifest."""
+        if not self.name.endswith(".service"):
+            return [self]
+        now, saved = (unit.files_in(text or b"") for text in (self.place, self.saved))
+        files = (Manifest(self.host, printable(path), now.get(path, b""), saved.get(path, b"")) for path in now | saved)
+        return [file for file in files if file.changed] or [self]
+
     def difference(self) -> list[str]:
         """Return a readable diff: redacted, without control characters, of limited length."""
         both = ((text or b"")[:COMPARED].decode(errors="replace") for text in (self.saved, self.place))
@@ -145,16 +153,17 @@ def _objection(
     missing = [m for list_ in found.values() for m in list_ if m.missing]
     if not changed and not missing:
         return None
-    messages = [f"{m.host}: {m.name} was changed since this run saved it" for m in changed]
+    files = [file for m in changed for file in m.changed_files()]
+    messages = [f"{m.host}: {m.name} was changed since this run saved it" for m in files]
     messages += [
         f"{m.host}: {m.name} is missing, both in the kubelet's directory and among the saved copies" for m in missing
     ]
-    shown = [f"  {line}" for m in changed for line in m.difference()]
+    shown = [f"  {line}" for m in files for line in m.difference()]
     past, run = live.past, live.bound.run
     goes = _goes(past, run, back=back)
     hosts = list(dict.fromkeys(m.host for m in changed))
     accept = " ".join(f"--accept-manifest {host}" for host in hosts)
-    next_ = [NextStep(goes, 'after putting the saved copy back: see "By hand" below')] if hosts else []
+    next_ = [NextStep(goes, 'after putting the saved copy back: see "By hand"')] if hosts else []
     next_ += [NextStep(f"{goes} {accept}", "accepts the changed file instead")] if hosts else []
     next_ += [NextStep(goes, f"after restoring {m.name} on {m.host}, from a backup or with kubeadm") for m in missing]
     next_ += [c for c in run_commands.advice(past, run) if c.command not in {n.command for n in next_}]
@@ -164,7 +173,7 @@ def _objection(
         card += [f"as root on {host}:", *supervisor(nodes[host]).restore_config_by_hand(names)]
     sentences = next_steps.describe(past, run)
     sentences["means"] = (
-        f"the run cannot continue or roll back until these manifests are restored or accepted; {sentences['means']}"
+        f"the run cannot continue or roll back until these files are restored or accepted; {sentences['means']}"
     )
     sentences["next"] = tuple(next_)
     message = "\n".join([*([why] if why else []), *messages, *shown])
@@ -188,7 +197,7 @@ def _accept(
         goes = _goes(past, run, back=back)
         sentences["next"] = (
             NextStep(f"{goes} --accept-manifest {n.name}", f"after correcting {names} on {n.name}"),
-            NextStep(goes, 'after putting the saved copy back: see "By hand" below'),
+            NextStep(goes, 'after putting the saved copy back: see "By hand"'),
         )
         card = [f"as root on {n.name}:", *supervisor(n).restore_config_by_hand([m.name for m in changed])]
         raise Halted(

@@ -33,7 +33,10 @@ def needless_unit(view: View) -> Iterator[Complaint]:
     """Yield a complaint for the unit of a static pod."""
     unit = (*SPEC, "etcd", "unit")
     if view.get(unit) and view.get(ETCD_RUNS_AS, STATIC_POD) == STATIC_POD:
-        yield unit, f"found {shown(view.get(unit))}, but a static pod has no unit; remove the key"
+        yield (
+            unit,
+            f"found {shown(view.get(unit))}, but a static pod has no unit; set runsAs: systemd, or remove the key",
+        )
 
 
 def _with_unit(view: View) -> Iterator[Complaint]:

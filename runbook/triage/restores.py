@@ -10,6 +10,7 @@ from pathlib import Path
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed
+from runbook.checks.commands import ssh_command
 from runbook.cluster.repair_files import RESET
 from runbook.discovery.draft import Source, preview_command, run_command
 from runbook.discovery.init import Request, plan_from
@@ -18,7 +19,7 @@ from runbook.discovery.output_file import free_name, write
 from runbook.model.plan import BY_TRIAGE
 from runbook.triage.by_hand import by_hand
 from runbook.triage.decision import Way
-from runbook.triage.facts import KUBELET, Data, names
+from runbook.triage.facts import KUBELET, Cluster, Data, names
 from runbook.triage.repair_plans import Writer
 from runbook.triage.repairs import before_restore, let_start
 
@@ -70,7 +71,7 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
         return replace(init, out=other).typed().removesuffix(" --force")
 
     needed = before_restore(cluster, starts_kubelets=starts)
-    steps = list(map(by_hand, needed.by_hand))
+    steps = [*_stop_empty(cluster), *map(by_hand, needed.by_hand)]
     steps += [by_hand(f"make sure that {names(silent)} can never start with the old data")] if left_out else []
     if (left_out or gone) and not cluster.stacked:
         steps.append(by_hand("remove the members that the plan leaves out from --etcd-servers of each API server"))
@@ -98,3 +99,12 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     if left_out or gone:
         steps.append(by_hand("to grow the cluster again, run the repair plan that the result names, or else triage"))
     return replace(way, steps=tuple(steps))
+
+
+def _stop_empty(cluster: Cluster) -> list[NextStep]:
+    """Every API server may read from such a member. Stopping a unit changes none of the files that a restore needs."""
+    return [
+        NextStep(ssh_command(m.node, "systemctl", "stop", m.unit), f"stops the empty cluster on {m.name}; do it now")
+        for m in cluster.members
+        if m.unit and m.answers and m.data is Data.EMPTY
+    ]

@@ -237,7 +237,7 @@ class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
         ]
         for who in strangers:
             ready = "Ready" if who.ready else f"not Ready: {who.why}"
-            key = "spec.nodes" if plan.is_stacked else "spec.controlPlane.hosts"
+            key = "spec.nodes" if plan.is_stacked else "spec.nodes, or to spec.controlPlane.hosts if it has no member"
             do = f"add the node to {key}; if its host no longer exists: kubectl delete node {quote(who.name)}"
             yield self.blocks("", f"the control-plane node {who.name} ({ready}) is not in the plan", do)
         if not strangers:

@@ -111,7 +111,7 @@ def ports(node: Node) -> Mapping[int, str]:
 
 
 class Listeners(Check, id="Listeners"):
-    """Only kubeadm's containers use the ports of etcd and API server."""
+    """Only etcd and the API server use their ports."""
 
     advice = "Stop the other process on the port."
 

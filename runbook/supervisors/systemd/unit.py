@@ -24,6 +24,15 @@ ASK = 20.0
 """Seconds for reading the units."""
 
 
+def files_in(saved: bytes) -> dict[str, bytes]:
+    """Split the text of a unit's files, as ``settings`` in ``scripts/units.sh`` prints it, by their paths."""
+    _, *parts = re.split(rb"(?:\A|\n)# (/\S+)\n", saved.removesuffix(b"\n"))
+    found: dict[str, bytes] = {}
+    for path, text in zip((path.decode(errors="replace") for path in parts[::2]), parts[1::2], strict=True):
+        found[path] = found.get(path, b"") + text
+    return found
+
+
 def hold_of(unit: str) -> str:
     """Return the path of the drop-in that keeps this unit stopped."""
     return f"{DIRECTORY}/{unit}.d/{HOLD}"

@@ -160,7 +160,6 @@ def _kept(found: Mapping[str, Any], past: RunState, plan: Plan | None) -> str:
     if not past.back.number:
         there = found["created"] or found["changed"] or found["beside"]
         which = "the counted ones" if found["at_least"] else "them"
-        which = which if found["created"] or found["changed"] else "only the writes to the empty cluster"
         return f"the old data on the hosts has {which}, until `runbook finish`" if there else ""
     hidden = f"the hidden directory .{tag(past.run, past.back.number)}.old"
     if not (plan and past.discarded_on):

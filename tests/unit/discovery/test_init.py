@@ -230,10 +230,13 @@ def test_json_of_a_refusal(desk: Desk) -> None:
     assert json.loads(done.stdout)["exit_code"] == 3
 
 
-def test_a_member_that_is_missing_is_the_next_command(desk: Desk) -> None:
-    told = desk.init(*ALL[:4], "--snapshot", "etcd.db", "-o", "plan.yaml").stdout
-    assert "runbook init --host root@10.0.1.10 --host root@10.0.1.11 --host root@10.0.1.12" in told
-    assert "--snapshot etcd.db -o plan.yaml --force" in told
+@pytest.mark.parametrize("option", [("--snapshot", "etcd.db"), ("--kind", "backup")])
+def test_a_member_that_is_missing_is_the_next_command(desk: Desk, option: tuple[str, str]) -> None:
+    done = desk.init(*ALL[:4], *option, "-o", "plan.yaml")
+    first = next_steps(done.stdout)[0].command
+    assert first.startswith("runbook init --host root@10.0.1.10 --host root@10.0.1.11 --host root@10.0.1.12")
+    assert (" ".join(option) in first, first.endswith("-o plan.yaml --force")) == (True, True)
+    assert ("DANGER" in done.stderr) == ("--snapshot" in option)
 
 
 def test_a_dead_host_may_be_left_out(desk: Desk) -> None:

@@ -97,7 +97,9 @@ def test_the_outage_of_another_run_is_named() -> None:
 
 
 def test_one_host_names_the_others() -> None:
-    assert drafted([host("m1")]).missing == [IPS["m2"], IPS["m3"]]
+    draft = drafted([host("m1")])
+    assert draft.missing == [IPS["m2"], IPS["m3"]]
+    assert not [warning for warning in draft.warnings if "--etcd-servers=" in warning]
 
 
 def test_a_control_plane_of_units() -> None:

@@ -195,3 +195,13 @@ def test_a_file_that_a_check_blocks_is_not_accepted(old: str, new: str, why: str
     assert old in text, text
     assert REAL(n.plan, n, files(), FakeHosts(n.plan)) == []
     assert any(why in told for told in REAL(n.plan, n, files(etcd=text.replace(old, new)), FakeHosts(n.plan)))
+
+
+def test_the_changed_file_of_a_unit_is_named() -> None:
+    saved = b"# /etc/systemd/system/etcd.service\n[Service]\n\n# /etc/etcd.env\nA=1\n\n"
+    now = saved.replace(b"A=1", b"A=2").replace(b"# /etc/etcd.env", b"# /run/new.conf\nUser=x\n\n# /etc/etcd.env")
+    files = Manifest("m1", "etcd.service", now, saved).changed_files()
+    assert [(file.name, file.difference()[2:]) for file in files] == [
+        ("/run/new.conf", ["@@ -0,0 +1 @@", "+User=x"]),
+        ("/etc/etcd.env", ["@@ -1 +1 @@", "-A=1", "+A=2"]),
+    ]
