@@ -20,8 +20,8 @@ from runbook.triage.exits import Cause
 from runbook.triage.facts import EMPTIED, ETCD, KUBELET, Cluster, Data, Listed, Member, Salvage, names
 
 NO_LOG_LOSES = "the writes after revision {}, which only the log had; a running etcd saves them within 0.1 s"
-_FIRST_OBJECT = b"/namespaces/kube-system"
-"""What an API server writes into an empty etcd at once."""
+_FIRST_KEYS = (b"/namespaces/kube-system", b"/masterleases/")
+"""What an API server writes into an empty etcd at once: at its start, or because it has kept running."""
 _APART = (Standing.EMPTY, Standing.OTHER)
 _BY_EXIT = {Cause.DATABASE: Data.DAMAGED, Cause.LOG: Data.DAMAGED, Cause.REMOVED: Data.REMOVED}
 
@@ -96,7 +96,7 @@ def _is_empty(one: Candidate, everyone: Sequence[Candidate], configured: Mapping
         return True
     if is_wiped(one) and (len(everyone) > 1 or one.database.revision == 1):
         return True
-    return any(_FIRST_OBJECT in data for _, data in one.entries.between(0, one.log_end[1]))
+    return any(key in data for _, data in one.entries.between(0, one.log_end[1]) for key in _FIRST_KEYS)
 
 
 def _had_other_data(one: Candidate, everyone: Sequence[Candidate], cluster: Cluster) -> bool:
