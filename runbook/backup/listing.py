@@ -42,7 +42,7 @@ def _document(item: catalogue.Item, now: datetime) -> dict[str, Any]:
 
 def _table(found: catalogue.Catalogue, at: Where, now: datetime) -> str:
     if not found.items:
-        return f"{at.store.url} has no snapshot."
+        return f"{at.store.url} has no snapshot. Check the prefix: snapshots in folders below it do not count."
     rows = [("", "AGE", "REVISION", "SIZE", "STORED", "VERIFIED", "ENCRYPTED", "NAME")]
     for item in found.items:
         side = item.sidecar
@@ -56,6 +56,8 @@ def _table(found: catalogue.Catalogue, at: Where, now: datetime) -> str:
         rows.append(("+" if item.good else "-", *seen, verified, sealed, item.name))
     problems = [f"{i.name}: {i.why or 'never verified'}" for i in found.items if not i.good]
     notes = problems + [f"{base}: followed until {utc(log[-1].at)}" for base, log in found.logs.items()]
+    if bundled := sum(bool(item.sidecar and item.sidecar.bundle) for item in found.items):
+        notes.append(f"snapshots with a bundle for new machines: {bundled} of {len(found.items)}")
     return "\n".join([*columns(rows), *([""] if notes else []), *notes])
 
 

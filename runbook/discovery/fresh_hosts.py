@@ -13,7 +13,7 @@ from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery import draft as drafting
-from runbook.discovery import settings, stored_nodes, worker_logins
+from runbook.discovery import settings, worker_logins
 from runbook.discovery.draft import Draft, Source, StoredNodes
 from runbook.discovery.observations import HostSurvey, host_of
 from runbook.discovery.output_file import NO_PLAN
@@ -24,6 +24,7 @@ from runbook.snapshots import bundles
 from runbook.snapshots.download import UNAVAILABLE, fetched, located
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.objects.index import Index, Wanted
+from runbook.snapshots.objects.nodes import nodes_in
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.sealing import Locked
 from runbook.supervisors.kubeadm import control_plane
@@ -68,7 +69,7 @@ def read(url: str, again: str) -> Backup:
             secrets = {key.decode(errors="replace").removeprefix(prefix): index.stored(key)[0] for key in index.live}
             backup = Backup(found.sidecar.cluster if found.sidecar else "", plane, (), secrets)
             try:
-                return replace(backup, nodes=stored_nodes.nodes_in(file, plane.api.etcd_prefix))
+                return replace(backup, nodes=nodes_in(file, plane.api.etcd_prefix))
             except Refused as error:
                 return replace(backup, unread=error.message)
     except (NotBolt, *UNAVAILABLE) as error:

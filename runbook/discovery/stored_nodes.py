@@ -12,14 +12,10 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import IO
 
 from runbook.base.errors import RunbookError
 from runbook.base.text import duration
-from runbook.base.untrusted import Untrusted
 from runbook.base.waits import WAITS
-from runbook.cluster import kubernetes
-from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import StoredNodes
 from runbook.discovery.observations import HostSurvey, target
@@ -29,9 +25,8 @@ from runbook.planfile.builder import snapshot_of
 from runbook.snapshots import scratch
 from runbook.snapshots.download import UNAVAILABLE, downloaded
 from runbook.snapshots.format.reader import beside
-from runbook.snapshots.objects.index import Index, Wanted
+from runbook.snapshots.objects.nodes import nodes_in
 from runbook.snapshots.recovery.disks import HostDisk
-from runbook.snapshots.recovery.rebuild import opened
 
 _Nodes = tuple[KubeNode, ...]
 _Read = Callable[[], _Nodes]
@@ -122,9 +117,3 @@ def _on_host(s: HostSurvey, path: str) -> _Nodes:
 def _in_store(url: str) -> _Nodes:
     with downloaded(url) as file:
         return nodes_in(file)
-
-
-def nodes_in(file: IO[bytes], prefix: str = ETCD_PREFIX) -> _Nodes:
-    """Return the Nodes in a database. Raises Refused and NotBolt."""
-    index = Index("the database", opened(file), Wanted(prefix=f"{prefix}/minions/".encode()), ())
-    return tuple(kubernetes.node(Untrusted(index.object(key).body, "Node")) for key in sorted(index.live))

@@ -28,6 +28,7 @@ from runbook.supervisors.static_pods.manifest_files import not_running
 from runbook.view.preview.quoting import grouped
 
 SERVICES = {"etcd": "etcd as a service of the host", "k3s": "k3s", "rke2-server": "RKE2"}
+NEW_MACHINES = "`runbook init --fresh-hosts` restores on new machines"
 
 
 def judge(
@@ -112,7 +113,7 @@ def _refuse(seen: Sequence[HostSurvey]) -> None:
             "no host answered:\n  " + "\n  ".join(reasons),
             reference="no-host-answers",
             true=NO_PLAN,
-            means="init needs the answers of at least one control plane",
+            means=f"at least one control plane must answer; if all are gone for good, {NEW_MACHINES}",
             next=tuple(ssh_command(s.place, "true") for s in seen[:1]),
         )
     _unreadable(heard)
@@ -270,7 +271,7 @@ def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> Non
         f"no etcd.yaml: {'; '.join(instead)}",
         reference="no-etcd-manifest",
         true=NO_PLAN,
-        means="init reads member names, URLs and directories from etcd.yaml on each control plane",
+        means=f"runbook reads a member's settings from etcd.yaml; if all control planes are lost, {NEW_MACHINES}",
         next=("move the manifests back to the kubelet's directory, or name the control planes with --host",),
     )
 

@@ -158,7 +158,7 @@ def _named(store: Store, name: str) -> Found:
 def _there(seen: Sequence[catalogue.Item], now: datetime) -> str:
     """List the existing snapshots, for the message that none fits."""
     if not seen:
-        return "it has no snapshot made by runbook"
+        return "it has no snapshot made by runbook, so check its prefix"
     return f"there are {_listed([f'{s.name} ({described(s, now)})' for s in seen])}"
 
 

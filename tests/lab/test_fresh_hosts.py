@@ -70,9 +70,13 @@ def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(desk
     on(desk, "kubeadm reset --force")
     plan = init(desk)["plan"]
     plan["spec"]["restore"]["freshHosts"]["files"].remove(POLICY)
+    plan["spec"]["restore"]["freshHosts"]["removeNodes"][2] = "m33"
     desk.plan.write_text(yaml.safe_dump(plan))
     desk.lab.exec("m2", ["mkdir", "/var/lib/etcd/member"], check=True)
     before = on(desk, FILES)
+    found = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json", code=3).stdout)["findings"]
+    (odd,) = (one["saw"] for one in found if (one["check"], one["severity"]) == ("BundleFits", "warns"))
+    assert odd == "the snapshot has no Node m33; these Nodes of lost control planes stay: m3"
     desk.runbook("run", desk.plan, "--yes", code=3)
     desk.blocker("BundleFits", POLICY)
     desk.blocker("NewMachines", "/var/lib/etcd/member")

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
 
-from runbook.base.text import listed
+from runbook.base.errors import Refused
+from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError
 from runbook.checks.preflight import snapshot_content
 from runbook.model.check import Answers, Check
@@ -15,6 +17,7 @@ from runbook.model.network_address import url_address
 from runbook.model.plan import Plan
 from runbook.model.step import Result, RunInputs
 from runbook.snapshots.format.content import Content
+from runbook.snapshots.objects.nodes import nodes_in
 from runbook.supervisors.kubeadm import control_plane, fit
 from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 
@@ -36,11 +39,12 @@ class BundleFits(Check, id="BundleFits"):
     slow, always_shown = True, True
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
-        """The comparison with the snapshot."""
+        """The comparison with the snapshot, and its Nodes."""
         source, (content, *_) = plan.restore.snapshot, snapshot_content.look(plan)
         if not (source.bundle and content.ok):
             return [Result(1, err=content.err or "the bundle was not fetched")]
-        return [Result(0, json.dumps(asdict(fit.judge(source.bundle, source.path, Content.from_json(content.out)))))]
+        found = fit.judge(source.bundle, source.path, Content.from_json(content.out))
+        return [Result(0, json.dumps(asdict(found) | {"nodes": _stored_nodes(plan)}))]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Another check says why a snapshot could not be fetched."""
@@ -57,6 +61,26 @@ class BundleFits(Check, id="BundleFits"):
             yield self.warns("", f"{name}: {'; '.join(found['unproven'])}", "if the run fails, roll it back")
         else:
             yield self.ok("", f"{name}, from {plane.bundle.host}, has the CAs and the keys of the snapshot's cluster")
+        if found["nodes"] and (odd := list(_odd_removals(plan, found["nodes"]))):
+            yield self.warns("", "; ".join(odd), "correct spec.restore.freshHosts.removeNodes, unless you mean that")
+
+
+def _stored_nodes(plan: Plan) -> dict[str, bool]:
+    """Return by name whether a Node of the snapshot is a control plane; nothing if the Nodes cannot be read."""
+    with contextlib.suppress(Refused), plan.restore.snapshot.path.open("rb") as file:
+        if plane := plane_of(plan):
+            return {node.name: node.control_plane for node in nodes_in(file, plane.api.etcd_prefix)}
+    return {}
+
+
+def _odd_removals(plan: Plan, nodes: Mapping[str, bool]) -> Iterator[str]:
+    removed = plan.rebuild.remove_nodes
+    if unknown := [name for name in removed if name not in nodes]:
+        yield f"the snapshot has no Node {listed(unknown)}"
+    if workers := [name for name in removed if name in nodes and not nodes[name]]:
+        yield f"these workers are deleted with their pods: {listed(workers)}"
+    if left := [name for name, controls in nodes.items() if controls and name not in removed]:
+        yield f"these Nodes of lost control planes stay: {printable(listed(left))}"
 
 
 def _differences(plan: Plan, plane: ControlPlane) -> Iterator[str]:

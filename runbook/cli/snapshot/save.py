@@ -41,4 +41,5 @@ def save(plan: str, new_cluster: bool, output: str) -> None:
         f"{backup.store.url}/{made.name}\nrevision {made.revision}, {size(made.size)}, stored {size(made.stored.size)}"
         f"{sealed(made)}; taken from {made.member}, verified; {saved.seconds:.1f} s\nsha256 {made.sha256}"
     )
+    text += f"\nbundle {made.bundle.name}" if made.bundle else ""
     show(document, text + suspicion(made), output)

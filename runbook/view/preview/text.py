@@ -140,7 +140,7 @@ def _restore_rows(whole: RunOutline, note: str, checked: Checked | None) -> list
     marked = "older revisions marked as compacted" if cluster.mark_compacted else "older revisions not marked"
     return [
         ("snapshot", printable(plan.snapshot.source)),
-        ("sha256", _sum(whole, seen, checked.place if checked else "")),
+        ("sha256", _sum(whole, seen, checked.place if checked else "", built=bool(plan.snapshot.recovery))),
         *([("", printable(note))] if note and not seen else []),
         *([("", fetches(plan))] if plan.snapshot.node or plan.snapshot.supplied else []),
         ("cluster", f"token {cluster.token}; {bump}; {marked}"),
@@ -156,11 +156,11 @@ def _webhook(webhook: Webhook) -> str:
     return printable(f"gets {events}; its URL is in {webhook.url_from.place}{places}")
 
 
-def _sum(whole: RunOutline, seen: str, place: str) -> str:
+def _sum(whole: RunOutline, seen: str, place: str, *, built: bool) -> str:
     """Return the snapshot's SHA-256: ``seen`` by the checks at its ``place``, else the one in the digest."""
     bound = "$" not in whole.bound.sha256
     if seen:
-        found = f"{seen}, as found {place} just now"
+        found = f"{seen}, of the file built from the data {place}" if built else f"{seen}, as found {place} just now"
         return found if bound else f"{found}; the digest below does not cover the snapshot's content"
     unknown = "not known before the run, so the digest does not cover the snapshot's content"
     return whole.bound.sha256 if bound else unknown
