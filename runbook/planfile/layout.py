@@ -66,7 +66,3 @@ def _on_new_machines(view: View) -> Iterator[Complaint]:
     for at in view.entries(NODES):
         if (name := view.get(where := (*at, "name"))) and (fault := object_name(name)):
             yield where, f"found {shown(name)}, which {fault}; with freshHosts, this is also the name of the Node"
-    workers = [view.get((*at, "name")) for at in view.entries((*SPEC, "workers"))]
-    for number, name in enumerate(view.get(where := (*FRESH_HOSTS, "removeNodes")) or ()):
-        if name in workers:
-            yield (*where, number), f"found {shown(name)}, which is in spec.workers; its pods would be deleted with it"

@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-import yaml
 
 from runbook.planfile import load as planfile
 from runbook.planfile.problems import PlanErrors
@@ -114,12 +113,3 @@ def test_an_api_host_has_a_name_and_a_host_of_its_own() -> None:
         )
     assert len(caught.value.problems) == 3
     golden(*caught.value.problems)
-
-
-def test_a_worker_of_the_plan_is_not_among_the_nodes_to_delete() -> None:
-    plan = yaml.safe_load((Path(__file__).parents[3] / "plans/fresh-hosts.yaml").read_text())
-    plan["spec"]["workers"] = [{"name": "w1", "host": "10.0.9.9"}]
-    plan["spec"]["restore"]["freshHosts"]["removeNodes"][1] = "w1"
-    with pytest.raises(PlanErrors) as caught:
-        digest(yaml.safe_dump(plan))
-    assert [problem.path for problem in caught.value.problems] == ["spec.restore.freshHosts.removeNodes[1]"]
