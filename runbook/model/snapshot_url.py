@@ -128,9 +128,7 @@ def _chosen(place: str, query: str) -> Reference:
     if len(given) > 1:
         raise ValueError("has both latest= and at=; use only one")
     if query == "latest":
-        raise ValueError(
-            "has ?latest, which includes the followed log; for one snapshot, write ?latest=verified"
-        )
+        raise ValueError("has ?latest, which includes the followed log; for one snapshot, write ?latest=verified")
     if "latest" in given and given["latest"] != "verified":
         raise ValueError(f"has latest={given['latest']}; allowed: latest=verified")
     if "at" in given:

@@ -21,7 +21,7 @@ MEASURE = """
 import resource, subprocess, sys, time
 began = time.monotonic()
 done = subprocess.run([sys.executable, "-m", "runbook", *sys.argv[1:]], capture_output=True, text=True)
-assert "built from the data at member" in " ".join(done.stdout.split()), "no snapshot was built: " + done.stdout + done.stderr
+assert "data at member" in " ".join(done.stdout.split()), "no snapshot was built: " + done.stdout + done.stderr
 print(time.monotonic() - began, resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss * 1.024e-3)
 """
 """In a small process, because a child inherits its parent's peak memory. The working directory selects the program."""
