@@ -12,7 +12,7 @@ from runbook.model.procedure import Procedure
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Repair, Verb
 from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Target, Upload
 from runbook.procedures.etcd import data, host
-from runbook.procedures.etcd.repair import alarms, check_lists, etcd, issuing, members, services
+from runbook.procedures.etcd.repair import alarms, check_lists, etcd, issuing, members, renewal, services
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.steps.prepare import CheckEverything, LockHosts
 from runbook.procedures.etcd.steps.verify import VerifyCluster
@@ -106,14 +106,8 @@ def _steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:
         elif verb is Verb.PREPARE:
             targets = [repair.target for _, repair in entries]
             yield from (kind(*entries[0], targets) for kind in (services.MendForRestore, services.StartKubelet))
-        elif verb is Verb.RENEW:  # all files first: with expired ones on its peers, no API server gets ready
-            for first in (services.MendBeforeKey, services.RenewCertificates):
-                yield from (first(*entry) for entry in entries)
-            # A newcomer's old data must not start: with another one's, it could form the old cluster again.
-            joining = {later.target for later in repairs[entries[0][0] :] if later.verb in JOINING}
-            started = [(at, repair) for at, repair in entries if not (repair.target in joining or repair.files_only)]
-            for kind in (services.MendManifest, services.RestartClients):
-                yield from (kind(*entry) for entry in started)
+        elif verb is Verb.RENEW:
+            yield from renewal.steps(entries, repairs)
         elif verb is Verb.ADD:
             yield from _add(entries)
         else:
