@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING
@@ -79,6 +80,29 @@ def issued(text: str, by: str) -> bool:
             continue
         return True
     return False
+
+
+def with_another_ca(authorities: Mapping[str, str], serving: Collection[str] = ()) -> list[str]:
+    """Return the hosts that do not have the cluster's CA. ``authorities`` has the text of each host's CA file.
+
+    The cluster's CA is that of most ``serving`` hosts, or of most hosts if none serves. Without such a majority, all
+    hosts are returned. Two files agree if they share a key, because a rotation leaves several CAs in one file, and a
+    renewed CA keeps its key. A host whose file cannot be read is not judged.
+    """
+    keys = {host: found for host, text in authorities.items() if (found := _public_keys(text))}
+    judges = [own for host, own in keys.items() if host in serving] or list(keys.values())
+    return [host for host, own in keys.items() if 2 * len([one for one in judges if one & own]) <= len(judges)]
+
+
+def _public_keys(text: str) -> set[bytes]:
+    from cryptography import exceptions, x509
+    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+
+    try:
+        found = x509.load_pem_x509_certificates(text.encode())
+        return {one.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo) for one in found}
+    except (ValueError, TypeError, x509.InvalidVersion, exceptions.UnsupportedAlgorithm):
+        return set()
 
 
 def _names(extensions: x509.Extensions) -> tuple[str, ...]:

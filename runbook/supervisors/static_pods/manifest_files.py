@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
@@ -11,7 +11,7 @@ from runbook.base import untrusted
 from runbook.base.shell import load
 from runbook.cluster.commands import script
 from runbook.model.plan import Node, Plan
-from runbook.model.services import COMPONENTS
+from runbook.model.services import API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import pod_manifest
 
@@ -97,6 +97,25 @@ def _file(name: str, kind: str, body: bytes, elsewhere: pod_manifest.Elsewhere) 
         return File(name, kind, text, pod_manifest.manifest(text, elsewhere))
     except untrusted.ParseError as error:
         return File(name, kind, text, None, str(error))
+
+
+def copies(found: Mapping[str, File], own: Collection[str] = FOUR) -> dict[str, str]:
+    """Return the files besides ``own`` that start a component of the control plane too, each with that component.
+
+    The kubelet reads every file without a leading dot, and of two with the same pod, the last name wins. So
+    ``etcd.yaml.bak`` overrules an edit of ``etcd.yaml``, and keeps etcd running when that file is removed.
+    """
+    started = {name: _component(file) for name, file in found.items() if name not in own}
+    return {name: component for name, component in started.items() if component}
+
+
+def _component(file: File) -> str:
+    """Return the component that a file starts, or "". A second scheduler under another name is none."""
+    if file.pod is None:  # the kubelet's parser may accept more than ours
+        return next((name for name in (API_SERVER, ETCD) if name in file.text), "")
+    if file.pod.name in COMPONENTS:
+        return file.pod.name
+    return next(filter(file.pod.runs, (ETCD, API_SERVER)), "")
 
 
 def not_running(pod: pod_manifest.StaticPod, program: str) -> str:
