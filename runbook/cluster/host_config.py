@@ -163,3 +163,5 @@ class HostConfig:
     api: ApiServerConfig | None = None
     services: tuple[str, ...] = ()
     """The names of all that the supervisor runs on the host, such as the holder of a virtual IP."""
+    fenced: bool = False
+    """A repair's ``fence`` keeps etcd or the API server stopped. Their settings are read all the same."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass
 from enum import StrEnum
-from typing import Any
+from typing import Any, assert_never
 
 
 class Verb(StrEnum):
@@ -18,6 +18,7 @@ class Verb(StrEnum):
     REPLACE = "replace"
     ADD = "add"
     PREPARE = "prepareRestore"
+    FENCE = "fence"
 
 
 LEAVING = (Verb.REMOVE, Verb.REPLACE)
@@ -45,11 +46,17 @@ class Repair:
     """Whether ``renewCertificates`` starts and restarts nothing."""
 
     def __str__(self) -> str:
-        if self.verb is Verb.CLEAR_ALARM:
-            return f"clear the alarm {self.target}"
-        if self.verb is Verb.PREPARE:
-            return f"prepare {self.target} for a restore"
-        return f"{'renew the certificates of' if self.verb is Verb.RENEW else self.verb} {self.target}"
+        match self.verb:
+            case Verb.CLEAR_ALARM:
+                return f"clear the alarm {self.target}"
+            case Verb.PREPARE:
+                return f"prepare {self.target} for a restore"
+            case Verb.RENEW:
+                return f"renew the certificates of {self.target}"
+            case Verb.RESTART | Verb.REMOVE | Verb.REPLACE | Verb.ADD | Verb.FENCE:
+                return f"{self.verb} {self.target}"
+            case _:
+                assert_never(self.verb)
 
 
 def as_journalled(repairs: Sequence[Repair]) -> list[dict[str, Any]]:

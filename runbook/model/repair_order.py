@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from typing import assert_never
 
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, LEAVING, THROUGH_A_MEMBER, Repair, Verb
@@ -38,7 +39,8 @@ def witness(names: Sequence[str], repairs: Sequence[Repair], at: int, absent: Co
     """
     repair = repairs[at]
     concerned = () if repair.verb is Verb.CLEAR_ALARM else (repair.target, *repair.then_start)
-    others = [name for name in members(names, repairs, at) if name not in (*concerned, *absent)]
+    stopped = fenced(repairs[:at])
+    others = [name for name in members(names, repairs, at) if name not in (*concerned, *absent, *stopped)]
     leaving = {later.target for later in repairs[at:] if later.verb in LEAVING}
     return next((name for name in others if name not in leaving), "".join(others[:1]))
 
@@ -57,9 +59,24 @@ def newcomers(repairs: Sequence[Repair]) -> dict[str, int]:
     return found
 
 
+def fenced(repairs: Sequence[Repair]) -> list[str]:
+    """Return the nodes that these repairs leave fenced."""
+    return [r.target for r in repairs if r.verb is Verb.FENCE and r.target not in newcomers(repairs)]
+
+
+def _needs_its_host(verb: Verb) -> bool:
+    match verb:
+        case Verb.RESTART | Verb.RENEW | Verb.PREPARE | Verb.REPLACE | Verb.ADD | Verb.FENCE:
+            return True
+        case Verb.CLEAR_ALARM | Verb.REMOVE:
+            return False
+        case _:
+            assert_never(verb)
+
+
 def subjects(repairs: Sequence[Repair]) -> list[str]:
-    """Return the nodes on which the repairs start something, so that they cannot do without their hosts."""
-    named = (r.target for r in repairs if r.verb in (Verb.RESTART, Verb.RENEW, Verb.PREPARE, *JOINING))
+    """Return the nodes whose hosts the repairs cannot do without."""
+    named = (r.target for r in repairs if _needs_its_host(r.verb))
     return list(dict.fromkeys([*named, *(name for repair in repairs for name in repair.then_start)]))
 
 

@@ -16,7 +16,7 @@ from runbook.planfile.rules import API_HOSTS, ETCD_RUNS_AS, SPEC, Complaint, Vie
 
 REPAIRS: Where = (*SPEC, "repair")
 MOST = 99
-WITHOUT_MEMBER = (Verb.RESTART, Verb.RENEW)
+WITHOUT_MEMBER = (Verb.RESTART, Verb.RENEW, Verb.FENCE)
 OPTIONS = {
     "manifestFrom": (Verb.RESTART, Verb.RENEW, *JOINING, Verb.PREPARE),
     "configFile": (Verb.RESTART, Verb.RENEW, Verb.ADD, *LEAVING, Verb.PREPARE),
@@ -97,9 +97,15 @@ def _order(repairs: Sequence[Repair], names: Sequence[str]) -> Iterator[Complain
     for at, repair in enumerate(repairs):
         where, name = (*REPAIRS, at, str(repair.verb)), shown(repair.target)
         is_member = repair.target in repair_order.members(names, repairs, at)
+        before = [earlier.verb for earlier in repairs[:at] if earlier.verb is not Verb.FENCE]
+        started = (repair.target,) if repair.verb is Verb.RESTART else repair.then_start
         if (repair.verb, repair.target) in ((earlier.verb, earlier.target) for earlier in repairs[:at]):
             yield where, f"found {name} twice for {repair.verb}; remove one entry"
-        elif (repair.verb is Verb.PREPARE) != (repairs[0].verb is Verb.PREPARE):
+        elif repair.verb is Verb.FENCE and before:
+            yield where, f"found {Verb.FENCE} after another repair; put it first, so that the wrong data stops serving"
+        elif stopped := [one for one in started if one in repair_order.fenced(repairs[:at])]:
+            yield where, f"found {shown(stopped[0])}, which an earlier entry fences; only replace or add starts it"
+        elif before and (repair.verb is Verb.PREPARE) != (before[0] is Verb.PREPARE):
             yield where, f"found {Verb.PREPARE} beside another repair; write a plan for each"
         elif repair.verb is Verb.ADD and is_member:
             yield where, f"found {name}, which an earlier entry has made a member; remove this entry"

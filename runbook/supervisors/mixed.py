@@ -59,7 +59,8 @@ class Mixed(Supervisor):
 
     def parse_config(self, result: Result) -> HostConfig:
         """The member is the unit's, even if the host also has a pod of etcd."""
-        return replace(self.clients.parse_config(of_pods(result)), member=self.etcd.parse_config(result).member)
+        pods, units = self.clients.parse_config(of_pods(result)), self.etcd.parse_config(result)
+        return replace(pods, member=units.member, fenced=pods.fenced or units.fenced)
 
     def config_files(self, *services: str) -> tuple[str, ...]:
         """Return those of both."""

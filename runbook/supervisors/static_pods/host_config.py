@@ -21,6 +21,7 @@ def of_files(found: Mapping[str, File], directory: str, moved: StaticPod | None 
         member(etcd, directory) if etcd else None,
         api_server(api, directory) if api else None,
         tuple(pod.name for pod in pods.values() if pod),
+        fenced=any(file.fenced for name, file in found.items() if name in ("etcd.yaml", "kube-apiserver.yaml")),
     )
 
 

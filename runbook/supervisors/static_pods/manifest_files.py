@@ -56,6 +56,8 @@ class File:
     text: str
     pod: pod_manifest.StaticPod | None
     why: str = ""
+    fenced: bool = False
+    """A fence hides it from the kubelet, as ``.NAME.fenced``."""
 
 
 @lru_cache(maxsize=16)
@@ -80,10 +82,12 @@ def files(text: str) -> Mapping[str, File]:
         next((text for kind, _, text in texts if kind == "config"), None),
         tuple((of, name, value) for of, (name, _, value) in pairs),
     )
-    return {name: _file(name, kind, body, elsewhere) for kind, name, body in rows if kind not in _NO_FILES}
+    fenced = {name for kind, name, _ in rows if kind == "fenced"}
+    found = (_file(name, kind, body, elsewhere) for kind, name, body in rows if kind not in _NO_FILES)
+    return {file.name: replace(file, fenced=file.name in fenced) for file in found}
 
 
-_NO_FILES = ("config", "variable")
+_NO_FILES = ("config", "variable", "fenced")
 
 
 def _file(name: str, kind: str, body: bytes, elsewhere: pod_manifest.Elsewhere) -> File:

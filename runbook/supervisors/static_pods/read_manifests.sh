@@ -1,15 +1,23 @@
 # Prints every name without a leading dot, as the kubelet selects them: kind, then name and content in base64.
+# A manifest that a fence hides is printed under its own name, after a line of the kind `fenced`.
 # shellcheck disable=SC2209  # the words file, link and directory, not the commands
 
 cd -- "$1" || exit 3
-for f in *; do
+for f in * .*.fenced; do
   [ -e "$f" ] || [ -L "$f" ] || continue
+  name=$f
+  case $f in
+    .*)
+      name=${f#.} name=${name%.fenced}
+      [ ! -e "$name" ] || continue
+      printf 'fenced %s\n' "$(printf '%s' "$name" | base64 -w 0)" ;;
+  esac
   if [ -d "$f" ]; then kind=directory
   elif [ -f "$f" ] && [ -r "$f" ]; then kind=file
   else kind=other
   fi
   if [ "$kind" = file ] && [ -L "$f" ]; then kind=link; fi
-  printf '%s %s ' "$kind" "$(printf '%s' "$f" | base64 -w 0)"
+  printf '%s %s ' "$kind" "$(printf '%s' "$name" | base64 -w 0)"
   if [ "$kind" = file ] || [ "$kind" = link ]; then head -c 1048576 -- "$f" | base64 -w 0; fi
   printf '\n'
 done

@@ -32,7 +32,9 @@ _ENGINES = re.compile(r"\b(docker|podman|nerdctl|ctr) +(?:\S+ +){0,8}?(?:run|sta
 def of_units(etcd: Unit | None, api: Unit | None) -> HostConfig:
     """Return the configuration of the units that should run these two services."""
     return HostConfig(
-        member(etcd) if etcd and etcd.is_loaded else None, api_server(api) if api and api.is_loaded else None
+        member(etcd) if etcd and etcd.is_loaded else None,
+        api_server(api) if api and api.is_loaded else None,
+        fenced=any(unit.is_fenced for unit in (etcd, api) if unit),
     )
 
 

@@ -18,6 +18,8 @@ from runbook.supervisors.systemd import scripts, syntax
 DIRECTORY = "/etc/systemd/system"
 HOLD = "zz-runbook.conf"
 """The drop-in that keeps a unit stopped; see ``scripts/units.sh``."""
+FENCE = "zz-runbook-fence.conf"
+"""The drop-in that does so on a fenced host. It belongs to no run."""
 PREFIX = "unit-"
 """Every line of the answer begins with this."""
 ASK = 20.0
@@ -36,6 +38,11 @@ def files_in(saved: bytes) -> dict[str, bytes]:
 def hold_of(unit: str) -> str:
     """Return the path of the drop-in that keeps this unit stopped."""
     return f"{DIRECTORY}/{unit}.d/{HOLD}"
+
+
+def fence_of(unit: str) -> str:
+    """Return the path of the drop-in that fences this unit."""
+    return f"{DIRECTORY}/{unit}.d/{FENCE}"
 
 
 def read(*units: str) -> Command:
@@ -101,6 +108,11 @@ class Unit:
     def is_held(self) -> bool:
         """Whether a run keeps it stopped."""
         return hold_of(self.name) in self.facts.get("DropInPaths", "").split()
+
+    @property
+    def is_fenced(self) -> bool:
+        """Whether a fence keeps it stopped."""
+        return fence_of(self.name) in self.facts.get("DropInPaths", "").split()
 
     @property
     def followers(self) -> list[str]:

@@ -28,6 +28,10 @@ from tests.support.repair_plans import plan, text
         ("remove: m1; restart: m1", 7, "spec.repair[1].restart", "no member"),
         ("replace: m1; add: m1", 7, "spec.repair[1].add", "a member"),
         ("remove: m1; remove: m2; remove: m3", 8, "spec.repair[2].remove", "another member"),
+        ("restart: m2; fence: m1", 7, "spec.repair[1].fence", "first"),
+        ("fence: m1; restart: m1", 7, "spec.repair[1].restart", "fences"),
+        ("fence: m1; replace: m2, thenStart: [m1]", 7, "spec.repair[1].replace", "fences"),
+        ("fence: m1; fence: m2; replace: m3", 8, "spec.repair[2].replace", "another member"),
         ("restart: m1, manifestFrom: ../etcd.yaml", 6, "spec.repair[0].manifestFrom", "absolute"),
     ],
 )
