@@ -227,3 +227,24 @@ def test_manifests_and_certificates_are_kubeadms(lab: Lab) -> None:
         for h in lab.nodes
     }
     assert len(sums) == 1
+
+
+def test_a_unit_runs_as_its_user_and_fails_without_one(lab: Lab) -> None:
+    def shown(key: str) -> str:
+        return lab.exec("m1", ["systemctl", "show", "--value", "-p", key, "try"], check=True).stdout.strip()
+
+    def start(settings: str) -> None:
+        script = "cat > /etc/systemd/system/try.service; systemctl daemon-reload; systemctl restart try"
+        lab.exec("m1", ["sh", "-c", script], f"[Service]\nExecStart=/bin/sleep 1000\n{settings}\n", check=True)
+
+    def owner() -> list[str]:
+        return lab.exec("m1", ["ps", "-o", "user=,group=", "-p", shown("MainPID")]).stdout.split()
+
+    start("User=ops")
+    eventually("it has the user's own group", lambda: owner() == ["ops", "ops"])
+    start("User=ops\nGroup=nogroup")
+    eventually("it has the unit's group", lambda: owner() == ["ops", "nogroup"])
+    assert (shown("User"), shown("Group")) == ("ops", "nogroup")
+    start("User=unknown")
+    eventually("it fails", lambda: shown("ExecMainStatus") == "217")
+    lab.exec("m1", ["sh", "-c", "systemctl stop try; rm /etc/systemd/system/try.service"], check=True)

@@ -79,15 +79,17 @@ def test_dot_files_are_no_manifests_and_all_others_are(lab: Lab) -> None:
     eventually("the renamed one is a manifest", lambda: running(lab, "try"))
 
 
-def test_of_two_pods_of_one_name_one_runs(lab: Lab) -> None:
-    put(lab, "try.yaml", pod("try", ["sleep", "1000"]))
-    eventually("it runs", lambda: running(lab, "try"))
-    first = running(lab, "try")
-    put(lab, "try.yaml.bak", pod("try", ["sleep", "1000"]))
-    time.sleep(1)
-    assert running(lab, "try") == first
-    sh(lab, f"rm {MANIFESTS}/try.yaml")
-    eventually("the other takes its place", lambda: running(lab, "try") not in ([], first), within=40)
+def test_of_two_manifests_of_one_pod_the_last_name_wins(lab: Lab) -> None:
+    def sleeping() -> list[str]:
+        return sh(lab, "pgrep -a -x sleep | cut -d ' ' -f 3").split()
+
+    put(lab, "try.yaml", pod("try", ["sleep", "1001"]))
+    eventually("it runs", lambda: sleeping() == ["1001"])
+    put(lab, "try.yaml.bak", pod("try", ["sleep", "1002"]))
+    put(lab, "try-old.yaml", pod("try", ["sleep", "1003"]))
+    eventually("the copy takes its place", lambda: sleeping() == ["1002"])
+    sh(lab, f"rm {MANIFESTS}/try.yaml.bak")
+    eventually("the last of the others runs", lambda: sleeping() == ["1001"])
 
 
 def test_a_changed_manifest_is_another_pod(lab: Lab) -> None:

@@ -91,19 +91,19 @@ def test_all_hosts_are_reported_at_once(desk: Desk, good: bytes) -> None:
     lab = desk.lab
     runs = ["sh", "-c", "ls -A /var/lib/etcd-runbook 2> /dev/null || :"]
     before = [lab.exec(host, runs, check=True).stdout for host in ("m1", "m2", "m3")]
-    lab.exec("m1", ["cp", "/etc/kubernetes/manifests/etcd.yaml", "/etc/kubernetes/manifests/etcd.yaml.bak"], check=True)
+    lab.exec("m1", ["cp", "/etc/kubernetes/manifests/etcd.yaml", "/etc/kubernetes/manifests/etcd-old.yaml"], check=True)
     lab.exec("m2", ["systemctl", "stop", "kubelet"], check=True)
     lab.unplug("m3")
     try:
         done = desk.runbook("run", desk.plan, "--yes", code=3)
         check = desk.runbook("preview", desk.plan, "--check", code=3)
     finally:
-        lab.exec("m1", ["rm", "-f", "/etc/kubernetes/manifests/etcd.yaml.bak"], check=True)
+        lab.exec("m1", ["rm", "-f", "/etc/kubernetes/manifests/etcd-old.yaml"], check=True)
         lab.exec("m2", ["systemctl", "start", "kubelet"], check=True)
         lab.plug("m3")
     verdict = check.stdout.partition("✗")[2]
     for said in (done.stderr, verdict):
-        assert "etcd.yaml.bak" in said
+        assert "etcd-old.yaml" in said
         assert "m2" in said
         assert "m3" in said
     assert verdict.splitlines()[-1].startswith("digest: ")

@@ -76,8 +76,12 @@ def static_uid(node: str, path: str, manifest: bytes) -> str:
 
 
 def read_manifests(node: str) -> dict[str, Json]:
-    """Return the pods of all manifests by uid; log and skip files that are no pod."""
-    pods: dict[str, Json] = {}
+    """Return the pods of all manifests by uid; log and skip files that are no pod.
+
+    Of several files with the same pod, the last name wins. A real kubelet also prefers a file that has just changed,
+    but only until it lists the directory again.
+    """
+    pods: dict[tuple[str, str], Json] = {}
     for name in sorted(os.listdir(MANIFESTS)) if os.path.isdir(MANIFESTS) else []:
         path = os.path.join(MANIFESTS, name)
         if name.startswith(".") or not os.path.isfile(path):
@@ -92,10 +96,10 @@ def read_manifests(node: str) -> dict[str, Json]:
             meta["annotations"] = {**(meta.get("annotations") or {}), SOURCE: "file"}
             if not pod["spec"]["containers"]:
                 raise ValueError("no containers")
-            pods[uid] = pod
+            pods[meta["namespace"], meta["name"]] = pod
         except (OSError, ValueError, KeyError, TypeError, yaml.YAMLError) as error:
             say(f"could not process manifest file {path}: {error}")
-    return pods
+    return {pod["metadata"]["uid"]: pod for pod in pods.values()}
 
 
 class Kubelet:

@@ -1,14 +1,17 @@
 """The services of a host's first process: its own two, and the units in ``/etc/systemd/system``.
 
-A unit has ``ExecStart``, ``Environment``, ``EnvironmentFile``, ``ConditionPathExists`` and drop-ins. As with systemd, a
-change of its files counts only after a reload. It runs as root, is active once it has a process, and always restarts.
+A unit has ``ExecStart``, ``Environment``, ``EnvironmentFile``, ``ConditionPathExists``, ``User``, ``Group`` and
+drop-ins. As with systemd, a change of its files counts only after a reload. It is active once it has a process, and
+always restarts.
 """
 
 from __future__ import annotations
 
 import errno
 import glob
+import grp
 import os
+import pwd
 import shlex
 import signal
 import time
@@ -22,6 +25,7 @@ OWN = {
 }
 ALIASES = {"sshd": "ssh"}
 RESTART_SEC = 1.0
+EXIT_GROUP, EXIT_USER = 216, 217  # see systemd.exec(5)
 Json = dict[str, Any]
 
 
@@ -87,11 +91,33 @@ class Service:
             if not path.startswith("-") or os.path.exists(path[1:]):
                 env |= {key: value.strip("\"'") for key, value in _pairs(_read(path.lstrip("-")))}
         argv = shlex.split(self.setting("ExecStart")[0])
+        self._give_up_root()  # after the files above: systemd reads them as root
         try:
             os.execve(argv[0], argv, env)  # noqa: S606 - no shell is needed
         except OSError as error:
             if error.errno == errno.ENOEXEC:  # a stand-in; see `runbook.lab.units.program`
                 os.execve("/bin/sh", ["sh", *argv], env)  # noqa: S606 - this is the shell
+
+    def last(self, key: str) -> str:
+        """Return the value of a key that has only one; "" if it is not set."""
+        return "".join(self.setting(key)[-1:])
+
+    def _give_up_root(self) -> None:
+        """Become the unit's user and group, or end the process as systemd does if one is unknown."""
+        user, group = self.last("User") or "root", self.last("Group")
+        try:
+            account = pwd.getpwuid(int(user)) if user.isdigit() else pwd.getpwnam(user)
+        except KeyError:
+            os._exit(EXIT_USER)
+        gid = account.pw_gid
+        try:
+            if group:
+                gid = int(group) if group.isdigit() else grp.getgrnam(group).gr_gid
+        except KeyError:
+            os._exit(EXIT_GROUP)
+        os.initgroups(account.pw_name, gid)
+        os.setgid(gid)
+        os.setuid(account.pw_uid)
 
     def send(self, number: int) -> None:
         """Signal only its main process: containers and sessions continue, as under KillMode=process."""
@@ -116,6 +142,7 @@ class Service:
         return {
             **{key: getattr(self, key) for key in kept},
             **{key: self.setting(key) for key in ("ExecStart", "Environment", "EnvironmentFile")},
+            **{key: self.last(key) for key in ("User", "Group")},
             "active": running if self.pid else "activating" if self.wanted else "inactive",
             "outdated": self.name not in OWN and self.texts != _texts(self.name),
         }

@@ -101,6 +101,7 @@ def _properties(state: Json) -> list[tuple[str, object]]:
         *(("SubState", "running" if state["pid"] else "dead"), ("MainPID", state["pid"])),
         ("NeedDaemonReload", "yes" if state["outdated"] else "no"),
         *(("FragmentPath", "".join(paths[:1])), ("DropInPaths", " ".join(paths[1:]))),
+        *((key, state[key]) for key in ("User", "Group")),
         ("Environment", " ".join(state["Environment"])),
         *(("EnvironmentFiles", f"{path} (ignore_errors={ignored})") for path, ignored in optional),
         *(("ExecStart", f"{{ path={line.split()[0]} ; argv[]={line} }}") for line in state["ExecStart"]),
