@@ -115,12 +115,13 @@ class Story:
         hosts = [word for host in self.lab["hosts"] for word in ("--host", host["ip"])]
         login = ("--identity-file", self.lab["identity"], "--known-hosts-file", self.lab["known_hosts"])
         found = self.desk.json("triage", *hosts, *login, "--snapshot", "nightly.db", "-o", "plans")
-        way = next(way for way in found["ways"] if way["id"] == found["recommended"])
-        if way["id"] != "point-in-time":
-            raise Failed(f"triage recommends {way['id']}: {way['why']}")
+        way = next(way for way in found["ways"] if way["id"] == "point-in-time")
+        if found["recommended"] != "nothing" or not way["plan"]:
+            raise Failed(f"triage recommends {found['recommended']}; of the deletion it says: {way['why']}")
         for deletion in found["deletions"]:
             print(f"  Found:       the namespace {deletion['namespace']} was deleted at {deletion['time']}")
-        print(f"  Recommended: {way['id']}, from the snapshot and etcd's own log")
+        print("  Verdict:     the cluster is healthy, and only a person knows that this was an accident")
+        print(f"  Our choice:  {way['id']}, from the snapshot and etcd's own log")
         return way["plan"]
 
     def run_until_killed(self, plan):

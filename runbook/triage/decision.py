@@ -1,7 +1,7 @@
 """Which ways are open, and which one comes first. Pure.
 
-What has a deadline comes first. Otherwise a repair, which loses nothing, comes before a restore. A way is open only if
-the evidence says that it helps; what is left is ``investigate``.
+A repair, which loses nothing, comes before a restore. A way is recommended only if the evidence says that it cures a
+fault; what is left is ``investigate``. A deletion is no fault, unless the control plane needs the object.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from runbook.base.errors import NextStep
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.guidance import measured_outage
-from runbook.triage.deletions import last_burst
+from runbook.triage.deletions import described, to_undo
 from runbook.triage.diagnosis import Diagnosis, clock_of, diagnose, held_back
 from runbook.triage.facts import EMPTIED, Cluster, Data, Deletion, Member, names
 
@@ -73,14 +73,18 @@ def decide(cluster: Cluster) -> list[Way]:
     """Return all ways: the recommended one, the other open ones, then the closed ones."""
     judges = (_nothing, _renew, _alarm, _restart, _replace, _investigate, _survivor, _point, _snapshot)
     ways = {way.id: way for way in (judge(cluster) for judge in judges)}
-    if not any(way.open for way in ways.values()):
+    if not any(way.open and not _is_a_choice(cluster, way) for way in ways.values()):
         why = "the cluster is not healthy, and the evidence supports no repair and no restore"
         ways[Kind.INVESTIGATE] = Way(Kind.INVESTIGATE, True, why, "", "nothing", "until the cause is found")
     first, *others = sorted((ways[kind] for kind in _order(cluster, ways[Kind.POINT])), key=lambda way: not way.open)
-    if first.id is Kind.POINT:
-        urgent = "it lets etcd compact, after which the deletion cannot be undone from the members' data"
-        others = [replace(way, why_not=urgent) if way.open and way.id is Kind.ALARM else way for way in others]
     return [replace(first, why_not=""), *others]
+
+
+def _is_a_choice(c: Cluster, way: Way) -> bool:
+    """Return True if the way takes a cluster back in time although no fault requires that. Only a person may."""
+    if way.id is Kind.POINT:
+        return not c.lacks_object
+    return way.id is Kind.SNAPSHOT and c.quorum and c.viable
 
 
 def _order(c: Cluster, point: Way) -> list[Kind]:
@@ -91,17 +95,14 @@ def _order(c: Cluster, point: Way) -> list[Kind]:
     # etcd adds a member only while all others are connected. A host that is silent may come back.
     if c.broken and all(m.serves or m.broken or m in held_back(c) for m in c.members):
         order.append(Kind.REPLACE)
-    order.append(Kind.RESTART)
-    can_go_back = point.source and c.quorum and not (c.disputed or _unfit(c) or any(m.expired for m in c.members))
-    if can_go_back:
-        order.insert(0 if _window_closes(c) else len(order), Kind.POINT)
-    order += [Kind.INVESTIGATE, Kind.REPLACE]
-    if point.source:  # any other restore begins a new log, and so makes the deletion final
+    order += [Kind.RESTART, Kind.INVESTIGATE, Kind.REPLACE]
+    if point.source and c.lacks_object:  # one restore then cures both faults
         order.append(Kind.POINT)
     if c.salvage and c.salvage.revision < (c.replay.revision if c.replay else c.snapshot.revision or 0):
         order.append(Kind.SNAPSHOT)
-    order += [Kind.SURVIVOR, *([Kind.POINT, Kind.SNAPSHOT] if c.deletions else [])]
-    return list(dict.fromkeys([*order, Kind.NOTHING, Kind.POINT, Kind.SNAPSHOT]))
+    order += [Kind.SURVIVOR, Kind.NOTHING]
+    order += [Kind.POINT, Kind.SNAPSHOT] if c.quorum and c.viable else [Kind.SNAPSHOT, Kind.POINT]
+    return list(dict.fromkeys(order))
 
 
 def _unfit(c: Cluster) -> list[Diagnosis]:
@@ -127,9 +128,11 @@ def _nothing(c: Cluster) -> Way:
     at_risk = any(m.expired or m.premature or m.forces_new_cluster for m in (*c.members, *c.clients))
     if not c.quorum or c.down or c.failing_clients or c.broken or c.alarms or c.disputed or at_risk or _may_be_empty(c):
         return Way(Kind.NOTHING, False, "the cluster is not healthy")
+    if c.lacks_object:
+        return Way(Kind.NOTHING, False, described(to_undo(c.deletions)))
     why = "etcd has quorum and no alarm, and the control plane works on every host that answered"
     loses = "what was deleted stays deleted" if c.deletions else "nothing"
-    return Way(Kind.NOTHING, True, why, "it is right only if the deletion was intended", loses, "none")
+    return Way(Kind.NOTHING, True, why, "the recommended way comes first", loses, "none")
 
 
 def to_renew(c: Cluster) -> list[Member]:
@@ -233,7 +236,7 @@ def _replace(c: Cluster) -> Way:
     waiting = held_back(c)
     if not (c.quorum and c.viable) or sum(m.broken or not (m.serves or m in waiting) for m in c.voting) > spare:
         return Way(Kind.REPLACE, False, f"that needs {c.majority} serving of {c.voters} members, with intact data")
-    if unfit := [found for found in _unfit(c) if found.member == members[0] and found.id != "kubelet-expired"]:
+    if unfit := [found for found in _unfit(c) if found.member in members and found.id != "kubelet-expired"]:
         return Way(Kind.REPLACE, False, f"a new member would fail too: {_said(unfit)}")
     why = "; ".join(map(_unusable if c.broken else _idle, members))
     later = "the recommended way comes first" if c.broken else "it is needed only if the member cannot come back"
@@ -350,21 +353,12 @@ def _base(c: Cluster, deletion: Deletion) -> str:
     return "" if taken else c.snapshot.url
 
 
-def _deleted(burst: Sequence[Deletion]) -> str:
-    spaces = [deletion.namespace for deletion in burst if not deletion.key]
-    shown = listed(spaces[:5]) + (f" and {len(spaces) - 5} more" if spaces[5:] else "")
-    what = [f"the namespace{'s' * (len(spaces) > 1)} {shown}"] if spaces else []
-    what += ["the ConfigMap kubeadm-config"] * (len(spaces) < len(burst))
-    when = burst[0].time or f"revision {burst[0].revision}"
-    return f"{' and '.join(what)} {'were' if len(burst) > 1 else 'was'} deleted at about {when}"
-
-
 def _point(c: Cluster) -> Way:
     if not c.deletions:
         why = "no recent deletion of a namespace was found; for other accidents, see `runbook history`"
         return Way(Kind.POINT, False, why)
-    burst = last_burst(c.deletions)
-    why, taken = _deleted(burst), c.snapshot.revision
+    burst = to_undo(c.deletions)
+    why, taken = described(burst), c.snapshot.revision
     deletion = next((one for one in burst if _base(c, one)), burst[0])
     base = _base(c, deletion)
     if not base and taken and taken < deletion.revision:
@@ -373,8 +367,9 @@ def _point(c: Cluster) -> Way:
         why += f"; {listed(one.target for one in gone)} can only come back from an older snapshot"
     source = base and with_option(base, f"until=before-delete:{deletion.target}")
     loses = f"every change since then, in all namespaces; writes to objects so far: {deletion.later}"
-    why += "; restore only if that was an accident"
-    later, losses = "the recommended way comes first", _after(deletion.revision - 1)
+    why += "; the control plane needs that" if c.lacks_object else "; restore only if that was an accident"
+    later = "the recommended way comes first" if c.lacks_object else "only you know whether the deletion was intended"
+    losses = _after(deletion.revision - 1)
     return _restore(c, Way(Kind.POINT, True, why, later, loses, source=source, losses=losses))
 
 
@@ -413,6 +408,8 @@ def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
         yield from (("flag-destroys-data", f"{m.settings_file} on {m.name}: {danger}") for danger in m.dangers)
         if abs(m.clock) > CLOCKS_AGREE:
             yield "clock-differs", clock_of(m)
+        if m.full and m.serves:
+            yield "disk-full", f"etcd's disk on {m.name} is full: free space now, or etcd stops at its next log file"
         if m.learner and m.serves:
             yield "learner", f"{m.name} is a learner, and does not count for the quorum"
     if c.survivor and not c.quorum and (c.snapshot.revision or 0) > max(m.revision for m in c.members):
@@ -424,7 +421,8 @@ def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
             yield "set-aside-newer", f"{said}; to use it instead, restore {data.url}"
     if _window_closes(c):
         yield "window-closes", "after the next compaction, within minutes, undoing the deletion needs a snapshot"
-    if earlier := c.deletions[: -len(last_burst(c.deletions))]:
+    undone = to_undo(c.deletions)
+    if earlier := [one for one in c.deletions if one.revision < undone[0].revision]:
         said = listed(f"{one.target} at {one.time or f'revision {one.revision}'}" for one in earlier[-5:])
         advice = "to get one back too, name it after before-delete: in the plan"
         yield "more-deletions", f"earlier deletions ({len(earlier)}) stay as they are, most recently {said}; {advice}"

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 
+from runbook.base.text import listed
 from runbook.cluster.identity import KUBEADM_CONFIG
 from runbook.snapshots.format.object_names import RESTLESS
 from runbook.snapshots.recovery.history import DELETIONS, Event
@@ -25,11 +26,11 @@ _BESIDE_CONFIG = re.compile(re.escape(_CONFIG.rpartition(b"/")[0]) + rb"/[a-z0-9
 def deletions(changes: Iterable[Event], since: float) -> tuple[int, tuple[Deletion, ...]]:
     """Return the log's first revision, and the deletions after ``since``, oldest first.
 
-    These are the newest deletion of each namespace, and that of kubeadm's ConfigMap with those just before it.
+    These are the newest deletion of each namespace, and that of kubeadm's ConfigMap with those just before it. An
+    object that exists again does not count.
     """
     first = first_time = writes = 0
     begun: dict[bytes, tuple[Event, int, str, str]] = {}
-    going: set[bytes] = set()
     run: tuple[Event, int, str, str] | None = None
     last_of_run = 0
     for event in changes:
@@ -38,9 +39,8 @@ def deletions(changes: Iterable[Event], since: float) -> tuple[int, tuple[Deleti
         writes += not deletes and not event.key.startswith(RESTLESS)
         if found := _NAMESPACE.fullmatch(event.key):
             if not deletes:
-                going.discard(event.key)
-            elif event.key not in going:
-                going.add(event.key)
+                begun.pop(event.key, None)
+            elif event.key not in begun:
                 begun[event.key] = (event, writes, found[1].decode(), "")
         key = _CONFIG if event.key <= _CONFIG < event.end else event.key
         if deletes and _BESIDE_CONFIG.fullmatch(key):
@@ -59,10 +59,22 @@ def deletions(changes: Iterable[Event], since: float) -> tuple[int, tuple[Deleti
     return first, tuple(sorted(recent, key=lambda deletion: deletion.revision))
 
 
-def last_burst(found: Sequence[Deletion]) -> Sequence[Deletion]:
-    """Return the newest deletion with those that led up to it, oldest first."""
-    apart = [at for at, pair in enumerate(itertools.pairwise(found), 1) if not _together(*pair)]
-    return found[max(apart, default=0) :]
+def to_undo(found: Sequence[Deletion]) -> Sequence[Deletion]:
+    """Return the deletion that is a fault, or else the newest, with those that led up to it; oldest first."""
+    end = next((at for at, one in enumerate(found, 1) if one.is_fault), len(found))
+    apart = [at for at, pair in enumerate(itertools.pairwise(found[:end]), 1) if not _together(*pair)]
+    return found[max(apart, default=0) : end]
+
+
+def described(burst: Sequence[Deletion]) -> str:
+    """Return a sentence that says what was deleted, and when."""
+    spaces = [deletion.namespace for deletion in burst if not deletion.key]
+    shown = listed(spaces[:5]) + (f" and {len(spaces) - 5} more" if spaces[5:] else "")
+    what = [f"the {'namespaces' if spaces[1:] else 'namespace'} {shown}"] if spaces else []
+    if len(spaces) < len(burst):
+        what.append("the ConfigMap kubeadm-config")
+    when = burst[0].time or f"revision {burst[0].revision}"
+    return f"{' and '.join(what)} {'were' if len(burst) > 1 else 'was'} deleted at about {when}"
 
 
 def _together(one: Deletion, then: Deletion) -> bool:

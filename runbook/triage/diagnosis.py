@@ -50,7 +50,7 @@ class Diagnosis:
 def diagnose(c: Cluster) -> list[Diagnosis]:
     """Return what is wrong on each host, without what only follows from a fault elsewhere."""
     down = c.down
-    found = (_host(m) or (_member(c, m) if m in down else _wrong_flag(m)) or _forced(m) for m in c.members)
+    found = (_host(m) or (_member(c, m) if m in down else _outlasts_data(m)) or _forced(m) for m in c.members)
     of_clients = (_host(m) or _client(c, m) for m in c.failing_clients if c.quorum and c.viable)
     return [diagnosis for diagnosis in (*found, *of_clients) if diagnosis]
 
@@ -102,10 +102,18 @@ def _host(m: Member) -> Diagnosis | None:
     return None
 
 
-def _wrong_flag(m: Member) -> Diagnosis | None:
-    """New data would not cure this. While the kubelet is stopped, the manifest may have been corrected since."""
+def _outlasts_data(m: Member) -> Diagnosis | None:
+    """Return why etcd would fail on a broken member with new data too.
+
+    While nothing tries to start etcd, its last exit may have been corrected since. A renewal cures an expiry.
+    """
     ended = m.exit_of(ETCD)
-    return _pod(m, ETCD) if m.broken and ended and ended.cause is Cause.FLAG and KUBELET not in m.stopped else None
+    if not (m.broken and ended) or (m.switched_off if m.unit else KUBELET in m.stopped):
+        return None
+    if ended.cause is Cause.CERTIFICATE and (m.expired or "expired" in ended.line):
+        return None
+    found = _pod(m, ETCD)
+    return found if found and found.of_host else None
 
 
 def _forced(m: Member) -> Diagnosis | None:

@@ -186,6 +186,11 @@ class Deletion:
     """Set if not the namespace was deleted, but kubeadm's ConfigMap in it: the first key that went with it."""
 
     @property
+    def is_fault(self) -> bool:
+        """Whether the control plane needs the object. Of any other, only a person knows whether it is missed."""
+        return self.namespace == "kube-system"
+
+    @property
     def target(self) -> str:
         """The name after ``until=before-delete:``."""
         return self.key or f"namespace/{self.namespace}"
@@ -256,6 +261,11 @@ class Cluster:
     """Whether it is kubeadm's stacked etcd. Otherwise each API server uses all members."""
     clients: tuple[Member, ...] = ()
     """The hosts with an API server and no member. Only what concerns a host and its services is known of them."""
+
+    @property
+    def lacks_object(self) -> bool:
+        """Whether an object was deleted that the control plane needs."""
+        return any(deletion.is_fault for deletion in self.deletions)
 
     @property
     def awaits_removed(self) -> bool:

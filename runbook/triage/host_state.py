@@ -151,7 +151,7 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
         api_said=_api_said(answers["api"]),
         stopped=tuple(_stopped(n, answers)),
         kubelet_fails=all("kubelet" in one and one["kubelet"].out.strip() == "activating" for one in (first, answers)),
-        not_renewable=tuple(map(printable, answers["renewal"].out.splitlines())) if "renewal" in answers else (),
+        not_renewable=_not_renewable(second["renewal"]) if "renewal" in second else (),
         full=full,
         has_room=bool(free) and not full and "100%" not in answers["inodes"].out,
         room_to_defragment=not (own and free) or (free[0] - WAL_FILE_KIB) * 1024 > own[0].db_size,
@@ -168,6 +168,12 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
         config_file=seen.member.config_file if seen.member else "",
     )
     return _with_certificates(replace(m, exits=tuple(_exits(n, m, first, answers))), answers, asked)
+
+
+def _not_renewable(answer: Result) -> tuple[str, ...]:
+    """Return why a repair cannot renew the certificates. Only a complete answer without a reason says that it can."""
+    reasons = tuple(map(printable, answer.out.splitlines()))
+    return reasons if reasons or answer.ok else ("the host did not say whether runbook can renew them; ask again",)
 
 
 def _unconfigured(n: Target, seen: HostSurvey, own: Unit | None) -> Iterator[str]:

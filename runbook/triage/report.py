@@ -10,6 +10,7 @@ from runbook.base.errors import NextStep
 from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.text import columns, listed, printable, visible
 from runbook.triage.decision import Kind, Way
+from runbook.triage.deletions import described, to_undo
 from runbook.triage.facts import EMPTIED, Cluster, Data, Member
 
 TITLES = {
@@ -65,7 +66,22 @@ class Report:
         lines += [""] * bool(self.warnings)
         for _, text in self.warnings:
             lines += screen.wrapped(printable(text), "warning: ", "  ")
-        return visible("\n".join([*lines, "", *_verdict(first, screen)]))
+        return visible("\n".join([*lines, "", *_verdict(first, self._deletion(screen), screen)]))
+
+    def _deletion(self, screen: Screen) -> list[str]:
+        """Return the verdict's lines on a deletion. Its commands wait until no fault is left."""
+        first, burst = self.ways[0], to_undo(self.cluster.deletions)
+        if not burst or first.id is Kind.POINT:
+            return []
+        said = printable(described(burst))
+        if first.id is not Kind.NOTHING:
+            return screen.labelled("Also:", f'{said}; see "{TITLES[Kind.POINT]}" above', _LABEL)
+        undo = next((way for way in self.ways if way.open and way.id in (Kind.POINT, Kind.SNAPSHOT)), None)
+        lines = screen.labelled("But:", said, _LABEL)
+        if undo:
+            lines += screen.wrapped("If that was an accident, this undoes it, and every later change too:", "", "")
+            lines += _steps(undo.steps, screen, "  ")
+        return lines
 
 
 def _way_document(way: Way) -> dict[str, Any]:
@@ -122,6 +138,8 @@ def _details(m: Member) -> Iterator[str]:
     yield from (f"{ended.pod} fails: {ended.line}" for ended in m.exits if ended.line not in m.why)
     if m.lost_addresses:
         yield f"the host does not have the address {listed(m.lost_addresses)}"
+    if m.lost_files:
+        yield f"missing: {listed(m.lost_files)}"
     if m.expired:
         yield f"expired: {listed(m.expired)}"
     if m.full:
@@ -141,16 +159,17 @@ def _steps(steps: Sequence[NextStep], screen: Screen, indent: str) -> list[str]:
     return screen.commands(marked, indent)
 
 
-def _verdict(way: Way, screen: Screen) -> list[str]:
+def _verdict(way: Way, deletion: Sequence[str], screen: Screen) -> list[str]:
     """The next command comes with the work by hand that it needs, or not at all."""
     verdict = screen.labelled("Verdict:", f"{TITLES[way.id]}. No host was changed.", _LABEL)
     cause = screen.labelled("Cause:", printable(way.why), _LABEL)
     count = next((at for at, step in enumerate(way.steps, 1) if step.command), len(way.steps))
-    if screen.rows(_steps(way.steps[:count], screen, "  ")) > screen.room - 6:
+    if screen.rows(_steps(way.steps[:count], screen, "  ")) > screen.room - 6 - len(deletion):
         count = 1
     first = "this is the first" if count == 1 else f"these are the first {count}"
     heading = (
         "Next:" if count == len(way.steps) else f'Next ({first} of the {len(way.steps)} steps under "Recommended"):'
     )
     steps = [heading, *_steps(way.steps[:count], screen, "  ")] if way.steps else []
+    steps = [*deletion, *steps]
     return [*verdict, *screen.shortened(cause, screen.room - screen.rows([*verdict, *steps])), *steps]

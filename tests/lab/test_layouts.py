@@ -186,7 +186,10 @@ def test_triage_undoes_a_deletion(desk: Operator) -> None:
     desk.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
     on(desk, desk.lab.api_hosts[0].name, "kubectl --kubeconfig=/etc/kubernetes/admin.conf delete ns payments")
     desk.put("era", "after the deletion")
-    assert desk.mend() == ["point-in-time"]
+    said = desk.triage("-o", "plans")
+    assert said["recommended"] == "nothing"
+    desk.runbook("run", desk.home / said["ways"]["point-in-time"]["plan"], "--yes")
+    desk.runbook("finish", "--yes")
     desk.serves("lost")
     assert desk.get("m3", NAMESPACE)
 

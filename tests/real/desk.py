@@ -131,10 +131,10 @@ class RealDesk(Keeper):
         return [*hosts, "--identity-file", self.lab.identity, "--known-hosts-file", self.lab.known_hosts]
 
     def recommended(self, way: str, *options: str | Path) -> dict[str, Any]:
-        """What triage recommends, which must be this way."""
+        """What triage recommends, which must be this way. Undoing a deletion is only offered."""
         options = ("--tools", self.tools(), "-o", self.home / "plans", "--output", "json", *options)
         report = json.loads(self.runbook("triage", *self.hosts(), *options).stdout)
-        assert report["recommended"] == way
+        assert report["recommended"] == ("nothing" if way == "point-in-time" else way)
         return next(each for each in report["ways"] if each["id"] == way)
 
     def triage(self, way: str, *options: str | Path) -> Path:

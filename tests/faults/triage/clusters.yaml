@@ -2,6 +2,7 @@
 #
 # `do` has lines of "ACTION HOST…": a function of damage.py, or a case of damage.sh. `also` are ways that must be open.
 # `person` is what the test does where triage asks for something that is no command. `names` must be in the reason.
+# `choice` is a way that the person takes after the recommended one, with the commands of the same triage.
 #
 # The documents know only one restore, "a new cluster from the old data". Among its sources, the answer is the one that
 # loses least: a member's data with its log, then a snapshot.
@@ -35,8 +36,8 @@ clusters:
   first-node-back-empty: {do: [stop m1, wipe m1, start_empty m1], answer: replace-member, source: replace}
   two-disks-wiped: {do: [stop m1 m2, wipe m1 m2, start m2, start_empty m1], snapshot: true, answer: survivor, source: old-data, also: [snapshot]}
   two-disks-overwritten-all-stopped: {do: [stop m1 m2 m3, overwrite m2 m3], answer: survivor, source: old-data}
-  namespace-deleted: {do: [delete_namespace m1], answer: point-in-time, source: restore, also: [nothing]}
-  namespace-deleted-and-compacted: {nodes: 1, do: [delete_namespace m1, compact m1], snapshot: true, answer: point-in-time, source: restore, also: [snapshot]}
+  namespace-deleted: {do: [delete_namespace m1], answer: nothing, choice: point-in-time, source: restore}
+  namespace-deleted-and-compacted: {nodes: 1, do: [delete_namespace m1, compact m1], snapshot: true, answer: nothing, choice: point-in-time, source: restore, also: [snapshot]}
   all-disks-wiped: {do: [stop m1 m2 m3, wipe m1 m2 m3, start m2 m3, start_empty m1], snapshot: true, answer: snapshot, source: restore}
   only-node-back-empty: {nodes: 1, do: [stop m1, wipe m1, start_empty m1], snapshot: true, answer: snapshot, source: restore}
   only-disk-overwritten: {nodes: 1, do: [stop m1, overwrite m1, start m1], snapshot: true, answer: snapshot, source: restore}
@@ -45,9 +46,9 @@ clusters:
   database-overwritten-log-whole: {nodes: 1, do: [stop m1, overwrite-database m1, start m1], snapshot: true, answer: snapshot, era: kept, source: restore}
   member-directory-renamed: {nodes: 1, do: [stop m1, rename-member m1, start_empty m1], answer: survivor, names: member.bak, source: renamed}
   only-kubeadms-backup-left: {nodes: 1, do: [stop m1, upgrade-backup m1, wipe m1], answer: survivor, names: kubeadm-backup-etcd, source: old-data}
-  two-namespaces-deleted-at-once: {nodes: 1, do: [delete_two_namespaces m1], answer: point-in-time, names: payments, source: burst}
+  two-namespaces-deleted-at-once: {nodes: 1, do: [delete_two_namespaces m1], answer: nothing, choice: point-in-time, names: payments, source: burst}
   kubeadm-config-deleted: {nodes: 1, do: [delete_config_maps m1], snapshot: true, answer: point-in-time, names: kubeadm-config, source: restore}
-  namespace-deleted-and-quota-exceeded: {nodes: 1, do: [delete_namespace m1, space_alarm m1], answer: point-in-time, also: [clear-alarm], source: restore}
+  namespace-deleted-and-quota-exceeded: {nodes: 1, do: [delete_namespace m1, space_alarm m1], answer: clear-alarm, choice: point-in-time, source: restore}
   force-new-cluster-left: {do: [stop m1, force-new-cluster m1], answer: restart, source: temporary}
   leader-has-a-wrong-value: {do: [diverge m3], answer: replace-member, names: m3 has, source: corrupt}
   healthy-member-refused-by-a-wrong-one: {do: [snapshot_often m1, diverge m3, refused m1], answer: replace-member, names: m3 has, source: corrupt}

@@ -24,9 +24,11 @@ def test_the_answer_is_right_and_its_commands_work(name: str, up: Up) -> None:
     found = desk.triage(*(("--snapshot", desk.snapshot) if row.get("snapshot") else ()), "-o", "my plans")
 
     assert found["recommended"] == row["answer"]
-    assert row.get("names", "") in found["ways"][row["answer"]]["why"]
+    assert row.get("names", "") in found["ways"][row.get("choice", row["answer"])]["why"]
     assert all(found["ways"][other]["open"] for other in row.get("also", ()))
     do(desk, *row.get("person", ()))
     desk.follow(found["ways"][row["answer"]])
+    if "choice" in row:
+        desk.follow(found["ways"][row["choice"]])
     desk.assert_whole(row.get("era", "old" if row["answer"] == "snapshot" else "kept"))
     eventually("nothing is left to do", lambda: desk.triage()["recommended"] == "nothing", within=30, every=10)

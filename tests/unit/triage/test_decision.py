@@ -53,6 +53,7 @@ STATES: dict[str, dict[str, Any]] = {
     "killed": {"data": Data.INTACT, "stopped": (ETCD,)},
     "crashes": fails(Cause.UNKNOWN),
     "bad-flag": fails(Cause.FLAG),
+    "bad-disk": fails(Cause.DISK, data=Data.DAMAGED),
     "was-full": fails(Cause.NO_SPACE, has_room=True),
     "moved": fails(Cause.ADDRESS, lost_addresses=("10.0.0.9",)),
     "keyless": {"data": Data.DAMAGED, "stopped": (KUBELET, ETCD), "lost_files": ("peer.key",)},
@@ -73,6 +74,7 @@ STATES: dict[str, dict[str, Any]] = {
 }
 ASIDE = Salvage("member://m1?dir=/var/lib/etcd/member.bak", 700, "the data in member.bak", "later changes")
 DELETED = (Deletion("payments", 500, "", 3),)
+NEEDED = (Deletion("kube-system", 500, "", 3, "/registry/configmaps/kube-system/kubeadm-config"),)
 UNTIL = "until=before-delete:namespace/payments"
 
 
@@ -122,17 +124,23 @@ def cluster(states: str, **facts: Any) -> Cluster:
         ("removed stopped stopped wiped", {"voters": 3, "voters_at_start": 4}, "survivor"),
         ("removed stopped stopped silent", {"voters": 3, "voters_at_start": 4}, "restart survivor"),
         ("empty wiped stopped", {"snapshot": Source("file:///s")}, "survivor snapshot"),
-        ("up up up", {"deletions": DELETED}, "point-in-time nothing"),
-        ("up up wiped", {"deletions": DELETED}, "point-in-time replace-member"),
-        ("up up wiped", {"deletions": DELETED, "compacted": 600}, "replace-member point-in-time"),
-        ("up up slow-api", {"deletions": DELETED}, "point-in-time investigate"),
-        ("up", {"deletions": DELETED, "alarms": ("NOSPACE",)}, "point-in-time clear-alarm"),
+        ("up up up", {"deletions": DELETED}, "nothing point-in-time"),
+        ("up", {"deletions": DELETED, "snapshot": Source("file:///s")}, "nothing point-in-time snapshot"),
+        ("up up wiped", {"deletions": DELETED}, "replace-member point-in-time"),
+        ("up up slow-api", {"deletions": DELETED}, "investigate point-in-time"),
+        ("up", {"deletions": DELETED, "alarms": ("NOSPACE",)}, "clear-alarm point-in-time"),
         ("expired", {"deletions": DELETED}, "renew-certificates point-in-time"),
-        ("stopped", {"deletions": DELETED}, "restart point-in-time survivor"),
-        ("waits wiped wiped", {"deletions": DELETED}, "point-in-time survivor"),
-        ("waits wiped wiped", {"deletions": DELETED, "compacted": 600}, "survivor point-in-time"),
-        ("wiped", {"deletions": DELETED, "salvage": ASIDE}, "survivor point-in-time"),
-        ("wiped", {"deletions": DELETED, "salvage": replace(ASIDE, has_log=True)}, "point-in-time survivor"),
+        ("stopped", {"deletions": DELETED}, "restart survivor point-in-time"),
+        ("waits wiped wiped", {"deletions": DELETED}, "survivor point-in-time"),
+        ("wiped", {"deletions": DELETED, "snapshot": Source("file:///s")}, "snapshot point-in-time"),
+        ("wiped", {"deletions": DELETED, "salvage": replace(ASIDE, has_log=True)}, "survivor point-in-time"),
+        ("up up up", {"deletions": NEEDED}, "point-in-time"),
+        ("up up slow-api", {"deletions": NEEDED}, "investigate point-in-time"),
+        ("waits wiped wiped", {"deletions": NEEDED}, "point-in-time survivor"),
+        ("waits wiped wiped", {"deletions": NEEDED, "compacted": 600}, "survivor point-in-time"),
+        ("up up bad-disk", {}, "investigate"),
+        ("up up up wiped bad-disk", {}, "investigate"),
+        ("up up up bad-disk wiped", {}, "investigate"),
         ("up up unverified", {}, "nothing"),
         ("up up slow-api", {}, "investigate"),
         ("up up waits", {}, "investigate replace-member"),
@@ -200,7 +208,7 @@ def test_every_mix_has_a_way_and_no_restore_while_a_majority_has_data() -> None:
 )
 def test_the_source_for_a_deletion(taken: int | None, compacted: int, kind: Kind, source: str) -> None:
     snapshot = Source("s3://b/?latest", revision=taken)
-    way = decide(cluster("up", deletions=DELETED, snapshot=snapshot, compacted=compacted, logged=300))[0]
+    way = decide(cluster("up", deletions=DELETED, snapshot=snapshot, compacted=compacted, logged=300))[1]
     assert (way.id, way.source) == (kind, source)
 
 
@@ -233,13 +241,13 @@ def events(*lines: str) -> list[Event]:
 )
 def test_the_restore_goes_back_before_the_first_of_a_burst(log: list[str], target: str) -> None:
     c = cluster("up", deletions=deletions(events(*log), 0)[1])
-    assert decide(c)[0].source == f"member://freshest?until=before-delete:namespace/{target}"
+    assert decide(c)[1].source == f"member://freshest?until=before-delete:namespace/{target}"
     assert ("more-deletions" in dict(warnings(c))) == ("ci" in log[0])
 
 
 def test_of_a_burst_that_was_compacted_in_part_the_rest_comes_back() -> None:
     found = deletions(events("1 put pods/x/p", "9 delete namespaces/a", "9 delete namespaces/b"), 0)[1]
-    assert decide(cluster("up", deletions=found, compacted=2))[0].source.endswith("namespace/b")
+    assert decide(cluster("up", deletions=found, compacted=2))[1].source.endswith("namespace/b")
 
 
 def test_kubeadms_config_map_counts_with_those_that_went_just_before_it() -> None:
@@ -319,7 +327,7 @@ def test_the_last_screen_says_which_of_the_steps_it_shows(commands: tuple[str, .
     [
         ("up up wiped", {}, []),
         ("empty up up", {}, [Loss("empty-cluster", ("m1",))]),
-        ("up", {"deletions": DELETED}, [Loss("after-revision", revision=499)]),
+        ("up", {"deletions": NEEDED}, [Loss("after-revision", revision=499)]),
         ("wiped", {"salvage": ASIDE}, [Loss("after-revision", revision=700)]),
         (
             "empty",
@@ -355,3 +363,41 @@ def test_a_lost_key_of_kubeadm_is_made_anew_first(states: str) -> None:
     assert decide(replace(found, members=(first, *others)))[0].id is Kind.RENEW
     wrong = replace(found, members=(replace(first, data=Data.FOREIGN), *others))
     assert Kind.RENEW not in [way.id for way in decide(wrong) if way.open]
+
+
+@pytest.mark.parametrize("snapshot", [Source(), Source("file:///s", revision=400)])
+def test_a_routine_deletion_changes_no_recommendation(snapshot: Source) -> None:
+    for states in itertools.combinations_with_replacement(STATES, 2):
+        for third in ("up", "wiped"):
+            c = cluster(" ".join((*states, third)), snapshot=snapshot)
+            without, found = decide(c)[0], decide(replace(c, deletions=DELETED))[0]
+            assert (found.id, found.why, found.source) == (without.id, without.why, without.source), states
+
+
+def test_a_namespace_that_exists_again_is_no_deletion() -> None:
+    log = events("1 terminate namespaces/a", "2 delete namespaces/a", "3 create namespaces/a", "4 delete namespaces/a")
+    assert [[one.revision for one in deletions(log[:end], 0)[1]] for end in (2, 3, 4)] == [[1], [], [4]]
+
+
+def test_a_later_routine_deletion_does_not_hide_that_of_a_needed_object() -> None:
+    c = cluster("up", deletions=(*NEEDED, Deletion("ci", 800, "", 0)))
+    assert decide(c)[0].source.endswith("kubeadm-config")
+
+
+def test_the_verdict_names_a_deletion_and_its_undo() -> None:
+    c, undo = cluster("up", deletions=DELETED), "runbook run plans/point-in-time.yaml"
+    nothing, point = decide(c)[:2]
+    text = Report(c, (nothing, replace(point, steps=(NextStep(undo),))), ()).text()
+    verdict = text[text.index("Verdict: do nothing") :]
+    assert ("payments" in verdict, undo in verdict) == (True, True)
+
+
+def test_a_full_disk_of_a_member_that_serves_gets_a_warning() -> None:
+    c = cluster("up")
+    assert "disk-full" in dict(warnings(replace(c, members=(replace(c.members[0], full=True),))))
+
+
+def test_both_faults_of_a_host_are_shown() -> None:
+    c = cluster("moved")
+    text = report(replace(c, members=(replace(c.members[0], lost_files=("/pki/ca.crt",)),))).text()
+    assert ("10.0.0.9" in text, "/pki/ca.crt" in text) == (True, True)
