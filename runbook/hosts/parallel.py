@@ -9,10 +9,8 @@ import shlex
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
-from hashlib import sha256
 from pathlib import Path
 from typing import TypeVar
 
@@ -29,6 +27,7 @@ from runbook.hosts import (
 from runbook.hosts import upload as transfer
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link, dial, link_to
+from runbook.model import printed_uploads
 from runbook.model.step import Action, Command, Result, Target, Upload
 from runbook.model.transport import Claim, Copy, Witness
 
@@ -104,17 +103,15 @@ class Fleet:
             for at, action in enumerate(each):
                 if not (isinstance(action, Upload) and action.printed_by and action.source_node):
                     continue
-                node, asked = action.source_node, replace(action.printed_by, large=True)
-                said = self.ask({node: [asked]})[node][0] if node in self._links else Result(1, err="it is absent")
-                if not said.ok:  # its output may have keys
-                    why = replace(said, out="").tail() or f"exit code {said.code}"
-                    failed[name] = Result(1, err=f"cannot get {action.source} from {node}: {why}")
+                made = printed_uploads.filled(action, partial(self._ask_other, action.source_node))
+                if isinstance(made, Result):
+                    failed[name] = made
                     break
-                content = said.out.encode()
-                filled[name][at] = replace(
-                    action, sha256=sha256(content).hexdigest(), content=content, source_node=None, secret=True
-                )
+                filled[name][at] = made
         return {name: each for name, each in filled.items() if name not in failed}, failed
+
+    def _ask_other(self, node: str, command: Command) -> Result:
+        return self.ask({node: [command]})[node][0] if node in self._links else Result(1, err="it is absent")
 
     def _small_files(self, actions: Mapping[str, Sequence[Action]]) -> dict[tuple[str, str, str], bytes | None]:
         """Read the small files that go from one host to others: once, and without a new process and its logins."""
@@ -199,7 +196,10 @@ class Fleet:
 
     def _one(self, link: Link, action: Action, key: str, call: Call) -> Result:
         if isinstance(action, Upload):
-            result = self._upload(link, action, key, call)
+            made = printed_uploads.filled(action, lambda command: remote_command.ask(link, [command])[0])
+            if isinstance(made, Result):
+                return made
+            result = self._upload(link, made, key, call)
         elif action.bare or not action.changes:
             return remote_command.bare(link, action)
         else:

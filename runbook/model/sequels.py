@@ -11,16 +11,32 @@ Ask = Callable[[Mapping[str, Sequence[Command]]], Mapping[str, Sequence[Result]]
 
 
 def ask_whole(ask: Ask, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
-    """Ask the hosts, and append the output of each sequel to its answer. Only a sequel costs a second round trip."""
+    """Ask the hosts, and append the output of each sequel to its answer. Only a sequel costs another round trip.
+
+    A sequel may have one of its own, which gets the whole answer so far.
+    """
     got = {host: list(results) for host, results in ask(asks).items()}
-    sequels: dict[str, dict[int, Command]] = {}
-    for host, commands in asks.items():
-        for number, (command, result) in enumerate(zip(commands, got[host], strict=True)):
-            if command.sequel and result.ok and (sequel := command.sequel(result)):
-                sequels.setdefault(host, {})[number] = sequel
-    more = ask({host: list(own.values()) for host, own in sequels.items()}) if sequels else {}
-    for host, results in more.items():
-        for number, result in zip(sequels[host], results, strict=True):
-            first = got[host][number]
-            got[host][number] = replace(first, out=first.out + result.out) if result.ok else result
+    last = {host: dict(enumerate(commands)) for host, commands in asks.items()}
+    while last := _sequels(last, got):
+        for host, results in ask({host: list(own.values()) for host, own in last.items()}).items():
+            for number, result in zip(last[host], results, strict=True):
+                first = got[host][number]
+                got[host][number] = replace(first, out=first.out + result.out) if result.ok else result
     return {host: tuple(results) for host, results in got.items()}
+
+
+def _sequels(
+    last: Mapping[str, Mapping[int, Command]], got: Mapping[str, Sequence[Result]]
+) -> dict[str, dict[int, Command]]:
+    found: dict[str, dict[int, Command]] = {}
+    for host, commands in last.items():
+        for number, command in commands.items():
+            result = got[host][number]
+            if command.sequel and result.ok and (sequel := command.sequel(result)):
+                found.setdefault(host, {})[number] = sequel
+    return found
+
+
+def ask_one(ask: Callable[[Command], Result], command: Command) -> Result:
+    """Return one host's whole answer to one question."""
+    return ask_whole(lambda asks: {"": [ask(one) for one in asks[""]]}, {"": [command]})[""][0]

@@ -137,8 +137,11 @@ class Upload:
     timeout: float = 1800.0
     named: str = ""
     printed_by: Command | None = None
-    """A read-only command on ``source_node`` whose output is the file. It passes through memory only, and ``source``
-    describes it. The checksum is taken on the way."""
+    """A read-only command whose output is the file. It passes through memory only, and ``source`` describes it. The
+    checksum is taken on the way. ``source_node`` is asked before the step's first action. Without one, the host itself
+    is asked when the upload's turn has come."""
+    through: Callable[[str], str] | None = field(default=None, compare=False, repr=False)
+    """A pure function that makes the file of that output. It raises ParseError to fail the step."""
     secret: bool = False
     """The content has keys, so it is never part of a command."""
 

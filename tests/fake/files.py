@@ -440,7 +440,9 @@ class Files:
             return False  # the fake has no symbolic links
         if what in ("-n", "-z"):
             return bool(word) == (what == "-n")
-        return {"-e": self.exists, "-O": self.exists, "-s": self.exists, "-d": self.is_dir}[what](word)
+        if what == "-s":
+            return self.exists(word) and self.read(word) != ""
+        return {"-e": self.exists, "-O": self.exists, "-d": self.is_dir}[what](word)
 
 
 def _parent(path: str) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Callable, Mapping, Sequence
 
+from runbook.model import printed_uploads
 from runbook.model.step import Action, Command, Result, Target, Upload
 from runbook.model.transport import LOCK, Copy, Witness
 from tests.fake.machine import BOOT_ID
@@ -69,8 +70,18 @@ class Job:
 
     def _steps(self) -> Step:
         if isinstance(self.action, Upload):
-            return (yield from self._receive(self.action))
+            made = printed_uploads.filled(self.action, self._printed)
+            if isinstance(made, Result):
+                self.err.append(made.err)
+                return 1
+            return (yield from self._receive(made))
         return (yield from self.host.program(list(self.action.words()), self.out, self.err))
+
+    def _printed(self, command: Command) -> Result:
+        job = Job(self.host, command, "")
+        while not job.over:
+            job.step()
+        return job.result()
 
     def _receive(self, upload: Upload) -> Step:
         text = upload.content.decode() if upload.content is not None else f"snapshot {upload.source}"

@@ -1,0 +1,24 @@
+# Arguments: a file, its copy from begin_edit.sh, the edited text, where to keep the first version or "". An empty text
+# means that nothing changes. The new file is written under a hidden name, which the kubelet ignores.
+
+set -eu
+if [ -s "$3" ]; then
+  file=$(readlink -f -- "$1")
+  part=${file%/*}/.${file##*/}.part
+  if ! cmp -s -- "$file" "$2"; then
+    echo "$1 was changed while runbook was editing it, so it is left as it is" >&2
+    exit 1
+  fi
+  if [ -n "$4" ] && [ ! -e "$4" ]; then
+    cp -a -- "$file" "$4.part"
+    sync -d -- "$4.part"
+    mv -T -- "$4.part" "$4"
+    sync -d -- "${4%/*}"
+  fi
+  cp -a -- "$file" "$part"
+  cat -- "$3" > "$part"
+  sync -d -- "$part"
+  mv -T -- "$part" "$file"
+  sync -d -- "${file%/*}"
+fi
+rm -f -- "$2" "$3" "$3.proven"

@@ -1,0 +1,38 @@
+"""Edit a host's file inside a step: the host shows it, a parser on this machine edits it, and the host replaces it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from runbook.base.shell import load
+from runbook.base.untrusted import ParseError
+from runbook.cluster.commands import in_run, script
+from runbook.model.step import Action, Command, Target, Upload
+
+BEGIN_EDIT = load(__file__, "BEGIN_EDIT")
+END_EDIT = load(__file__, "END_EDIT")
+
+
+def edit_file(n: Target, path: str, how: str, change: Callable[[str], str], *, keep: str = "") -> list[Action]:
+    """Return the actions that replace the file's text with ``change(text)``, atomically. They can be repeated.
+
+    ``change`` is pure, leaves its own result as it is, and raises ParseError to fail the step. ``how`` stands for it in
+    the preview and its digest, so it names the values: "with the server https://…". A missing or empty file is left
+    alone. Owner, mode and a symbolic link stay. If the text changes, its first version is saved as ``keep``.
+    """
+    old, new, wait = in_run(n, "edit.old"), in_run(n, "edit.new"), n.plan.timeouts.command
+
+    def through(text: str) -> str:
+        changed = change(text) if text else text
+        if changed == text:
+            return ""
+        if "\N{REPLACEMENT CHARACTER}" in text:
+            raise ParseError("the file is not UTF-8")
+        return changed
+
+    shown = Command(("cat", "--", old), wait, changes=False)
+    return [
+        script(BEGIN_EDIT, path, old, timeout=wait),
+        Upload(new, "", f"{path} {how}", timeout=wait, printed_by=shown, through=through),
+        script(END_EDIT, path, old, new, keep, timeout=wait),
+    ]

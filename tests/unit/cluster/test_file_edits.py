@@ -1,0 +1,48 @@
+"""A file is edited on this machine and replaced on its host, with the real shell."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.base.untrusted import from_yaml
+from runbook.cluster.file_edits import edit_file
+from runbook.model.step import RunInputs, Target
+from tests.fake.sessions import plan
+from tests.support.acting import act
+
+
+@pytest.fixture
+def n(tmp_path):
+    node = plan().nodes[0]
+    (tmp_path / "run").mkdir()
+    return Target(plan(), RunInputs("run"), replace(node, paths=replace(node.paths, workspace=str(tmp_path))))
+
+
+def test_mode_link_and_first_version_stay(n, tmp_path):
+    (file := tmp_path / "file").write_text("a\n")
+    file.chmod(0o640)
+    (link := tmp_path / "link").symlink_to(file)
+    for change in (str.upper, str.upper, str.strip):
+        assert act(edit_file(n, str(link), "", change, keep=f"{n.run_dir}/first")).ok
+    assert (file.read_text(), file.stat().st_mode & 0o777, link.is_symlink()) == ("A", 0o640, True)
+    assert {path.name: path.read_text() for path in Path(n.run_dir).iterdir()} == {"first": "a\n"}
+
+
+def test_a_missing_file_is_not_created(n, tmp_path):
+    assert act(edit_file(n, str(tmp_path / "file"), "", lambda _: "text")).ok
+    assert not (tmp_path / "file").exists()
+
+
+def test_a_change_by_somebody_else_is_not_overwritten(n, tmp_path):
+    (file := tmp_path / "file").write_text("a")
+    *before, last = edit_file(n, str(file), "", str.upper)
+    assert act(before).ok
+    file.write_text("theirs")
+    assert (act([last]).code, file.read_text()) == (1, "theirs")
+
+
+@pytest.mark.parametrize(("content", "change"), [(b"a\xff", str.upper), (b"[", from_yaml)])
+def test_a_file_that_cannot_be_read_fails_the_step(n, tmp_path, content, change):
+    (file := tmp_path / "file").write_bytes(content)
+    assert (act(edit_file(n, str(file), "", change)).code, file.read_bytes()) == (1, content)
