@@ -43,6 +43,8 @@ FINDINGS = 1000
 LOCAL = ""
 """The host name for results from the responder's own machine."""
 
+_Further = Callable[[Check, Target, Sequence[Result]], Sequence[Command]]
+
 _awaited = [""]
 
 
@@ -148,7 +150,8 @@ class _Pass:
             began = time.monotonic()
             asked.ask()
             took = time.monotonic() - began
-            asked.follow(checks, broken)
+            asked.follow(checks, broken, lambda c, n, first: c.follow(n, first))
+        asked.follow(checks, broken, lambda c, n, first: c.follow_look(n, first, here[c.id()].looks))
 
         def judged(c: Check) -> list[Finding]:
             return broken.get(c.id()) or self._judge(c, {**asked.of(c), LOCAL: here[c.id()].after(took)})
@@ -230,8 +233,8 @@ class _Asked:
         self._known = {host: dict(zip(commands, got[host], strict=True)) for host, commands in wanted.items()}
         self._again({h: [c for c, r in k.items() if c.decides and timed_out(r)] for h, k in self._known.items()})
 
-    def follow(self, checks: Sequence[Check], broken: dict[str, list[Finding]]) -> None:
-        """Run the commands of ``Check.follow``; their results are appended to the first ones."""
+    def follow(self, checks: Sequence[Check], broken: dict[str, list[Finding]], further: _Further) -> None:
+        """Run the further commands of each check; their results are appended to the first ones."""
         more: dict[str, list[Command]] = {}
         for check in checks:
             answers = self.of(check)
@@ -239,7 +242,7 @@ class _Asked:
                 for target in self._survey.targets:
                     first = answers.get(target.name, ())
                     if first and not any(r.unknown for r in first):
-                        commands = tuple(check.follow(target, first))
+                        commands = tuple(further(check, target, first))
                         self._asks[check.id()][target.name] += commands
                         more.setdefault(target.name, []).extend(commands)
             except Exception as error:  # a check that cannot ask must not pass

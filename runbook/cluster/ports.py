@@ -5,10 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
+from runbook.base.shell import load
 from runbook.base.text import printable
 from runbook.base.untrusted import whole
 from runbook.cluster import clients
 from runbook.model.step import Command, Probe, Result, Target, probe
+
+REACH = load(__file__, "try_ports", "neighbours.REACH")
+CONNECT_TIMEOUT = 3
+"""Seconds for a connection between two hosts of one control plane."""
 
 
 def client_port(n: Target) -> int:

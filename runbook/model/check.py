@@ -89,6 +89,10 @@ class Check(ABC):
         """
         return ()
 
+    def follow_look(self, n: Target, results: Sequence[Result], looked: Sequence[Result]) -> Sequence[Command]:
+        """Like :meth:`follow`, for commands that also depend on the results of ``look``, and so must wait for it."""
+        return ()
+
     def may_follow(self, n: Target) -> Sequence[Command]:
         """Return the commands of :meth:`follow` for the preview, with ``$NAMES`` in place of unknown values."""
         return ()

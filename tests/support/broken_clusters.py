@@ -8,7 +8,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from runbook.checks.preflight import certificates, data_directory, disk_space, host_locks, unlisted_members
+from runbook.checks.preflight import certificates, data_directory, disk_space, host_locks
+from runbook.cluster import outside_members
 from runbook.model.finding import Severity
 from runbook.model.plan import Snapshot
 from runbook.model.step import Result, Target
@@ -59,7 +60,7 @@ def etcd_yaml(old: str, new: str) -> Change:
 def answers_at(*urls: str, member: str = "m4", on: str = "m2") -> Change:
     """An etcd answers at these URLs; ``member`` of the plan, or another one."""
     status = json.dumps(json.loads(status_json(PLAN, [member])))
-    return where(unlisted_members.ASK, says("".join(f"{url} {status}\n" for url in urls)), on)
+    return where(outside_members.ASK, says("".join(f"{url} {status}\n" for url in urls)), on)
 
 
 def api_yaml(old: str, new: str) -> Change:

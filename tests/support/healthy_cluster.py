@@ -44,13 +44,12 @@ from runbook.checks.preflight import (
     running_jobs,
     snapshot_content,
     snapshot_integrity,
-    unlisted_members,
     workspace,
 )
 from runbook.checks.runner import inspect
 from runbook.checks.static_pods import kubelets, listeners, manifest_links, new_directory
 from runbook.checks.verify import etcd, workloads
-from runbook.cluster import add_ons, identity, member_database, tools
+from runbook.cluster import add_ons, identity, member_database, outside_members, tools
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
 from runbook.cluster.key_listing import LIST
@@ -284,7 +283,8 @@ def _script(n: Target, text: str) -> str:
             api_servers.ADDRESSES,
             connectivity.RESOLVE,
             member_database.NAMED,
-            unlisted_members.ASK,
+            outside_members.ASK,
+            outside_members.LISTS,
             running_jobs.LOOK,
             encryption.NAMES,
             manifest_links.REPLACED,

@@ -94,7 +94,7 @@ class Members(Check, id="Members"):
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Ask again with more time if a member outside the plan may only be slow: it would block, and not just warn."""
         own, members, everyone = results
-        if (seen := _members(members)) is None:
+        if (seen := listed_members(members)) is None:
             in_doubt = any(status.leader for status in statuses(own))
         else:
             living = {status.member_id for status in statuses(everyone)}
@@ -111,13 +111,13 @@ class Members(Check, id="Members"):
         no_tool = [node.name for node, results in answered if results[0].code in (126, 127)]
         living: dict[int, str] = {}
         clusters: set[int] = set()
-        listed_members: dict[int, etcd.Member] = {}
+        in_lists: dict[int, etcd.Member] = {}
         for _, results in answered:  # statuses and member lists alternate
             for status in (status for result in results[::2] for status in statuses(result)):
                 living[status.member_id] = status.endpoint
                 clusters.add(status.cluster_id)
-            for seen in filter(None, map(_members, results[1::2])):
-                listed_members |= {m.id: m for m in seen.members}
+            for seen in filter(None, map(listed_members, results[1::2])):
+                in_lists |= {m.id: m for m in seen.members}
         if len(no_tool) == len(answered):
             if answered:
                 do = "check manually that every member of the old cluster is in the plan"
@@ -138,7 +138,7 @@ class Members(Check, id="Members"):
             else:
                 yield self.ok("", "no etcd answers, so there is no member list to compare with the plan")
             return
-        yield from self._listed(plan, bound, listed_members, living, clusters)
+        yield from self._listed(plan, bound, in_lists, living, clusters)
 
     def _listed(
         self,
@@ -175,7 +175,8 @@ class Members(Check, id="Members"):
             yield self.ok("", f"{len(living)} of {plural(len(members), 'member')} answered; all are in the plan")
 
 
-def _members(result: Result) -> etcd.MemberList | None:
+def listed_members(result: Result) -> etcd.MemberList | None:
+    """Parse the answer to :func:`members_listing`; None if there is no list."""
     try:
         return etcd.member_list(result.out) if result.ok else None
     except untrusted.ParseError:

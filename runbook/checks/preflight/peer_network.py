@@ -11,19 +11,16 @@ from runbook.checks.commands import is_api_host, is_member, script, ssh_command
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
+from runbook.cluster.ports import CONNECT_TIMEOUT, REACH
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 
-CONNECT_TIMEOUT = 3
-"""Seconds for a connection between two hosts of one control plane."""
-
 RESTARTING = 15.0
 """Seconds during which an unreachable port is tried again."""
 
-REACH = shell("try_ports", "neighbours.REACH")
 
 REFUSED = "refused although etcd listens on this port: probably a firewall"
 

@@ -22,7 +22,6 @@ from runbook.model.network_address import host_key
 from runbook.model.plan import Plan
 from runbook.model.services import API_SERVER
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.snapshots.format import inventory
 from runbook.snapshots.format.content import Content
 
 ADD = "add its host to spec.controlPlane.hosts"
@@ -88,6 +87,4 @@ class ApiServersListed(Check, id="ApiServersListed"):
 
 
 def _in_snapshot(seen: Result) -> list[str]:
-    keys = (key for key, _ in inventory.unpack(Content.from_json(seen.out).inventory if seen.ok else ()))
-    prefix = api_leases.PREFIX.encode()
-    return api_leases.addresses(key.decode(errors="replace") for key in keys if key.startswith(prefix))
+    return api_leases.addresses(Content.from_json(seen.out).kept if seen.ok else ())

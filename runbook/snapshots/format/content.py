@@ -1,6 +1,6 @@
 """Read the contents of a snapshot from its file: live keys by kind, encryption, members and versions.
 
-Values are never shown; only their first bytes are read.
+Values are never shown; of most, only the first bytes are read.
 
 Measured by ``tests/bench/reading.py``, compared with a throwaway etcd on a restored copy: 331 MB with 240,000 objects
 take 1.6 s and 38 MB instead of 11 s and 488 MB; 2.5 GB take 2.6 s and 52 MB instead of 21 s and 4.4 GB. So the file is
@@ -59,7 +59,7 @@ class Member:
 
 @dataclass(frozen=True)
 class Content:
-    """The contents of a snapshot, without values.
+    """The contents of a snapshot, without the values of nearly all keys.
 
     ``kinds`` counts
     live objects by kind, such as ``pods`` or ``certificates.cert-manager.io``; ``other`` counts keys that are not
@@ -94,6 +94,8 @@ class Content:
     """The keys of the Jobs that have not ended, or that are encrypted."""
     inventory: tuple[str, ...] = field(default=(), compare=False, repr=False)
     """The keys of all live objects; see :mod:`runbook.snapshots.format.inventory`."""
+    kept: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
+    """A few values by key; see :mod:`runbook.snapshots.format.kept_values`."""
 
     @staticmethod
     def from_json(text: str) -> Content:
@@ -186,6 +188,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         touched=before,
         unfinished_jobs=tuple(sorted(found.unfinished_jobs)),
         inventory=tuple(found.inventory),
+        kept=found.kept(database),
     )
 
 

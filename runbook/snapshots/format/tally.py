@@ -13,7 +13,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from runbook.cluster.identity import KUBE_SYSTEM, KUBEADM_CONFIG
-from runbook.snapshots.format import inventory
+from runbook.snapshots.format import inventory, kept_values
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.protobuf import job_ended, renewed, value_at, varint
 from runbook.snapshots.format.verification import Revisions
@@ -27,7 +27,7 @@ _ALIKE = 20_000
 """At most this many names of the wanted kinds are compared with the wanted keys."""
 _IDENTIFYING = (KUBE_SYSTEM.encode(), KUBEADM_CONFIG.encode())
 _NAMESPACE_BYTES = 1 << 15
-_SPECIAL = frozenset([b"leases", b"jobs", b"persistentvolumes", b"namespaces"])
+_SPECIAL = frozenset([b"leases", b"jobs", b"persistentvolumes", b"namespaces", *kept_values.PLACES])
 ENCRYPTED = re.compile(rb"k8s:enc:([a-z0-9-]{1,32}):(v[0-9]{1,2}):([^:\x00-\x1f\x7f]{1,253}):")
 """The beginning of a value that an API server encrypted: provider, version, and the name of the key or KMS plugin."""
 
@@ -64,6 +64,8 @@ class Tally:
     unfinished_jobs: list[str] = field(default_factory=list)
     identifying: dict[bytes, bytes] = field(default_factory=dict)
     """The values of the keys that may identify the cluster, below any prefix."""
+    candidates: dict[bytes, tuple[int, int]] = field(default_factory=dict)
+    """For each key whose value may be kept, the offset and the size of its entry after the key."""
 
     def add(self, other: Tally) -> None:
         """Add the counts of another pass."""
@@ -77,7 +79,13 @@ class Tally:
         self.alike += other.alike[: _ALIKE - len(self.alike)]
         self.renewed = max(self.renewed, other.renewed)
         self.identifying |= other.identifying
+        self.candidates |= other.candidates
         self.lacks = other.lacks
+
+    def kept(self, database: Database) -> dict[str, str]:
+        """Read the values that the checks need."""
+        places = {key: place_of(key) for key in self.candidates}
+        return kept_values.chosen(places, lambda key: _value(database.read(*self.candidates[key]), 0))
 
 
 def _value(entry: bytes, end: int) -> bytes:
@@ -174,6 +182,10 @@ class _Pass:
 
     def _special(self, place: bytes, key: bytes, rest: bytes, where: tuple[int, int]) -> None:
         """``rest`` is the beginning of the entry after its key, and ``where`` has offset and size of all of that."""
+        if place in kept_values.PLACES:
+            if len(self.tally.candidates) < _NAMES:
+                self.tally.candidates[key] = where
+            return
         if place == b"jobs":
             rest = self.database.read(*where)
             if not job_ended(rest[value_at(rest, 0) :]) and len(self.tally.unfinished_jobs) < _NAMES:

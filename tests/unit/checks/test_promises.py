@@ -230,13 +230,13 @@ def test_the_preview_knows_every_further_question() -> None:
     found = {"etcd.yaml": etcd, "kube-apiserver.yaml": encrypted(api)}
     followed = set()
     for check in all_checks("preflight"):
-        if type(check).follow is not Check.follow:
+        if (type(check).follow, type(check).follow_look) != (Check.follow, Check.follow_look):
             n = Target(PLAN, BOUND, NODES[1])
             answers = [healthy(n, command) for command in check.asks(n)]
             changed = {manifest_files.read_all(n): Result(0, framed(found))}
             changed |= {members.members_listing(n): Result(124)} if check.id() == "Members" else {}
             answers = [changed.get(command, answer) for command, answer in zip(check.asks(n), answers, strict=True)]
-            texts = [c.words()[2] for c in check.follow(n, answers)]
+            texts = [c.words()[2] for c in (*check.follow(n, answers), *check.follow_look(n, answers, ()))]
             assert texts
             assert texts == [c.words()[2] for c in check.may_follow(n)]
             followed.add(check.id())

@@ -30,13 +30,13 @@ from runbook.checks.preflight import (
     etcd_tools,
     host_locks,
     snapshot_integrity,
-    unlisted_members,
     workspace,
 )
 from runbook.checks.runner import run_here
 from runbook.checks.static_pods import kubelets
 from runbook.checks.verify import etcd, workloads
 from runbook.cluster import certificates as x509
+from runbook.cluster import outside_members
 from runbook.model import host_lock
 from runbook.model.plan import Snapshot
 from runbook.model.step import Command, Result
@@ -103,10 +103,10 @@ def test_each_address_is_asked_and_only_what_answers_is_printed(tmp_path: Path) 
     tool.write_text("#!/bin/sh\ncase $* in *--endpoints=https://10.0.1.12:2379*) echo '[]' ;; *) exit 1 ;; esac\n")
     tool.chmod(0o755)
     urls = "https://10.0.1.12:2379 https://10.0.1.13:2379 $(touch${IFS}owned) *"
-    result = sh(unlisted_members.ASK, urls, tool)
+    result = sh(outside_members.ASK, urls, tool)
     assert (result.code, result.out) == (0, "https://10.0.1.12:2379 []\n")
     assert not (tmp_path / "owned").exists()
-    assert sh(unlisted_members.ASK, "", tool) == Result(0)
+    assert sh(outside_members.ASK, "", tool) == Result(0)
 
 
 def test_a_mount_point_inside_a_member(tmp_path: Path) -> None:

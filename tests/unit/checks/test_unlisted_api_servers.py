@@ -9,7 +9,6 @@ from runbook.cluster.api_leases import PREFIX
 from runbook.model.generation import OLD, Generation
 from runbook.model.step import Result, RunInputs
 from runbook.procedures.etcd.check_lists import RETURN
-from runbook.snapshots.format import inventory
 from runbook.snapshots.format.content import Content
 from tests.fake.sessions import plan
 from tests.support.healthy_cluster import PLAN, status_json
@@ -31,10 +30,10 @@ OURS, OTHER = "10.0.1.30", "10.0.1.99"
 def test_an_address_outside_the_plan(etcd: str, in_etcd: list, in_snapshot: list, severity: str, named: bool) -> None:
     status = status_json(PLAN, ("m1",), 9).replace('"leader"', '"leader"' if etcd == "serves" else '"nobody"')
     member = (Result(0, status), Result(0, "".join(f"{PREFIX}{address}\n\n" for address in in_etcd)))
-    keys = inventory.pack([bytes(8) + f"{PREFIX}{address}".encode() for address in in_snapshot])
+    keys = {f"{PREFIX}{address}": "" for address in in_snapshot}
     answers = {
         "m1": (Result(1), Result(1)) if etcd == "is down" else member,
-        "": (Result(0, Content(9, 0, 1, {}, inventory=(keys,)).json()),),
+        "": (Result(0, Content(9, 0, 1, {}, kept=keys).json()),),
     }
     (found,) = ApiServersListed().judge(plan(apis=1), RunInputs("r"), answers)
     assert (found.severity, OTHER in found.saw) == (severity, named)

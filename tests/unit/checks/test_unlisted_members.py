@@ -12,7 +12,7 @@ import yaml
 from runbook.checks.preflight import api_servers, peer_network, unlisted_members
 from runbook.checks.preflight.members import ADD_MEMBER, NEVER_START
 from runbook.checks.static_pods import listeners
-from runbook.cluster import member_database
+from runbook.cluster import member_database, outside_members
 from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD, Generation
 from runbook.model.plan import Plan
@@ -148,7 +148,7 @@ def test_every_address_is_asked_as_it_is_written() -> None:
     hosts = FakeHosts(PLAN, [data(M4), named("https://10.0.1.13:12380,m4=http://[fd00::13]:2380")])
     findings(hosts=hosts)
     asked = [plain(c) for asks in hosts.asked for commands in asks.values() for c in commands]
-    (urls,) = [words[4].split() for words in asked if words[2:3] == (unlisted_members.ASK,)]
+    (urls,) = [words[4].split() for words in asked if words[2:3] == (outside_members.ASK,)]
     assert {"https://m4.internal:3379", "https://10.0.1.13:2379", "http://[fd00::13]:2379"} == set(urls)
     (knocked,) = [words[5:] for words in asked if words[2:3] == (peer_network.REACH,) and "12380" in words]
     pairs = set(zip(knocked[::2], knocked[1::2], strict=True))
@@ -216,21 +216,19 @@ def test_planned_members_are_not_asked_again() -> None:
 
 
 def test_a_host_may_name_more_than_is_asked() -> None:
-    many = [
-        {**M4, "name": f"x{i}", "peerURLs": [f"https://10.7.0.{i}:2380"]} for i in range(unlisted_members.LIMIT + 1)
-    ]
+    many = [{**M4, "name": f"x{i}", "peerURLs": [f"https://10.7.0.{i}:2380"]} for i in range(outside_members.LIMIT + 1)]
     (more,) = [f for f in told(data(*many)) if f.host == "m2"]
-    assert f" {unlisted_members.LIMIT} " in more.saw
+    assert f" {outside_members.LIMIT} " in more.saw
     (late,) = bad(told(where(member_database.NAMED, says("late\n"))))
     assert f" {unlisted_members.READING} s" in late.saw
     golden(more.saw, late.saw)
 
 
 def test_a_check_that_cannot_ask_further_does_not_pass(monkeypatch: pytest.MonkeyPatch) -> None:
-    def broken(_self: object, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def broken(_self: object, n: Target, *_: Sequence[Result]) -> Sequence[Command]:
         raise RuntimeError("odd")
 
-    monkeypatch.setattr(unlisted_members.Peers, "follow", broken)
+    monkeypatch.setattr(unlisted_members.Peers, "follow_look", broken)
     assert [f.severity for f in told()] == [BLOCKS]
 
 

@@ -1,0 +1,41 @@
+# Arguments: peer URLs separated by spaces, client URLs likewise, this host's peer CA, certificate and key, then the
+# etcdctl command without endpoints. Read-only. Prints these lines:
+#
+#   own ADDRESS         an address of this host
+#   list URL HOST...    the hosts in the member list of the etcd at this URL, and what their names resolve to
+#   foreign URL         the server there has a certificate of another CA
+#
+# etcdctl lists members only with a quorum. The peer port lists them without one, even before etcd serves clients.
+
+set -fu
+peers=$1 clients=$2 ca=$3 cert=$4 key=$5
+shift 5
+at_peer_port() {
+  if command -v curl > /dev/null; then
+    curl -qsgf --http1.1 --noproxy '*' --max-time 3 --cacert "$ca" --cert "$cert" --key "$key" "$1/members"
+  else
+    printf 'GET /members HTTP/1.0\r\n\r\n' |
+      timeout 3 openssl s_client -quiet -verify_return_error -CAfile "$ca" -cert "$cert" -key "$key" -connect "${1#*://}"
+  fi
+}
+print_list() {
+  hosts=$(grep -o '"peerURLs":\[\("[^"]*",\?\)*' | grep -o '://[^"/ ]*' | sed 's|^://||; s|:[0-9]*$||; s|[][]||g')
+  [ -n "$hosts" ] || return 0
+  hosts=$(for host in $hosts; do echo "$host"; timeout 2 getent ahosts -- "$host" | cut -d' ' -f1; done | sort -u | tr '\n' ' ')
+  printf 'list %s %s\n' "$1" "$hosts"
+}
+ip -o addr 2> /dev/null | while read -r _ _ _ address _; do echo "own ${address%/*}"; done
+for url in $peers; do
+  at_peer_port "$url" 2> /dev/null | print_list "$url" &
+done
+for url in $clients; do
+  {
+    said=$("$@" "--endpoints=$url" member list -w json 2>&1)
+    case $said in
+      *'signed by unknown authority'*) printf 'foreign %s\n' "$url" ;;
+      *) printf '%s\n' "$said" | print_list "$url" ;;
+    esac
+  } &
+done
+wait
+:

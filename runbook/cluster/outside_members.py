@@ -1,0 +1,305 @@
+"""Find the etcd members outside a plan, and tell whether they share a cluster with its hosts. Pure.
+
+The planned members may all be dead or wiped, but files still name the others: each etcd.yaml has the members of the
+time when it was written, each member's data and each snapshot has all of them, and each API server has the addresses of
+its etcd. The hosts of the plan ask these addresses, because they have the certificates. Nobody logs in there.
+
+A caller makes a :class:`Search` for each host, runs its questions there, and passes the answers to :func:`outsiders`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import posixpath
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from functools import cached_property
+
+from runbook.base.shell import load
+from runbook.base.text import listed
+from runbook.base.untrusted import ParseError, whole
+from runbook.cluster import clients, etcd, member_database, ports
+from runbook.cluster.host_config import HostConfig, MemberConfig
+from runbook.model.network_address import Address, host_and_port, host_key, is_own, loops_back
+from runbook.model.plan import Node, Plan
+from runbook.model.step import Command, Result, Target
+
+EACH = 4.0
+"""Seconds for one peer to answer."""
+LIMIT = 30
+"""Maximum number of unplanned members to query per host."""
+USUAL_CLIENT_PORT, USUAL_PEER_PORT = 2379, 2380
+
+ASK = load(__file__, "ask_members", "peers.ASK")
+LISTS = load(__file__, "member_lists", "peers.LISTS")
+
+
+class Source(Enum):
+    """What names a member. The sources differ in how well they prove that it belongs to the hosts of the plan."""
+
+    CONFIG = auto()
+    LISTING = auto()
+    DATA = auto()
+    """A member's database. After a restore, its free pages still name the snapshot's members."""
+    SNAPSHOT = auto()
+    KUBERNETES = auto()
+    """A control-plane Node or an API server's lease in the snapshot. That host need not have a member."""
+
+
+@dataclass(frozen=True)
+class Known:
+    """A member, or an address of etcd, that a file names. ``by`` is that file, for messages."""
+
+    name: str
+    peer_urls: tuple[str, ...]
+    client_urls: tuple[str, ...]
+    by: str
+    source: Source
+
+    @property
+    def shown(self) -> str:
+        """A description for messages."""
+        urls = listed(self.peer_urls or self.client_urls)
+        return f"the etcd member {self.name} at {urls}" if self.name else f"an etcd server at {urls}"
+
+    @property
+    def hosts(self) -> list[str]:
+        """The names or addresses in its URLs, without those by which every host means itself."""
+        return _hosts((*self.peer_urls, *self.client_urls))
+
+    @property
+    def is_in_snapshot(self) -> bool:
+        """Whether the snapshot names it, and not a file on a host."""
+        return self.source in (Source.SNAPSHOT, Source.KUBERNETES)
+
+    def peers(self) -> list[Address]:
+        """Return the addresses at which peers on other hosts reach the member, as written."""
+        return [a for url in self.peer_urls if (a := host_and_port(url, USUAL_PEER_PORT)) and not is_own(a[0])]
+
+    @property
+    def unread(self) -> list[str]:
+        """Its URLs without a readable host and port."""
+        return [url for url in (*self.peer_urls, *self.client_urls) if host_and_port(url, USUAL_PEER_PORT) is None]
+
+    def at(self, port: int = 0) -> list[str]:
+        """Return its peer URLs in one spelling, with ``port`` in place of their own if it is given."""
+        urls = []
+        for url in self.peer_urls:
+            if (address := host_and_port(url, USUAL_PEER_PORT)) and not loops_back(url):
+                scheme = "http" if url.startswith("http://") else "https"
+                urls.append(url_of(scheme, address[0], port or address[1]))
+        return _words(urls)
+
+    def asked(self, node: Node) -> list[str]:
+        """Return possible client URLs: its own, and its peer addresses with etcd's usual port and with this node's."""
+        own = [url for url in self.client_urls if not loops_back(url)]
+        return _words([*own, *self.at(USUAL_CLIENT_PORT), *self.at(clients.client_port(node))])
+
+
+def url_of(scheme: str, host: str, port: int) -> str:
+    """Return a URL, with an IPv6 address in brackets."""
+    return f"{scheme}://[{host}]:{port}" if ":" in host else f"{scheme}://{host}:{port}"
+
+
+def _hosts(urls: Iterable[str]) -> list[str]:
+    return list(dict.fromkeys(a[0] for url in urls if (a := host_and_port(url, 0)) and not is_own(a[0])))
+
+
+def _words(urls: Iterable[str]) -> list[str]:
+    """Return the URLs that a script can take as one word each, without repetitions."""
+    return list(dict.fromkeys(url for url in urls if not set(url) & set(" \t\n")))
+
+
+def named_on_host(config: HostConfig, data: Iterable[str] = (), members: Iterable[etcd.Member] = ()) -> Iterator[Known]:
+    """Yield what a host's configuration, its data (the lines of ``member_database.NAMED``) and its etcd name."""
+    if member := config.member:
+        for name, urls in member.initial_cluster.items():
+            yield Known(name, urls, (), member.file_name, Source.CONFIG)
+    if api := config.api:
+        for url in api.urls("etcd-servers"):
+            yield Known("", (), (url,), api.file_name, Source.CONFIG)
+    for m in members:
+        yield Known(m.name, m.peer_urls, m.client_urls, "the member list", Source.LISTING)
+    for line in data:
+        if w := member_database.written(line):
+            yield Known(w.name, w.peer_urls, w.client_urls, "etcd's data", Source.DATA)
+
+
+def addresses_of(node: Node) -> set[str]:
+    """Return the names and addresses that the plan gives a host."""
+    return {host for host in (host_key(node.host), *_hosts((*node.peer_urls, *node.client_urls))) if not is_own(host)}
+
+
+def _is_planned(plan: Plan, known: Known) -> bool:
+    hosts = {host for node in plan.members for host in addresses_of(node)}
+    if not known.peer_urls or known.is_in_snapshot:
+        return not known.hosts or bool(hosts.intersection(known.hosts))
+    peers = {host_and_port(url, USUAL_PEER_PORT) for node in plan.members for url in node.peer_urls}
+    return bool(peers.intersection(known.peers()))
+
+
+@dataclass(frozen=True)
+class Search:
+    """What one host of the plan asks. ``known`` has all that its files and the snapshot name, planned or not."""
+
+    n: Target
+    known: Sequence[Known]
+    member: MemberConfig | None = None
+    """The host's etcd, which names its peer certificate."""
+
+    @cached_property
+    def unplanned(self) -> list[Known]:
+        """The members that are not at a planned address. Only the first ``LIMIT`` are asked."""
+        return [known for known in dict.fromkeys(self.known) if not _is_planned(self.n.plan, known)]
+
+    def questions(self) -> list[Command]:
+        """Return the read-only questions; none if every known member is in the plan."""
+        found = self.unplanned[:LIMIT]
+        if not found:
+            return []
+        knocks = dict.fromkeys(address for known in found for address in known.peers())
+        return self.questions_to(
+            _words(url for known in found for url in known.asked(self.n.node)),
+            _words(url for known in found for url in known.at()),
+            [word for host, port in knocks for word in (host, str(port))],
+        )
+
+    def questions_to(self, urls: Sequence[str], peer_urls: Sequence[str], knocks: Sequence[str]) -> list[Command]:
+        """Return the questions: does etcd answer clients, is its peer port open, and whom does it list?"""
+        etcdctl = clients.etcdctl_words(self.n, EACH)
+        return [
+            _question(ASK, " ".join(urls), *etcdctl),
+            _question(ports.REACH, str(ports.CONNECT_TIMEOUT), *knocks),
+            _question(LISTS, " ".join(peer_urls), " ".join(urls), *self._peer_files(), *etcdctl),
+        ]
+
+    def _peer_files(self) -> list[str]:
+        """Return the peer CA, certificate and key. They are kubeadm's unless etcd's configuration names others."""
+        ca = self.n.node.paths.etcd_ca
+        pki = posixpath.dirname(ca)
+        usual = {"peer-trusted-ca-file": ca, "peer-cert-file": f"{pki}/peer.crt", "peer-key-file": f"{pki}/peer.key"}
+        return [(self.member and self.member.file(flag)) or path for flag, path in usual.items()]
+
+
+def _question(text: str, *words: str) -> Command:
+    return Command(("sh", "-c", text, "runbook", *words), EACH * 5, changes=False, parallel=True)
+
+
+@dataclass
+class Outsider:
+    """What all hosts have found out about one member or address outside the plan."""
+
+    known: Known
+    by: dict[str, None] = field(default_factory=dict)
+    """The files that name it, in order."""
+    sources: set[Source] = field(default_factory=set)
+    status: etcd.EndpointStatus | None = None
+    listens: bool = False
+    """Its peer port is open."""
+    members: set[str] = field(default_factory=set)
+    """The hosts in its own member list; empty if that could not be read."""
+    lists: tuple[str, ...] = ()
+    """The nodes of the plan that are in its member list, by address."""
+    foreign: bool = False
+    """Its certificate is from a CA that the hosts of the plan do not trust."""
+    is_copy: bool = True
+    """The snapshot names no host of the plan, so these hosts get a copy of another cluster."""
+
+    @property
+    def host(self) -> str:
+        """Its name or address, as ``--host`` takes it; "" if no URL can be read."""
+        return "".join(self.known.hosts[:1])
+
+    @property
+    def answers(self) -> bool:
+        """Whether an etcd has answered there, with or without a quorum."""
+        return bool(self.status or self.members)
+
+    @property
+    def may_run(self) -> bool:
+        """Whether it answers, or its peer port is open."""
+        return self.answers or self.listens
+
+    @property
+    def shares_cluster(self) -> bool:
+        """Whether it and a host of the plan belong to one cluster, which a restore without it would split.
+
+        Its own member list proves that, and so do the hosts' files. If the list cannot be read, as with expired
+        certificates or on new machines, the snapshot's list stands for it.
+        """
+        if self.lists or self.sources & {Source.CONFIG, Source.LISTING}:
+            return True
+        if Source.DATA in self.sources:
+            left_by_a_copy = self.is_copy and (self.foreign or bool(self.members))
+            return not left_by_a_copy
+        return not self.members and not self.is_copy
+
+
+@dataclass
+class _Replies:
+    """One host's answers to :meth:`Search.questions`. The keys are URLs."""
+
+    statuses: dict[str, tuple[etcd.EndpointStatus, ...]] = field(default_factory=dict)
+    lists: dict[str, set[str]] = field(default_factory=dict)
+    foreign: set[str] = field(default_factory=set)
+    open_ports: set[Address] = field(default_factory=set)
+    own: set[str] = field(default_factory=set)
+
+
+def _replies(results: Sequence[Result]) -> _Replies:
+    found = _Replies()
+    if not results:
+        return found
+    statuses, knocks, lists = results
+    for line in statuses.out.splitlines():
+        url, _, text = line.partition(" ")
+        with contextlib.suppress(ParseError):
+            found.statuses[url] = etcd.endpoint_status(text)
+    for line in (*knocks.out.splitlines(), *lists.out.splitlines()):
+        match line.split():
+            case ["0", host, port, *_]:
+                found.open_ports.add((host, whole(port, 5) or 0))
+            case ["own", address] if not is_own(address):
+                found.own.add(host_key(address))
+            case ["list", url, *hosts]:
+                found.lists[url] = set(map(host_key, hosts))
+            case ["foreign", url]:
+                found.foreign.add(url)
+    return found
+
+
+def outsiders(
+    plan: Plan, answers: Sequence[tuple[Search, Sequence[Result]]], own_ids: Collection[int] = ()
+) -> list[Outsider]:
+    """Return the known members outside the plan, running or not, from each host's answers to its search.
+
+    ``own_ids`` are the member IDs of the plan's etcds. Where one of them answers, the address is another of its host.
+    """
+    heard = [(search, _replies(results)) for search, results in answers]
+    addresses = {node.name: addresses_of(node) for node in plan.members}
+    for search, replies in heard:
+        addresses.setdefault(search.n.name, set()).update(replies.own)
+    ours = {address for some in addresses.values() for address in some}
+    in_snapshot = {host for search, _ in heard for k in search.known if k.is_in_snapshot for host in k.hosts}
+    found: dict[tuple[str, ...], Outsider] = {}
+    aliases = set()
+    for search, replies in heard:
+        for known in search.unplanned[:LIMIT]:
+            if known.is_in_snapshot and ours.intersection(known.hosts):
+                continue
+            key = known.peer_urls or known.client_urls
+            one = found.setdefault(key, Outsider(known, is_copy=not ours & in_snapshot))
+            one.by[known.by if known.is_in_snapshot else f"{known.by} of {search.n.name}"] = None
+            one.sources.add(known.source)
+            one.listens |= bool(replies.open_ports.intersection(known.peers()))
+            for url in (*known.asked(search.n.node), *known.at()):
+                one.members |= replies.lists.get(url, set())
+                one.foreign |= url in replies.foreign
+                for status in replies.statuses.get(url, ()):
+                    if status.member_id in own_ids:
+                        aliases.add(key)
+                    else:
+                        one.status = status
+            one.lists = tuple(name for name, own in addresses.items() if own & one.members)
+    return [one for key, one in found.items() if one.status or key not in aliases]
