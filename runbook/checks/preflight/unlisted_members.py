@@ -7,7 +7,6 @@ hosts is no such case, although its snapshot names running members.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.checks.commands import is_member, script
@@ -34,8 +33,10 @@ from runbook.snapshots.objects.members import named_in
 
 READING = 15
 """Seconds to read the members in a host's data."""
-COPY = "original-still-runs"
-"""The reference of the warning that the restore makes a copy of a running cluster."""
+KEEP_APART = (
+    "keep the copy away from the original's workers, volumes and cloud account; to recover the original instead, type "
+    "`runbook triage` with its hosts"
+)
 TRIAGE = "type `runbook triage` with all hosts: that member may have newer data, so that no restore is needed"
 
 
@@ -94,11 +95,7 @@ class Peers(Check, id="Peers"):
         originals = [one.known.shown for one in found if one.may_run and not one.shares_cluster]
         if originals and not bound.back.number:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
-            do = (
-                "go on only if you want a copy, and keep it away from the original's workers, volumes and cloud "
-                "account; to recover the original, type `runbook triage` with its hosts"
-            )
-            said.append(replace(self.warns("", saw, do), code=COPY))
+            said.append(self.warns("", saw, KEEP_APART))
         yield from said or [self.ok("", "no member of this cluster is known outside the plan")]
 
     def _unfinished(self, search: Search, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
