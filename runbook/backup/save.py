@@ -200,7 +200,7 @@ def _content(chosen: Chosen, program: str, revision: int) -> tuple[Identity | No
         Command((*etcdctl, f"--endpoints={url}", *words), changes=False)
         for words in identity_keys.questions(chosen.prefix, revision)
     ]
-    ask = script(key_listing.LIST, url, "", str(LISTING), str(revision), "all", *etcdctl, timeout=LISTING + 30)
+    ask = script(key_listing.LIST, url, "", str(LISTING), str(revision), "", *etcdctl, timeout=LISTING + 30)
     *got, listing = _ask(n, [*gets, replace(ask, large=True)])
     return (identity_keys.answered(got), *_kinds(listing))
 

@@ -15,6 +15,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import IntEnum
 
+from runbook.model.kinds import RESTLESS
 from runbook.model.plan import Plan
 from runbook.model.services import SYSTEMD
 
@@ -33,7 +34,7 @@ _DESCRIPTIONS = {
 }
 _INSTALLED = ("deployments", "daemonsets", "statefulsets", "secrets", "persistentvolumes")
 """Kinds that no API server, controller or kubelet creates in an empty cluster."""
-_SHORT_LIVED = ("events", "leases", "masterleases", "other")
+_SHORT_LIVED = (*RESTLESS, "other")
 _SKEW = 60
 """Seconds by which an API server's clock may be ahead of the clock that dates a snapshot."""
 

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 
 from runbook.base.shell import load
 from runbook.base.untrusted import whole
+from runbook.model import kinds
 from runbook.model.step import Result
 
 UNPACKED = 128 << 20
@@ -21,6 +22,8 @@ MOST_LINES = 2_000_000
 _ESCAPE = re.compile(rb'\\(x[0-9a-f]{2}|u[0-9a-f]{4}|U000[0-9a-f]{5}|[abfnrtv"\\])')
 
 LIST = load(__file__, "key_listing", "lost.LIST")
+RESTLESS = " ".join(kinds.RESTLESS)
+"""The argument that leaves out what a cluster writes all the time."""
 
 
 def lines(result: Result) -> tuple[list[str], str]:

@@ -1,10 +1,10 @@
 # Arguments: this host's client URL, the URLs of the hosts before it, seconds, the revision (0: the current one),
-# whether Leases and events are listed too ("": no), then etcdctl with its flags. Only the first host with a running
+# the kinds to leave out, separated by spaces, then etcdctl with its flags. Only the first host with a running
 # etcd lists the keys. Etcd also reads the values of all requested keys, so each request is for about 64 MiB of values,
 # and for at most ten thousand keys. Prints each key's place below /registry, its two revisions, and the rest of it.
 
 set -u
-own=$1 before=$2 seconds=$3 rev=$4 restless=$5
+own=$1 before=$2 seconds=$3 rev=$4 skipped=$5
 shift 5
 command -v -- "$1" > /dev/null || { echo "none $1 is not installed on the host"; exit 0; }
 if open=$(ss -Hltn sport = ":${own##*:}" 2> /dev/null) && [ -z "$open" ]; then echo closed; exit 0; fi
@@ -19,7 +19,7 @@ size=$("$@" --endpoints="$own" endpoint status -w fields 2> /dev/null |
 list() {
   while :; do
     page=$("$@" --endpoints="$own" get "$from" /registry0 --rev="$rev" --limit="$limit" --keys-only --consistency=s \
-      -w fields 2>&1 | from=$from restless=$restless awk '
+      -w fields 2>&1 | from=$from skipped=" $skipped " awk '
         $1 == "\"Revision\"" && !rev { rev = $3 }
         $1 == "\"MemberID\"" { member = $3 }
         $1 == "\"Key\"" { key = substr($0, 10, length($0) - 10) }
@@ -28,7 +28,7 @@ list() {
           n = split(key, p, "/")
           place = p[3]
           if (n < 4) next
-          if (!ENVIRON["restless"] && (place == "leases" || place == "masterleases" || place == "events")) next
+          if (place != "" && index(ENVIRON["skipped"], " " place " ")) next
           if (place == "services" || index(place, ".")) { if (n < 5) next; place = place "/" p[4] }
           print place, create, $3, substr(key, length(place) + 12)
         }

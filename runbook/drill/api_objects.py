@@ -8,10 +8,11 @@ from urllib.parse import quote
 from runbook.base.text import plural
 from runbook.drill.record import Json, Record
 from runbook.lab.guest.jsonhttp import Client
+from runbook.model.kinds import HEARTBEATS
 
 PAGE = 25
 """Objects per request. One object may have 1.5 MiB."""
-INTERNAL = frozenset(["other", "masterleases", "peerserverleases", "ranges"])
+INTERNAL = frozenset(["other", "ranges", *HEARTBEATS])
 """Keys that the API does not offer as objects."""
 CHANGING = frozenset(
     [

@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+HEARTBEATS = ("masterleases", "peerserverleases")
+"""Where each API server says that it lives. The API does not offer these keys as objects."""
+RESTLESS = ("leases", "events", *HEARTBEATS)
+"""What even an idle cluster writes all the time. None of it is a user's data, so it never counts as a change."""
+
 NAMESPACED: dict[str, tuple[str, ...]] = {
     "configmaps": ("cm",),
     "controllerrevisions": (),

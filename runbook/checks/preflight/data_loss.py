@@ -123,7 +123,14 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
             return ()
         earlier = n.plan.members[: n.plan.members.index(n.node)]
         before = " ".join(",".join(node.client_urls) for node in earlier)
-        words = ("".join(n.node.client_urls[:1]), before, str(SECONDS), "0", "", *clients.etcdctl_words(n, 6))
+        words = (
+            "".join(n.node.client_urls[:1]),
+            before,
+            str(SECONDS),
+            "0",
+            key_listing.RESTLESS,
+            *clients.etcdctl_words(n, 6),
+        )
         listing = script(key_listing.LIST, *words, timeout=SECONDS + 6 * len(n.plan.members) + 10)
         return [replace(listing, large=True, parallel=True)]
 

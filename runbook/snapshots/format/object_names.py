@@ -7,7 +7,7 @@ from runbook.model.object_name import ObjectName
 from runbook.snapshots.format.content import named
 from runbook.snapshots.format.tally import place_of, plain
 
-RESTLESS = (b"/registry/leases/", b"/registry/masterleases/", b"/registry/events/", b"compact_rev_key")
+RESTLESS = (*(f"/registry/{kind}/".encode() for kind in kinds.RESTLESS), b"compact_rev_key")
 """Keys that a cluster writes all the time."""
 
 

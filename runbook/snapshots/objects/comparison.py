@@ -18,7 +18,7 @@ VERBS = ("removed", "added", "changed")
 _UNCHANGED, _IGNORED, _REMOVED, _ADDED, _DIFFERENT = range(5)
 _ABSENT = object()
 _SENSITIVE = tuple(".".join(path) for path in cleaning.SENSITIVE)
-_NOISE = (*RESTLESS, b"/registry/ranges/", b"/registry/peerserverleases/")
+_NOISE = (*RESTLESS, b"/registry/ranges/")
 
 
 @dataclass

@@ -17,7 +17,7 @@ import pytest
 from runbook.backup.verify import prove
 from runbook.checks.commands import script
 from runbook.checks.preflight import data_loss, snapshot_content
-from runbook.cluster.key_listing import LIST
+from runbook.cluster.key_listing import LIST, RESTLESS
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Plan, Snapshot, Verify
 from runbook.model.step import Result
@@ -251,7 +251,7 @@ def ran(
     (tmp_path / "keys").write_text(keys)
     (tmp_path / "log").write_text("")
     env = os.environ | {"KEYS": str(tmp_path / "keys"), "LOG": str(tmp_path / "log"), "ALIVE": alive, "SIZE": size}
-    words = script(LIST, "https://own", before, str(seconds), "0", "", str(tool), "--cacert=x y").words()
+    words = script(LIST, "https://own", before, str(seconds), "0", RESTLESS, str(tool), "--cacert=x y").words()
     done = subprocess.run(words, capture_output=True, text=True, env=env, check=False)
     return Result(done.returncode, done.stdout, done.stderr)
 
@@ -261,6 +261,7 @@ KEYS = """/registry/a.io/things/n/x 3 9
 /registry/health 5 5
 /registry/leases/n/l 6 99
 /registry/masterleases/1 6 99
+/registry/peerserverleases/apiserver-1 6 99
 /registry/persistentvolumes/pv-1 7 7
 /registry/pods/n/p 8 8
 /registry/pods/n/q 30 30
@@ -286,7 +287,7 @@ def test_keys_are_listed_in_pages_of_one_revision(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("size", "limit"), [("1048576", "288"), ("1073741824", "20"), ("", "20"), ("1", "576")], ids=str
+    ("size", "limit"), [("1048576", "320"), ("1073741824", "20"), ("", "20"), ("1", "640")], ids=str
 )
 def test_a_page_is_of_so_many_keys_as_have_few_mebibytes_of_values(tmp_path: Path, size: str, limit: str) -> None:
     ran(tmp_path, KEYS, size=size)
