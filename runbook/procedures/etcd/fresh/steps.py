@@ -12,7 +12,7 @@ from runbook.model.step import Action, Command, Effect, Phase, Probe, Step, Targ
 from runbook.procedures.etcd import cluster, data, host
 from runbook.procedures.etcd.fresh import check_lists
 from runbook.procedures.etcd.steps import outage, prepare, verify
-from runbook.supervisors.kubeadm import new_machine
+from runbook.supervisors.kubeadm import kubelet_access, new_machine
 from runbook.supervisors.kubeadm.capture import ASKING
 
 _PATIENTLY = load(__file__, "patiently")
@@ -202,6 +202,7 @@ class RegisterNodes(_Once, id="RegisterNodes"):
     """Let each kubelet register through the endpoint, and mark its Node as a control plane before a scheduler runs.
 
     A kubelet registers only once after its start, so it is restarted: the deleted Node may have had its name.
+    If the new certificates need kubeadm's ClusterRoleBinding for `kubectl logs`, it is created.
     """
 
     short, changes_short = "Register the new Nodes", "a Node for each host"
@@ -216,7 +217,7 @@ class RegisterNodes(_Once, id="RegisterNodes"):
         return answers.within(n.plan.timeouts.api_server)
 
     def commands(self, n: Target) -> Sequence[Command]:
-        return [cluster.restart_kubelet(n), new_machine.register(n)]
+        return [cluster.restart_kubelet(n), new_machine.register(n), kubelet_access.grant(n)]
 
 
 class StartControllers(outage.StartControllers, id="StartControllers"):  # noqa: D101

@@ -18,6 +18,7 @@ from runbook.model.step import Action, Command, Probe, Scope, Target, probe
 from runbook.procedures.etcd import cluster
 from runbook.procedures.etcd.repair import etcd, host, issuing, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
+from runbook.supervisors.kubeadm import kubelet_access
 from runbook.supervisors.registry import editor, supervisor
 
 SNAPSHOT = "before-repair.db"
@@ -247,7 +248,13 @@ class StartClients(RepairStep, id="StartClients"):
     doing = "runbook was starting the API server"
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [supervisor(n).start(*CLIENTS), *editor(n).forget_retired(), issuing.register(n), self.mark(n)]
+        return [
+            supervisor(n).start(*CLIENTS),
+            *editor(n).forget_retired(),
+            issuing.register(n),
+            kubelet_access.grant(n),
+            self.mark(n),
+        ]
 
     def done(self, n: Target) -> Probe:
         up = self.marked(n) & supervisor(n).running(*CLIENTS) & ports.api_listens(n) & cluster.api_ready(n)
