@@ -127,7 +127,7 @@ real: setup tools ## run the scenarios on a real kubeadm cluster (needs root and
 
 # Debian has etcd 3.5 built, and 3.6 would take minutes to compile.
 test-real: setup ## one pass on a real kubeadm cluster: restore, kill, resume, roll back (needs root)
-	$(BIN)/python -m tests.real run --etcd 3.5 $(if $(RESULTS),--junit $(RESULTS)/real.xml) round_trip
+	$(BIN)/python -m tests.real run --kubernetes 1.34.3 --etcd 3.5 $(if $(RESULTS),--junit $(RESULTS)/real.xml) round_trip
 
 real-up: setup tools ## boot the real cluster, and keep it between runs of make real
 	$(BIN)/python -m tests.real up $(KUBERNETES_OPTION)

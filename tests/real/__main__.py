@@ -9,14 +9,14 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError, Missing
-from tests.real.building import apiserver, ensure, passed_file, versions
+from tests.real.building import NEWEST, apiserver, ensure, passed_file, versions
 from tests.real.cluster import up
 from tests.real.lab import NAME, check_machine, down
 from tests.real.releases import DEFAULT
 from tests.targets import REAL
 
 FILES = (
-    *("recoveries.py", "repairs.py", "schedules.py", "stock_hosts.py", "scenarios.py"),
+    *("wrong_data.py", "recoveries.py", "repairs.py", "schedules.py", "stock_hosts.py", "scenarios.py"),
     *("layouts.py", "units.py", "fresh_hosts.py"),
 )
 SCENARIOS = [str(Path(__file__).with_name(name)) for name in FILES]
@@ -33,9 +33,10 @@ def main(argv: list[str]) -> int:
         ("apiserver", "get only kube-apiserver, for drills"),
     ):
         each = verbs.add_parser(verb, help=what)
-        each.add_argument("--kubernetes", choices=versions(), default=DEFAULT, help="default: %(default)s")
+        default = DEFAULT if verb == "apiserver" else NEWEST
+        each.add_argument("--kubernetes", choices=versions(), default=default, help="default: %(default)s")
         if verb != "apiserver":
-            each.add_argument("--etcd", choices=["3.6", "3.5"], help="default: what that kubeadm installs")
+            each.add_argument("--etcd", choices=["3.7", "3.6", "3.5"], help="default: what that kubeadm installs")
         if verb == "up":
             each.add_argument("--api-hosts", type=int, default=0, help="external etcd, with so many API servers")
             each.add_argument("--units", action="store_true", help="etcd under systemd, as Kubespray installs it")

@@ -16,13 +16,13 @@ from typing import Any
 
 import yaml
 
-from runbook.lab import Lab, toolchain
+from runbook.lab import Lab
 from runbook.lab.build import write_private
 from runbook.lab.errors import LabError
 from runbook.lab.layout import GUEST, OPERATOR_IP, Host, make_hosts
 from tests.real import external_etcd, kubespray
 from tests.real.api import Api, is_ready
-from tests.real.building import COMPONENTS, PAUSE_IMAGE, Parts, ensure, etcd_image
+from tests.real.building import COMPONENTS, PAUSE_IMAGE, Parts, ensure, etcd_image, lab_tools
 from tests.real.lab import Part, boot, check_machine, start_beside, wait
 from tests.real.releases import DEFAULT
 
@@ -58,7 +58,7 @@ def up(
     """
     check_machine()
     parts = ensure(kubernetes, etcd)
-    tools = toolchain.ensure("3.6" if parts.etcd_version.startswith("3.6.") else "")
+    tools = lab_tools(parts.etcd_version)
     with said("the hosts boot"):
         lab = boot(parts, tools, make_hosts(nodes + spares, workers, api_hosts=api_hosts))
     start_beside(lab, "tests.real.balancer", "6443", *(h.ip for h in lab.api_hosts))
@@ -181,6 +181,7 @@ def first_config(parts: Parts, host: Host, token: str, key: str) -> list[dict[st
         "kind": "KubeletConfiguration",
         "cgroupDriver": "cgroupfs",
         "failSwapOn": False,
+        "failCgroupV1": False,
         "oomScoreAdj": 0,
     }
     proxy = {

@@ -30,9 +30,10 @@ def desk(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealDesk]:
     api_hosts = 2 if request.node.get_closest_marker("external_etcd") else 0
     units = bool(request.node.get_closest_marker("etcd_units"))
     spares = 3 if request.node.get_closest_marker("spare_machines") else 0
-    if wrong := ("new machines are wanted" * bool(spares) or unusable(lab, nodes, api_hosts, units)) or (
-        request.node.get_closest_marker("never_restored") and restored(lab)
-    ):
+    wrong = "new machines are wanted" if spares else unusable(lab, nodes, api_hosts, units)
+    if not wrong and request.node.get_closest_marker("never_restored"):
+        wrong = restored(lab)
+    if wrong:
         print(f"real: a new cluster is made, because {wrong}")
         kubernetes, series = lab.spec["kubernetes"].removeprefix("v"), lab.spec["etcd"].rpartition(".")[0]
         down()

@@ -21,11 +21,11 @@ from typing import Any
 
 import yaml
 
-from runbook.lab import toolchain
 from runbook.lab.errors import LabError
 from tests.lab.test_snapshot_save import Keeper
 from tests.real import members
 from tests.real.api import Api, deployment, secret
+from tests.real.building import lab_tools
 from tests.real.client import Client
 from tests.real.judge import eventually, judge, no_compacted_loop, watch_from, wrong_replicas
 from tests.real.writer import Writer
@@ -173,8 +173,7 @@ class RealDesk(Keeper):
 
     def tools(self) -> Path:
         """A directory with etcdctl and etcdutl of the cluster's version."""
-        series = "3.6" if self.lab.spec["etcd"].startswith("3.6.") else ""
-        return toolchain.ensure(series).programs["etcdutl"].parent
+        return lab_tools(self.lab.spec["etcd"]).programs["etcdutl"].parent
 
     @contextlib.contextmanager
     def outage(self, what: str) -> Iterator[None]:

@@ -45,9 +45,10 @@ def write_base(base: Path, parts: Parts, layer: Path | None) -> list[tuple[str, 
     (base / "etc/containerd").mkdir(exist_ok=True)
     shutil.copy(FILES / "containerd.toml", base / "etc/containerd/config.toml")
     (base / "etc/crictl.yaml").write_text("runtime-endpoint: unix:///run/containerd/containerd.sock\ntimeout: 10\n")
-    for name in ON_HOSTS:
+    built = [name for name in ON_HOSTS if name in parts.programs]
+    for name in built:
         (base / "usr/bin" / name).touch(0o755)
-    programs = [(str(parts.programs[name]), f"/usr/bin/{name}") for name in ON_HOSTS]
+    programs = [(str(parts.programs[name]), f"/usr/bin/{name}") for name in built]
     return [*programs, (str(parts.images), f"{GUEST}/images")]
 
 

@@ -23,6 +23,7 @@ KUBELET = {
     "staticPodPath": "/etc/kubernetes/manifests",
     "cgroupDriver": "cgroupfs",
     "failSwapOn": False,
+    "failCgroupV1": False,
     "oomScoreAdj": 0,
 }
 

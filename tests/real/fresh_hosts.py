@@ -12,7 +12,7 @@ import yaml
 from runbook.lab import Lab
 from runbook.lab.layout import Host
 from tests.faults.kit import begins
-from tests.real import encryption
+from tests.real import customs
 from tests.real.api import Api, pod
 from tests.real.cluster import ENDPOINT, not_ready
 from tests.real.desk import RealDesk
@@ -39,13 +39,13 @@ def write_plan(desk: RealDesk, url: str, endpoint: str = "") -> None:
 def assert_back(desk: RealDesk, writers: tuple[Writer, Writer], token: str) -> None:
     lab, (early, late) = desk.lab, writers
     desk.judge("the restore")
+    customs.assert_customised(lab)
     stored = [(early.stored_on(host), late.stored_on(host)) for host in lab.nodes]
     assert stored == [(early.acknowledged, {})] * len(lab.nodes)
     nodes = {node["metadata"]["name"]: node for node in desk.api.items("/api/v1/nodes")}
     assert sorted(nodes) == [host.name for host in lab.hosts]
     for host in lab.nodes:
         assert "node-role.kubernetes.io/control-plane" in [taint["key"] for taint in nodes[host.name]["spec"]["taints"]]
-        assert Api(lab, host).get("/api/v1/namespaces/default/secrets/known")["data"]
         assert whose(lab, host, token) == "system:serviceaccount:default:default"
 
 
@@ -59,8 +59,7 @@ def test_fresh_hosts(desk: RealDesk, s3: LabS3, monkeypatch: pytest.MonkeyPatch)
     """First with the old endpoint, then a rollback. Then with another endpoint, killed and resumed."""
     old, whole = desk.lab, Lab(desk.lab.name)
     worker, new = old.hosts[-1], replace(desk, lab=Part(whole, whole.nodes[3:]))
-    encryption.use_keys(old, encryption.keys(old)[0])
-    encryption.write_again(desk.api)
+    customs.customise(old)
     desk.api.apply(pod("stays", worker.name))
     eventually("the worker runs the pod", lambda: "" if sh(old, worker, STAYS) else "not yet")
     container, token = sh(old, worker, STAYS), desk.api.kubectl("create", "token", "default").strip()

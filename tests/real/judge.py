@@ -39,6 +39,7 @@ def judge(lab: Lab, since: datetime.datetime) -> dict[str, float]:
 
     asks("each API server answers", lambda: servers_not_ready(lab))
     asks("nodes are Ready with a heartbeat since", lambda: silent_nodes(lab, api, since))
+    asks("each API server reads a pod's log", lambda: unreadable_logs(lab, api))
     asks("controllers renew their leases", lambda: silent_controllers(api, since))
     took["a new pod runs on each node"], took["deleted pods are gone"] = new_pods(lab, api)
     took["a new Service answers on each node"] = new_service(lab, api)
@@ -69,6 +70,18 @@ def servers_not_ready(lab: Lab) -> str:
     """The API servers that do not answer that they are ready, each by its own address."""
     answers = {host.name: Api(lab, host).kubectl("get", "--raw", "/readyz") for host in lab.api_hosts}
     return ", ".join(f"{name}: {answer}" for name, answer in answers.items() if answer != "ok")
+
+
+def unreadable_logs(lab: Lab, api: Api) -> str:
+    """The API servers that get no log from a kubelet. Only that shows whether the kubelets accept their certificate."""
+    pods = "/api/v1/namespaces/kube-system/pods"
+    names = [host.name for host in lab.kube_nodes]
+    proxies = api.items(f"{pods}?labelSelector=k8s-app%3Dkube-proxy")
+    ready = [each for each in proxies if is_ready(each) and each["spec"]["nodeName"] in names]
+    if not ready:
+        return "no kube-proxy is ready"
+    log = f"{pods}/{ready[0]['metadata']['name']}/log?tailLines=1"
+    return ", ".join(host.name for host in lab.api_hosts if not Api(lab, host).kubectl("get", "--raw", log))
 
 
 def silent_nodes(lab: Lab, api: Api, since: datetime.datetime) -> str:

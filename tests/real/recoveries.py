@@ -21,7 +21,7 @@ from tests.real.judge import NOTES, eventually, kubelet_of_worker, watches_end
 from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
-NOT_COUNTED = ("/registry/leases/", "/registry/masterleases/", "/registry/events/")
+NOT_COUNTED = ("/registry/leases/", "/registry/masterleases/", "/registry/peerserverleases/", "/registry/events/")
 
 
 def lose_two_members(desk: RealDesk, writer: Writer, second_damage: str) -> None:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import datetime
 import json
+import shutil
 from collections.abc import Callable
 from operator import attrgetter
 
 import pytest
 
 from runbook.lab.layout import Host
-from tests.real import members
+from tests.real import gobuild, members
 from tests.real.api import Api
 from tests.real.client import Client
 from tests.real.desk import RealDesk
@@ -81,6 +82,26 @@ def test_reset_host(desk: RealDesk) -> None:
         assert loop(desk) == ["replace-member"]
     assert_whole(desk, writer)
     assert_a_control_plane(desk, host)
+
+
+def test_later_kubeadm(desk: RealDesk) -> None:
+    """A reset host has a later patch of kubeadm, whose certificate for the kubelets needs a binding that is missing.
+
+    Only a cluster of 1.34.3 has such a patch here. On a newer one, the binding is deleted instead.
+    """
+    lab, host = desk.lab, desk.lab.nodes[2]
+    desk.seen = desk.revision_shown()
+    desk.api.delete("clusterrolebinding", "kubeadm:apiserver-kubelet-client")
+    with Writer(lab, lab.nodes[0]) as writer:
+        members.reset(lab, host)
+        if lab.spec["kubernetes"].startswith("v1.34."):
+            shutil.copy(gobuild.LATER_KUBEADM.programs()["kubeadm"], f"/proc/{lab.host_pid(host.name)}/root/root")
+            lab.exec(host.name, ["mount", "--bind", "/root/kubeadm", "/usr/bin/kubeadm"], check=True)
+        writer.wait_for(20)
+        assert loop(desk) == ["replace-member"]
+    subject = ["openssl", "x509", "-noout", "-subject", "-in", "/etc/kubernetes/pki/apiserver-kubelet-client.crt"]
+    assert "admins" not in lab.exec(host.name, subject, check=True).stdout
+    assert_whole(desk, writer)
 
 
 def test_phantom_voter(desk: RealDesk) -> None:

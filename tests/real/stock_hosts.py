@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import json
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -20,6 +22,8 @@ from tests.real.judge import eventually, kubelet_of_worker
 from tests.support.etcd_settings import CONFIG, into_config_file, into_variables
 
 pytestmark = pytest.mark.real
+HEARTBEAT = 12
+"""Seconds in which every API server, controller and kubelet says at least once that it lives."""
 TRACES = """
 ctr -n k8s.io leases list -q; ctr -n k8s.io snapshots list | grep -F runbook
 grep -F etcd-runbook /proc/mounts; ls -dA /var/lib/etcd-runbook* /root/* 2> /dev/null; :
@@ -73,6 +77,39 @@ def test_stock(desk: RealDesk) -> None:
         user.runbook("finish", "--yes")
     assert kubelet_of_worker(desk.lab) != kubelet, "the worker was found in the snapshot, and reached too"
     assert desk.left() == before
+
+
+def test_new_user(desk: RealDesk) -> None:
+    """All data is destroyed. A responder with only an SSH configuration types `triage`, and runs its plan."""
+    early, late = desk.snapshot_between_writers()
+    desk.destroy()
+    with newcomer(desk.lab, desk.home) as user:
+        said = user.runbook("triage", *HOSTS, "--snapshot", desk.snapshot, "-o", "plans", "--output=json")
+        report = json.loads(said.stdout)
+        assert report["recommended"] == "snapshot"
+        with desk.outage("run"):
+            user.runbook("run", report["ways"][0]["plan"], "--yes")
+        assert (early.lost(), late.stored()) == (set(), {})
+        desk.judge("run")
+        user.runbook("finish", "--yes")
+
+
+def test_idle(desk: RealDesk) -> None:
+    """Nobody uses the cluster. All that it writes by itself is a heartbeat, and none of that counts as lost."""
+    lab = desk.lab
+
+    def counted() -> str:
+        lab.snapshot(desk.snapshot)
+        desk.init()
+        revision = desk.revision_shown()
+        time.sleep(HEARTBEAT)
+        assert desk.revision_shown() > revision
+        found = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json").stdout)["findings"]
+        (loss,) = (one["data"] for one in found if one["check"] == "WhatIsLost" and "created" in one["data"])
+        return str(loss) if loss["created"] or loss["changed"] or loss["deleted"] else ""
+
+    # A kubelet reports its Node every five minutes, which is a real change. A heartbeat would be there at each try.
+    eventually("nothing is lost", counted, 180)
 
 
 @contextlib.contextmanager
