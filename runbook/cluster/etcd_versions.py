@@ -57,10 +57,10 @@ def faults(*versions: Version) -> list[str]:
 
 
 def better(version: Version) -> Version:
-    """Return a version of the series without any bug in :data:`BAD`; 3.5.26 is also the one to upgrade to 3.6 from."""
+    """Return a version of the series without any bug in :data:`BAD`, from which etcd supports the next upgrade."""
     if version >= (3, 7, 0):
         return version
-    return (3, 6, 5) if version[:2] == (3, 6) else (3, 5, 26)
+    return (3, 6, 11) if version[:2] == (3, 6) else (3, 5, 26)
 
 
 def release(version: Version, machine: str) -> tuple[str, str]:

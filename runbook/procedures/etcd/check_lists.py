@@ -18,6 +18,7 @@ from runbook.checks.preflight.etcd_tools import EtcdTools, EtcdVersion, Tools
 from runbook.checks.preflight.host_locks import Locks
 from runbook.checks.preflight.kept_server import KeptServer
 from runbook.checks.preflight.members import ControlPlaneNodes, Members
+from runbook.checks.preflight.newer_versions import NewerVersions
 from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.ownership import Ownership
 from runbook.checks.preflight.peer_network import ApiAddress, PeerPorts
@@ -56,6 +57,7 @@ PREFLIGHT = CheckList(
         Tools(),
         EtcdTools(),
         EtcdVersion(),
+        NewerVersions(),
         StepCommands(),
         Clocks(),
         PeerNames(),

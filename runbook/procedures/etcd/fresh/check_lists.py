@@ -11,6 +11,7 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.checks.preflight.etcd_tools import EtcdTools
 from runbook.checks.preflight.host_locks import Locks
+from runbook.checks.preflight.newer_versions import NewerVersions
 from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.peer_network import PeerPorts
 from runbook.checks.preflight.revision_bump import Bump
@@ -25,7 +26,7 @@ PREFLIGHT = CheckList(
     (
         *(Reachable(), Locks(), Clocks(), NewMachines(), MachinePrograms(), EtcdTools(), PeerPorts(), OldClusterGone()),
         *(FollowedLogEnd(), SnapshotChoice(), SnapshotWhole(), SnapshotContent(), KnownObjects(), BundleFits()),
-        *(Token(), Bump(), WhatIsLost(), DiskSpace(), WorkspaceOwner(), Webhooks()),
+        *(Token(), Bump(), WhatIsLost(), DiskSpace(), WorkspaceOwner(), Webhooks(), NewerVersions()),
     ),
 )
 """Before anything is changed."""

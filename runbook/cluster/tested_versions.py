@@ -1,0 +1,27 @@
+"""The newest Kubernetes and etcd that runbook's tests run on."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+from runbook.base.text import listed
+
+Series = tuple[int, int]
+NEWEST: dict[str, Series] = {"Kubernetes": (1, 37), "etcd": (3, 7)}
+
+
+def series(version: str) -> Series | None:
+    """Return the major and minor version in an image's tag or a program's answer; None if it shows none."""
+    found = re.search(r"(?<![\d.])(\d)\.(\d{1,3})\.\d", version)
+    return (int(found[1]), int(found[2])) if found else None
+
+
+def untested(*, kubernetes: Iterable[str], etcd: Iterable[str]) -> str:
+    """Return one line if any of these versions is newer than the tested ones, and otherwise ""."""
+    newer = []
+    for name, versions in (("Kubernetes", kubernetes), ("etcd", etcd)):
+        newest = max(filter(None, map(series, versions)), default=NEWEST[name])
+        if newest > NEWEST[name]:
+            newer.append("{} {}.{} (only up to {}.{})".format(name, *newest, *NEWEST[name]))
+    return f"this runbook was not tested with {listed(newer)}" if newer else ""
