@@ -1,4 +1,4 @@
-"""Collect a support archive without secrets."""
+"""Collect a support archive, secrets masked."""
 
 from __future__ import annotations
 
@@ -24,10 +24,10 @@ from runbook.diagnose.subject import find
 @click.option("--output", type=click.Choice(["text", "json"]), default="text", show_default=True, help="Output format.")
 @logged
 def diagnose(what: str | None, file: Path | None, output: str) -> None:
-    """Collect logs and settings for somebody who helps you, in one archive without secrets.
+    """Collect logs and settings for somebody who helps you, in one archive.
 
     Name a run, or a plan to include its open run. Default: the open run. Nothing is changed. Hosts that do not answer
-    are listed and left out.
+    are listed and left out. Secrets are masked by their form, so read the archive before you send it.
     """
     subject = find(what)
     click.echo(f"Asking the hosts of {subject.what}; nothing is changed on them.", err=True)

@@ -21,7 +21,7 @@ class _Verbs(Verbs):
 
     sections: ClassVar = {
         "Before": ("triage", "history", "init", "validate", "preview"),
-        "Restore": ("run", "status", "serve", "resume", "rollback", "adopt"),
+        "Repair or restore": ("run", "status", "serve", "resume", "rollback", "adopt"),
         "After": ("report", "finish", "runs", "diagnose"),
         "Snapshots": ("snapshot",),
         "Practice": ("drill", "evidence", "fleet", "lab"),
@@ -29,6 +29,7 @@ class _Verbs(Verbs):
     }
     meant: ClassVar = {
         "restore": "run",
+        "repair": "triage",
         "apply": "run",
         "plan": "preview",
         "check": "preview",
@@ -70,11 +71,11 @@ class _Verbs(Verbs):
 @click.group(
     cls=_Verbs,
     context_settings={"help_option_names": ["-h", "--help"]},
-    epilog="Example: runbook preview --check plan.yaml",
+    epilog="Example: runbook triage --host root@cp1 --host root@cp2 --host root@cp3",
 )
 @click.version_option(__version__, prog_name="runbook")
 def cli() -> None:
-    """Restore etcd on self-managed Kubernetes control planes: previewed, journalled, resumable, reversible.
+    """Repair or restore etcd on self-managed Kubernetes control planes: previewed, journalled, resumable, reversible.
 
     Exit codes: 0 done · 1 a bug · 2 wrong usage or plan · 3 a check failed, no host was changed · 4 halted, resume or
     roll back · 5 in progress (`status --exit-code`) · 6 another run has locked a host · 7 restored but not verified ·
