@@ -151,8 +151,8 @@ class ApiServerConfig(ServiceConfig):
 
     @property
     def etcd_prefix(self) -> str:
-        """The prefix of its keys in etcd, without a slash at the end."""
-        return self.flag("etcd-prefix", ETCD_PREFIX).rstrip("/")
+        """The prefix of its keys in etcd, cleaned as the API server does: a slash before it, and none after it."""
+        return posixpath.normpath("/" + self.flag("etcd-prefix", ETCD_PREFIX).lstrip("/")).rstrip("/")
 
 
 @dataclass(frozen=True)

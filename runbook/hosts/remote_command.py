@@ -18,7 +18,7 @@ from runbook.hosts.login import Again, Unreachable
 from runbook.hosts.session import Ended, Frame, Lost, Opening, Session, Silent
 from runbook.model.recorded_words import words
 from runbook.model.step import Action, Command, Result
-from runbook.model.trouble import Cause, Trouble
+from runbook.model.trouble import Cause, Trouble, sudo_remedy
 
 CAP = 4 * 1024 * 1024
 """Bytes kept of a read-only command's output, and of its errors."""
@@ -128,10 +128,8 @@ def refusal(link: Link, ended: Ended, seconds: float = 0.0) -> Result:
     text = f"cannot start a shell on the host, so nothing was run (exit code {ended.code}): {ended.said}"
     if address.elevates and "sudo" in ended.said:
         cause = Cause.SUDO_REFUSED
-        text = (
-            f"sudo refused, so nothing was run: {ended.said}; allow {address.user} to use sudo without a password "
-            "(NOPASSWD: ALL in /etc/sudoers.d), or log in as root"
-        )
+        allow = sudo_remedy(address.user, ended.said)
+        text = f"sudo refused, so nothing was run: {ended.said}; {allow}, or log in as root"
     return Result(ended.code or NO_SHELL, err=text, seconds=seconds, trouble=Trouble(text, cause))
 
 

@@ -32,7 +32,7 @@ class Cause(StrEnum):
 MEANINGS: Mapping[Cause, tuple[str, str]] = {
     Cause.QUORUM_LOST: (
         "Half of the control-plane hosts or more do not answer, so the others have no quorum.",
-        "Boot them. If they are gone for good, restore on the survivors, as the message says.",
+        "Boot them. If they are gone for good, type `runbook triage`, which reads the survivors' disks.",
     ),
     Cause.UNREACHABLE: (
         "The host does not answer.",
@@ -97,3 +97,10 @@ class Trouble:
         if self.fix:
             return f"{self.text}: {self.fix}"
         return f"{self.text}; check {self.check}" if self.check else self.text
+
+
+def sudo_remedy(user: str, said: str) -> str:
+    """Return the change of sudo's rules that its refusal calls for."""
+    if "must have a tty" in said:
+        return f"allow {user} to use sudo without a terminal (Defaults:{user} !requiretty in /etc/sudoers.d)"
+    return f"allow {user} to use sudo without a password (NOPASSWD: ALL in /etc/sudoers.d)"

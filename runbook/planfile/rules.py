@@ -22,6 +22,8 @@ from runbook.planfile.schema import resolved, schema
 Complaint = tuple[Where, str]
 
 SPEC: Where = ("spec",)
+MOST_NODES = 99
+"""Far more than any control plane has: etcd recommends at most 7 members."""
 NODES: Where = ("spec", "nodes")
 API_HOSTS: Where = ("spec", "controlPlane", "hosts")
 ETCD_RUNS_AS: Where = ("spec", "etcd", "runsAs")
@@ -96,6 +98,7 @@ def run_errors(view: View) -> Iterator[Complaint]:
 
 def host_errors(view: View) -> Iterator[Complaint]:
     """Yield the errors in the hosts of any plan."""
+    yield from _too_many_nodes(view)
     yield from _names(view)
     yield from _hosts(view)
     yield from _urls(view)
@@ -383,6 +386,12 @@ def warn_sudo(view: View) -> Iterator[Complaint]:
                 next(filter(view.given, places)),
                 f"the user is {user} and sudo is never, but every step needs root; set sudo: auto",
             )
+
+
+def _too_many_nodes(view: View) -> Iterator[Complaint]:
+    for where in (NODES, (*SPEC, "controlPlane", "hosts")):
+        if (count := len(list(view.entries(where)))) > MOST_NODES:
+            yield where, f"found {count} hosts; allowed: at most {MOST_NODES}; list only control planes, not workers"
 
 
 def _warn_nodes(view: View) -> Iterator[Complaint]:
