@@ -18,6 +18,12 @@ from runbook.model.plan import Node
 
 Host = tuple[Node, Server]
 _STORES = {"sqlite": "SQLite", "external": "an external database"}
+_WITHOUT_RESTORE = (
+    "If a quorum serves, you need no restore: delete the lost server's Node, and let it join again without its data.",
+    "If the quorum is lost but a disk is intact, keep a copy of its db, and follow the steps from 2 with that server "
+    "as the first, but without --cluster-reset-restore-path: --cluster-reset alone keeps its data.",
+    "Only otherwise restore a snapshot:",
+)
 
 
 @dataclass(frozen=True)
@@ -34,10 +40,12 @@ class Order:
 
     warning: str
     tasks: tuple[Task, ...] = ()
+    first: tuple[str, ...] = ()
+    """The ways that lose less than a restore."""
 
     def lines(self) -> list[str]:
         """Return comments, and commands to type on this machine."""
-        lines = []
+        lines = [f"# {line}" for way in self.first for line in textwrap.wrap(way, 74, break_on_hyphens=False)]
         for number, task in enumerate(self.tasks, 1):
             head, *rest = textwrap.wrap(task.note, 71, break_long_words=False, break_on_hyphens=False)
             lines += [f"# {number}. {head}", *(f"#    {line}" for line in rest)]
@@ -46,7 +54,7 @@ class Order:
 
     def line(self) -> str:
         """Return the order as one line, for a finding."""
-        parts = [f"{self.warning}."]
+        parts = [f"{self.warning}.", *self.first]
         for number, task in enumerate(self.tasks, 1):
             hosts: dict[tuple[str, ...], list[str]] = {}
             for node, words in task.commands:
@@ -79,7 +87,8 @@ def order(servers: Sequence[Host], silent: Sequence[str] = ()) -> Order:
     warning = (
         f"deleting {db}, as the vendor's manual says for the other servers, also deletes the local snapshots in it"
     )
-    return Order(f"{warning}: move it instead", tuple(tasks))
+    loses = "a restore loses all changes since the snapshot; with a quorum or an intact disk, you need no restore"
+    return Order(f"{loses}; {warning}: move it instead", tuple(tasks), _WITHOUT_RESTORE)
 
 
 def _each(note: str, hosts: Sequence[Host], words: Callable[[Server], tuple[str, ...]]) -> Task:

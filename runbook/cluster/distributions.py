@@ -39,6 +39,8 @@ OTHERS = (
         restore="cluster-restore.sh DIRECTORY",
     ),
 )
+LAST_RESORT = "a restore loses all changes since the snapshot, so first try to recover from a member's own data"
+"""Stands beside every advice to use a distribution's own restore: runbook has not examined these disks."""
 SIGNS = tuple(sign for other in OTHERS for sign in other.signs)
 """All paths to look for."""
 

@@ -229,7 +229,7 @@ def _mind_snapshot(draft: Draft, found: Source, seen: Sequence[HostSurvey]) -> N
         newest = max(lying, default=(0, ""))[1]
         perhaps = f"; the newest file found on the hosts is {newest}" if newest else ""
         todo = "no --snapshot was given: replace the placeholder in spec.snapshot.from"
-        draft.warn("no snapshot", f"{todo}{perhaps}")
+        draft.warn("no snapshot", f"{todo}{perhaps}; `runbook triage` shows whether a disk has newer data")
 
 
 def _complete(draft: Draft, asked: Request) -> str:

@@ -113,7 +113,7 @@ def _refuse(seen: Sequence[HostSurvey]) -> None:
             "no host answered:\n  " + "\n  ".join(reasons),
             reference="no-host-answers",
             true=NO_PLAN,
-            means=f"at least one control plane must answer; if all are gone for good, {NEW_MACHINES}",
+            means=f"at least one control plane must answer; if all disks are gone for good, {NEW_MACHINES}",
             next=tuple(ssh_command(s.place, "true") for s in seen[:1]),
         )
     _unreadable(heard)
@@ -215,7 +215,7 @@ def _k3s(seen: Sequence[HostSurvey]) -> None:
         return
     order = k3s_restore.order(servers, [s.word for s in seen if s.silent])
     names = listed(dict.fromkeys(k3s_server.NAMES[server.kind] for _, server in servers))
-    verify = NextStep("runbook snapshot verify FILE --token-file TOKEN", "then follow the numbered steps above")
+    verify = NextStep("runbook snapshot verify FILE --token-file TOKEN", "only if you must restore: see above")
     raise Refused(
         f"this is {names}, not a kubeadm control plane: runbook does not restore {listed(n.name for n, _ in servers)}",
         reference="distribution-unsupported",
@@ -265,13 +265,13 @@ def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> Non
             reference="distribution-unsupported",
             true=NO_PLAN,
             means=means or "runbook restores only etcd that is a static pod of kubeadm, or the process of a unit",
-            next=("use that distribution's own restore procedure",),
+            next=(NextStep("follow that distribution's own recovery manual", distributions.LAST_RESORT),),
         )
     raise Refused(
         f"no etcd.yaml: {'; '.join(instead)}",
         reference="no-etcd-manifest",
         true=NO_PLAN,
-        means=f"runbook reads a member's settings from etcd.yaml; if all control planes are lost, {NEW_MACHINES}",
+        means=f"runbook reads a member's settings from etcd.yaml; if no disk has etcd's data, {NEW_MACHINES}",
         next=("move the manifests back to the kubelet's directory, or name the control planes with --host",),
     )
 

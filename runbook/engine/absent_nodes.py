@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 def declare(plan: Plan, journal: Journal, names: Sequence[str], *, resumes: bool = False) -> None:
     """Journal that the run continues without these nodes. Raises UsageError if the run cannot do without them."""
     past = replay(journal.lines)
-    most_absent(plan, [*past.away, *names])
+    most_absent(plan, [*past.away, *names], past.run)
     if new := [name for name in dict.fromkeys(names) if name not in past.away]:
         if resumes:
             refuse_running_api(plan, past, new)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.text import plural
-from runbook.model.command_lines import on_survivors
-from runbook.model.plan import Node, Plan
+from runbook.model.command_lines import after_lost_quorum
+from runbook.model.plan import Plan
 
 
 def may_be_absent(plan: Plan, names: Collection[str]) -> bool:
@@ -31,12 +31,10 @@ def refuse_for_fresh_hosts(names: Sequence[str]) -> None:
         )
 
 
-def most_absent(
-    plan: Plan, names: Sequence[str], way_out: Callable[[Plan, Sequence[Node]], Sequence[NextStep]] = on_survivors
-) -> None:
+def most_absent(plan: Plan, names: Sequence[str], run: str = "") -> None:
     """Raise UsageError if the plan lacks one of these nodes, or if they are not a minority of its nodes.
 
-    ``way_out`` returns the commands for the nodes that are left.
+    ``run`` is the ID of a run that has begun. Triage does not examine the hosts of such a run.
     """
     known = [n.name for n in plan.members]
     if plan.repair:  # it needs an API server's host only for a step there
@@ -66,6 +64,10 @@ def most_absent(
     most = len(known) - 1 if plan.repair else (len(known) - 1) // 2  # a repair forms no new cluster
     if len(absent) > most:
         rest = [node for node in plan.members if node.name not in absent]
+        way_out = after_lost_quorum(plan)
+        if run:
+            keep = "if they are gone for good, ask for help with this; do not restore over the survivors' disks"
+            way_out = NextStep(f"runbook diagnose {run}", keep)
         raise UsageError(
             f"--without {', '.join(absent)}: at most {most} of {plural(len(known), 'node')} may be left out, "
             f"not {len(absent)}",
@@ -74,6 +76,6 @@ def most_absent(
             means="the other nodes would have no quorum, and the nodes left out could form a second cluster",
             next=(
                 NextStep("boot one of these hosts, then type the same command with fewer --without"),
-                *(way_out(plan, rest) if rest else ()),
+                *([way_out] if rest else []),
             ),
         )

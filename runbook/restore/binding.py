@@ -15,7 +15,6 @@ from pathlib import Path
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.cluster import tools
-from runbook.guidance.survivors import save_and_restore
 from runbook.model.absent import most_absent, refuse_for_fresh_hosts
 from runbook.model.command_lines import typed
 from runbook.model.plan import Plan, RestorePlan
@@ -92,7 +91,7 @@ def leaving_out(plan: Plan, bound: RunInputs, names: Sequence[str]) -> RunInputs
         require_needed(plan, tuple(names))
     if plan.fresh_hosts:
         refuse_for_fresh_hosts(names)
-    most_absent(plan, names, save_and_restore)
+    most_absent(plan, names)
     if isinstance(plan, RestorePlan) and plan.snapshot.node in names:
         raise UsageError(
             f"--without {plan.snapshot.node}: the snapshot is on that node's disk (spec.snapshot.from)",

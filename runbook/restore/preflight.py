@@ -19,10 +19,9 @@ from runbook.checks.preflight.snapshot_integrity import summed_up
 from runbook.checks.runner import inspect
 from runbook.guidance import findings as finding_text
 from runbook.guidance.foreign_lock import by_another
-from runbook.guidance.survivors import save_and_restore
 from runbook.hosts.connecting import hosts_of, missing_files, targets
 from runbook.hosts.parallel import Fleet
-from runbook.model.command_lines import typed
+from runbook.model.command_lines import after_lost_quorum, triage, typed
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.step import Target
@@ -179,21 +178,23 @@ def _refused(plan: Plan, bound: RunInputs, found: Sequence[Finding]) -> Refused:
 
 
 def way_out(plan: Plan, bound: RunInputs, found: Sequence[Finding]) -> Sequence[NextStep]:
-    """Return the commands that restore without the silent nodes: on the others, or on the survivors alone."""
+    """Return the commands that lead on without the silent nodes. Triage comes before a restore of a snapshot."""
     silent = [n.name for n in plan.nodes if any(f.host == n.name and f.code in SILENT for f in found)]
     left = [n for n in plan.members if n.name not in {*silent, *bound.absent}]
     needed = plan.nodes if plan.fresh_hosts else plan.api_only
     if not isinstance(plan, RestorePlan) or not silent or not left or any(n.name in silent for n in needed):
         return ()
     if 2 * len(left) <= len(plan.members):
-        return save_and_restore(plan, left)
+        return (after_lost_quorum(plan),)
     words = typed(plan, replace(bound, absent=(*bound.absent, *silent)))
     those = listed(silent)
     run = NextStep(f"runbook run {words}", f"if {those} will not be back soon: `runbook resume` restores it later")
+    ask = NextStep(triage(plan), "first: the others may need no restore, or have newer data than the snapshot")
+    first = () if plan.compared_with_disks else (ask,)
     if plan.snapshot.node not in silent:
-        return (run,)
+        return (*first, run)
     copy = f"set spec.snapshot.from to a copy of the snapshot that is not on {plan.snapshot.node}"
-    return NextStep(f"$EDITOR {quote(str(plan.file))}", copy), run
+    return (*first, NextStep(f"$EDITOR {quote(str(plan.file))}", copy), run)
 
 
 def require_files(plan: Plan, bound: RunInputs) -> None:

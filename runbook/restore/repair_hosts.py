@@ -9,6 +9,7 @@ from runbook.base.errors import NextStep, UsageError
 from runbook.checks.commands import ask
 from runbook.hosts.connecting import hosts_of, missing_files
 from runbook.model import repair_order
+from runbook.model.command_lines import triage
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.model.transport import Claim
@@ -24,7 +25,7 @@ def require_needed(plan: Plan, absent: tuple[str, ...]) -> None:
             reference="node-needed",
             true="nothing was changed",
             means="the run did not start",
-            next=(NextStep("runbook triage --host HOST", "with all hosts: writes a plan for those that answer"),),
+            next=(NextStep(triage(plan), "writes a plan for the hosts that answer"),),
         )
 
 

@@ -68,7 +68,7 @@ def figures(desk: Desk) -> Iterator[tuple[str, str, str, object]]:
     yield "lines of a run that one check refuses", "-", "8", lines(desk, [FULL], "run", "--yes", code=3)
     yield "  with two warnings", "21", "8", lines(desk, [*USUAL, FULL], "run", "--yes", code=3)
     yield "commands with the way out, 1 of 3 dead", "1 of 3", "all", ways_out(desk, "--without m3", "m3")
-    yield "commands with the way out, 2 of 3 dead", "0 of 3", "all", ways_out(desk, "survivors.yaml", "m2", "m3")
+    yield "commands with the way out, 2 of 3 dead", "0 of 3", "all", ways_out(desk, "runbook triage", "m2", "m3")
     yield "seconds until a dead host is told", "65", "3", "needs a lab: tests/lab/test_hosts_silence.py"
     promised = {"drill": ("drill", "--help"), "HTML": ("report", desk.restore(code=3).id, "--output", "html")}
     missing = [name for name, words in promised.items() if desk.type(*words, code=None).code]

@@ -15,7 +15,7 @@ from tests.lab.kit import BUMP, Desk
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.parametrize(("nodes", "dead"), [(3, 1), (3, 2), (5, 2), (5, 3)])
+@pytest.mark.parametrize(("nodes", "dead"), [(3, 1), (5, 2)])
 def test_the_printed_commands_lead_out(fresh_lab: Callable[..., Lab], tmp_path: Path, nodes: int, dead: int) -> None:
     desk = Desk(fresh_lab(nodes=nodes), tmp_path)
     desk.write_plan()
@@ -25,7 +25,7 @@ def test_the_printed_commands_lead_out(fresh_lab: Callable[..., Lab], tmp_path: 
     refused = json.loads(desk.runbook("preview", "--check", desk.plan, "--output", "json", code=3).stdout)
     typed = [shlex.split(step.partition("   #")[0]) for step in refused["next"]]
     ways = [words[1:] for words in typed if words[0] == "runbook" and words[1] != "preview"]
-    assert [words[0] for words in ways] == (["run"] if 2 * dead < nodes else ["init", "run"])
+    assert [words[0] for words in ways] == ["triage", "run"]
     for words in ways:
         desk.runbook(*words, *(["--yes"] if words[0] == "run" else []), cwd=tmp_path)
     assert desk.status()["state"] == "complete"
@@ -34,21 +34,18 @@ def test_the_printed_commands_lead_out(fresh_lab: Callable[..., Lab], tmp_path: 
         assert desk.revision(host.name) >= revision + BUMP
 
 
-def test_the_survivor_has_the_newest_data(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    """A member without a quorum still gives a snapshot, so nothing is lost."""
-    desk = Desk(fresh_lab(nodes=3), tmp_path)
+@pytest.mark.parametrize("nodes", [3, 5])
+def test_the_survivor_has_the_newest_data(fresh_lab: Callable[..., Lab], tmp_path: Path, nodes: int) -> None:
+    desk = Desk(fresh_lab(nodes=nodes), tmp_path)
     desk.write_plan()
     desk.take_snapshot()
-    desk.lab.crash("m2")
-    desk.lab.crash("m3")
+    for host in desk.lab.nodes[nodes // 2 :]:
+        desk.lab.crash(host.name)
     refused = json.loads(desk.runbook("preview", "--check", desk.plan, "--output", "json", code=3).stdout)
     typed = [shlex.split(step.partition("   #")[0]) for step in refused["next"]]
-    (saves,) = [words for words in typed if words[0] == "ssh"]
-    assert desk.lab.popen_operator(saves).wait(60) == 0
-    (init,) = [words for words in typed if words[:2] == ["runbook", "init"]]
-    init[init.index("--snapshot") + 1] = f"host://m1{shlex.split(saves[-1])[-1]}"
-    desk.runbook(*init[1:], cwd=tmp_path)
-    desk.runbook("run", "survivors.yaml", "--yes", cwd=tmp_path)
+    assert [words[1] for words in typed] == ["preview", "triage"]
+    found = json.loads(desk.runbook(*typed[1][1:], "--output", "json", cwd=tmp_path).stdout)
+    desk.runbook("run", found["ways"][0]["plan"], "--yes", cwd=tmp_path)
     assert desk.get("m1", "era") == "lost", "what the old snapshot does not have"
 
 

@@ -16,7 +16,7 @@ from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.trouble import Cause, Trouble
+from runbook.model.trouble import Cause, Trouble, sudo_remedy
 
 
 def _advice(place: Node | Worker, trouble: Trouble) -> str:
@@ -24,10 +24,8 @@ def _advice(place: Node | Worker, trouble: Trouble) -> str:
     known, attempt = place.ssh.known_hosts_file, ssh_command(place, "true")
     match trouble.cause:
         case Cause.SUDO_REFUSED:
-            return (
-                f"on {place.host}, allow the SSH user {place.ssh.user} to use sudo without a password (NOPASSWD), or "
-                "log in as root: spec.ssh.user: root"
-            )
+            allow = sudo_remedy(place.ssh.user, trouble.text)
+            return f"on {place.host}, {allow}, or log in as root: spec.ssh.user: root"
         case Cause.KEY_CERTIFIED:
             return f"add the host's own key to {known}: {trouble.fix}"
         case Cause.KEY_UNKNOWN:
@@ -69,7 +67,7 @@ def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequen
     left = [node for node in plan.members if node.name not in missing]
     if left:
         names = listed(node.name for node in left)
-        do += f"; if they are gone for good, restore {names} alone, with the last commands of `runbook preview --check`"
+        do += f"; if they are gone for good, type `runbook triage`: {names} may have newer data than the snapshot"
     return replace(check.blocks("", saw, do), code=Cause.QUORUM_LOST)
 
 
@@ -93,7 +91,8 @@ def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] =
                 yield replace(found, code=trouble.cause)
             elif not result.ok:
                 saw = f"cannot run commands as root on this host: {result.tail() or f'exit code {result.code}'}"
-                yield replace(say(place.name, saw, _advice(place, SUDO) + more), code=SUDO.cause)
+                do = _advice(place, replace(SUDO, text=result.err))
+                yield replace(say(place.name, saw, do + more), code=SUDO.cause)
             elif result.out.strip() != "0":
                 saw = f"commands on this host run with the user ID {brief(result.out)}, not as root (0)"
                 do = (

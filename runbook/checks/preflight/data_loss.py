@@ -31,7 +31,8 @@ from runbook.snapshots.wal.summary import Tail
 
 SECONDS = 15
 """Maximum seconds for a host to list its objects."""
-SAVE_FIRST = "if you need these changes, use a newer snapshot, or save the objects first (kubectl get KIND -A -o yaml)"
+SAVE_FIRST = "if you need these changes, ask `runbook triage`, or save the objects first (kubectl get KIND -A -o yaml)"
+TRIAGE_FIRST = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
 NAMED = {
     "namespaces-gone": (
         "these namespaces are newer than the restored data, and will be gone",
@@ -114,7 +115,7 @@ class _Source:
 class WhatIsLost(OfContent, id="WhatIsLost"):
     """Writes since the snapshot, which a restore loses."""
 
-    advice = "Use a newer snapshot, or save the new objects first."
+    advice = "Ask `runbook triage` for a way that loses less, or save the new objects first."
     severity, always_shown = Severity.WARNS, True
 
     def asks(self, n: Target) -> Sequence[Command]:
@@ -152,7 +153,8 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
             yield from self._compared(*serving, content, source)
         elif seen:
             why = next((one.why for _, one in lists), "no etcd answers")
-            yield from self._uncounted(content, source, why, "check whether you have a newer snapshot")
+            do = "check whether you have a newer snapshot" if plan.restore.compared_with_disks else TRIAGE_FIRST
+            yield from self._uncounted(content, source, why, do)
 
     def _recovered(
         self, account: Mapping[str, Any], content: Content, serving: tuple[Node, Living] | None, now: float
@@ -189,7 +191,8 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
                 f"etcd on {node.name} is at revision {now.revision}, below the snapshot's {content.revision}: it "
                 "started with an empty disk, or is behind, or the snapshot is from another cluster"
             )
-            yield from self._uncounted(content, source, why, "check manually that the snapshot is from this cluster")
+            do = "check that the snapshot is from this cluster; `runbook triage` shows whether a disk has newer data"
+            yield from self._uncounted(content, source, why, do)
             return
         source = replace(source, says=f"{source.says}, {plural(gap, 'revision')} before the current one on {node.name}")
         if not now.whole:

@@ -44,7 +44,8 @@ def refusal(
         return saw, "ask the provider's support, or restore the Kubernetes objects from a backup"
     if kinds:
         saw = f"this host runs {listed(kind.name for kind in kinds)}, which does not run etcd in kubeadm's static pods"
-        return saw, f"restore etcd with the distribution's own command: {listed(kind.restore for kind in kinds)}"
+        own = listed(kind.restore for kind in kinds)
+        return saw, f"{distributions.LAST_RESORT}; the distribution's own restore is: {own}"
     if unit:
         return None
     if "service etcd" in lines:
@@ -71,7 +72,7 @@ def _k3s_server(text: str) -> k3s_server.Server | None:
 class Distribution(Check, id="Distribution"):
     """No host belongs to a distribution that manages etcd."""
 
-    advice = "Use the restore command of the host's distribution."
+    advice = "Follow the recovery manual of the host's distribution. A restore of a snapshot comes last."
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Signs of other distributions. This comes first, because most other checks would make no sense there."""

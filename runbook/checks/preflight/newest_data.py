@@ -76,8 +76,7 @@ class FollowedLogEnd(Check, id="FollowedLogEnd"):
             f"the followed log ends at {utc(end)}, but etcd on {', '.join(later)} wrote for another "
             f"{duration(max(later.values()))}: the follower had stopped, or the last segments were removed"
         )
-        do = "unless these members have started again empty, member://freshest has newer data"
-        do = f"run `runbook triage`: {do}" if plan.is_stacked else do
+        do = "run `runbook triage`: unless these members have started again empty, member://freshest has newer data"
         if plan.restore.compared_with_disks:
             do = "find out why the log ends early; if another disk can be brought back, it may have the later writes"
         yield self.warns("", saw, do, {"end": ends[0], "hosts": list(later)})

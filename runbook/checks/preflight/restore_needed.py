@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from runbook.checks.commands import is_api_host, is_member
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight import snapshot_content
+from runbook.checks.preflight.data_loss import TRIAGE_FIRST
 from runbook.checks.preflight.members import QUICK, members_listing, nodes_listing, own_status, statuses
 from runbook.cluster import clients, identity
 from runbook.cluster.host_config import ETCD_PREFIX
@@ -89,9 +90,7 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
                 saw += "the ConfigMap kube-system/kubeadm-config is missing"
                 if identity.setup_of(plan) is not identity.BY_KUBEADM:
                     saw = f"etcd answers on {', '.join(hosts)}; nothing shows whether it has started again empty"
-                do = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
-                if not plan.is_stacked:
-                    do = "a disk may have newer data than the snapshot; to restore that instead, use member://freshest"
+                do = TRIAGE_FIRST
                 if plan.restore.compared_with_disks:
                     do = "if clients wrote there what you need, save it first: the restore replaces that cluster"
             else:
@@ -108,9 +107,8 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
         saw += "restored revision" if plan.restore.snapshot.recovery else "snapshot"
         do = (
             "restore only to undo a mistake, such as deleted objects. To get one object back without an outage: "
-            "`runbook snapshot extract`. If only one member is broken, "
+            "`runbook snapshot extract`. If only one member is broken, `runbook triage` writes a plan that repairs it"
         )
-        do += "`runbook triage` writes a plan that repairs it" if plan.is_stacked else "replace that member instead"
         return self.warns("", saw, do, {"state": "healthy" if known else "unknown"})
 
 

@@ -112,7 +112,7 @@ class NodesReady(OnCluster, id="NodesReady"):
             yield self.blocks("", f"cannot list the nodes: {instead}", CHECK_API_SERVERS)
         elif not nodes:
             yield self.blocks(
-                "", "the restored cluster has no nodes", "go back with `runbook rollback`, and restore another snapshot"
+                "", "the restored cluster has no nodes", "go back with `runbook rollback`, then type `runbook triage`"
             )
         elif waiting:
             known = next((n for n in plan.api_hosts if kube_name(n, tuple(nodes)) in waiting), None)

@@ -33,7 +33,7 @@ def test_a_refusal_is_short_and_has_the_way_out(desk: Desk) -> None:
     for found in (FULL, *dead("m3")):
         assert lines(desk, [found], "run", "--yes", code=3) <= 11
         assert lines(desk, [*USUAL, found], "run", "--yes", code=3) <= 12, "all warnings share one line"
-    assert ways_out(desk, "--without m3", "m3") == ways_out(desk, "survivors.yaml", "m2", "m3") == "3 of 3"
+    assert ways_out(desk, "--without m3", "m3") == ways_out(desk, "runbook triage", "m2", "m3") == "3 of 3"
 
 
 def test_every_command_has_an_example_and_json(desk: Desk) -> None:

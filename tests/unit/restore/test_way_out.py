@@ -11,8 +11,10 @@ import pytest
 
 from runbook.base.errors import UsageError
 from runbook.checks.preflight import snapshot_integrity
+from runbook.model.command_lines import triage
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Snapshot, Tools
+from runbook.model.step import RunInputs, Target
 from runbook.model.trouble import Cause
 from runbook.restore.binding import leaving_out
 from runbook.restore.preflight import way_out
@@ -26,8 +28,8 @@ ON_M1 = Snapshot("host://m1/s.db", Path("/s.db"), "m1")
     ("silent", "commands"),
     [
         ([], []),
-        (["m2"], ["runbook run plan.yaml --without m2"]),
-        (["m1"], ["$EDITOR plan.yaml", "runbook run plan.yaml --without m1"]),
+        (["m2"], [triage(plan()), "runbook run plan.yaml --without m2"]),
+        (["m1"], [triage(plan()), "$EDITOR plan.yaml", "runbook run plan.yaml --without m1"]),
     ],
 )
 def test_a_silent_minority(silent: Sequence[str], commands: Sequence[str]) -> None:
@@ -36,19 +38,21 @@ def test_a_silent_minority(silent: Sequence[str], commands: Sequence[str]) -> No
     assert [step.command for step in steps] == commands
 
 
-def test_too_many_left_out_have_the_same_way_out() -> None:
+def test_too_many_left_out_lead_only_to_triage() -> None:
     with pytest.raises(UsageError) as refused:
         leaving_out(plan(), BOUND, ["m2", "m3"])
     assert refused.value.next[1:] == way_out(plan(), BOUND, dead("m2", "m3"))
+    assert [step.command for step in refused.value.next[1:]] == [triage(plan())]
 
 
-def test_uploaded_tools_save_the_survivors_data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_uploaded_tools_save_a_member_s_data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     tools, brought = tmp_path / "my tools", tmp_path / "brought"
     tools.mkdir()
     (tools / "etcdctl").write_text('#!/bin/sh\necho "$@"\n')
     monkeypatch.setattr(snapshot_integrity, "BROUGHT", str(brought))
-    steps = way_out(replace(plan(), tools=Tools(upload=tools)), BOUND, dead("m2", "m3"))
-    pasted = "\n".join(['ssh() { shift; sh -c "$*"; }', *(step for step in steps if step.command.startswith("ssh "))])
+    whole = replace(plan(), tools=Tools(upload=tools))
+    steps = snapshot_integrity.save_there(Target(whole, RunInputs(), whole.nodes[0]))
+    pasted = "\n".join(['ssh() { shift; sh -c "$*"; }', *steps])
     done = subprocess.run(["sh", "-ec", pasted], capture_output=True, text=True, check=True)
     assert done.stdout.split()[-3:] == ["snapshot", "save", snapshot_integrity.NEWEST]
     assert not brought.exists()
