@@ -1,18 +1,43 @@
-"""The one thing about the build that pyproject.toml cannot say."""
+"""What pyproject.toml cannot say about the build: it starts clean, and it records its commit."""
 
 import shutil
+import subprocess
+from pathlib import Path
 
 from setuptools import setup
 from setuptools.command.build import build
+from setuptools.command.sdist import sdist
 
 
-class CleanBuild(build):
+def record_commit(tree: str) -> None:
+    """Write the clone's commit into a copy of the package. An unpacked archive has its commit there already."""
+    file = Path(tree, "runbook/runs/commit.txt")
+    if not (file.exists() and shutil.which("git")):  # an editable install copies nothing
+        return
+    # With --git-dir, git takes no repository further up, and also reads the clone of another user, as under sudo.
+    head = subprocess.run(["git", "--git-dir=.git", "rev-parse", "--verify", "HEAD"], capture_output=True, check=False)
+    if head.returncode == 0:
+        file.unlink()  # it may be a hard link to the source
+        file.write_bytes(head.stdout)
+
+
+class Build(build):
     """Start with an empty build directory: setuptools would pack the modules that an earlier version left there."""
 
     def run(self) -> None:
         """Remove the copy of the package from the last build, then build."""
         shutil.rmtree(f"{self.build_lib}/runbook", ignore_errors=True)
         super().run()
+        record_commit(self.build_lib)
 
 
-setup(cmdclass={"build": CleanBuild})
+class SourceArchive(sdist):
+    """A source archive that passes its commit on to the wheels that are built from it."""
+
+    def make_release_tree(self, base_dir: str, files: list[str]) -> None:
+        """Copy the files, and record the commit."""
+        super().make_release_tree(base_dir, files)
+        record_commit(base_dir)
+
+
+setup(cmdclass={"build": Build, "sdist": SourceArchive})

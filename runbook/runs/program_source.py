@@ -25,11 +25,20 @@ _FILE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._+-]{0,150}\.(?:whl|tar\.gz|pyz)")
 
 
 def origin() -> dict[str, str]:
-    """Return ``commit``, or ``file`` and ``sha256``; {} if neither is known. Reads only files, and never raises."""
+    """Return ``commit``, ``file`` and ``sha256``, as far as they are known. Reads only files, and never raises."""
+    package = Path(__file__).resolve().parents[1]
     try:
-        return _checkout(Path(__file__).resolve().parents[2]) or _one_file() or _direct_url()
+        if built := _built_from(package):
+            return (_one_file() or _direct_url()) | built
+        return _checkout(package.parent) or _one_file() or _direct_url()
     except (OSError, ValueError, RecursionError):
         return {}
+
+
+def _built_from(package: Path) -> dict[str, str]:
+    """Return the commit that setup.py or `git archive` has recorded. In a clone, the file has a placeholder."""
+    file = package / "runs/commit.txt"
+    return _known({"commit": file.read_text().strip()}) if file.is_file() else {}
 
 
 def _checkout(root: Path) -> dict[str, str]:
@@ -104,18 +113,20 @@ def _environment(commit: str) -> str:
 
 
 def to_install(build: Mapping[str, Any]) -> tuple[NextStep, ...]:
-    """Return the command to get that program, next to this one; () if the journal does not name the program."""
+    """Return the ways to get that program, next to this one; () if the journal does not name the program."""
     known = _installed(build)
+    steps = []
     if commit := known.get("commit"):
         place = _environment(commit)
         # Not pip's git+file://: from a shallow clone, git would start fetches without end.
         typed = f"git archive --prefix=runbook/ -o {place}.tar.gz {commit} && python3 -m venv {place}"
         typed += f" && {place}/bin/pip install {place}.tar.gz"
-        return (NextStep(typed, f"in the top directory of a clone of this project: installs {place}/bin/runbook"),)
+        steps.append(NextStep(typed, f"in the top directory of a clone of this project: installs {place}/bin/runbook"))
     if {"file", "sha256"} <= known.keys():
         use = f"{'python3' if known['file'].endswith('.pyz') else 'pip install'} ./{known['file']}"
-        return (NextStep(f"sha256sum {known['file']}", f"must print {known['sha256']}; then: {use}"),)
-    return ()
+        note = f"must print {known['sha256']}; then: {use}"
+        steps.append(NextStep(f"sha256sum {known['file']}", f"or, without a clone: {note}" if steps else note))
+    return tuple(steps)
 
 
 def with_build(build: Mapping[str, Any], steps: Iterable[NextStep], verbs: Collection[str]) -> tuple[NextStep, ...]:
