@@ -20,15 +20,15 @@ class Laptop:
     home: Path
 
     def run(self, release, name):
-        """Bring the run of this name here: refused, killed or closed."""
+        """Bring the run of this name here, such as refused, killed or closed."""
         (source,) = (release.stored / name / "runs").iterdir()
         return Run(shutil.copytree(source, self.home / "state/runs" / source.name))
 
-    def store(self, release):
+    def store(self, release, below=""):
         """Bring the release's store here. Return its directory, and the option that decrypts it."""
-        key = Path(shutil.copy(release.stored / "age-key.txt", self.home))
+        key = Path(shutil.copy(release.stored / below / "age-key.txt", self.home))
         key.chmod(0o600)
-        return shutil.copytree(release.stored / "store", self.home / "store"), ("--identity-file", key)
+        return shutil.copytree(release.stored / below / "store", self.home / "store"), ("--identity-file", key)
 
     def type(self, *words, code=0):
         """Type a command; fails if its exit code is another one."""

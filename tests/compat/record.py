@@ -1,25 +1,26 @@
 """Let a release write the files of stored/VERSION on a lab: `python -m tests.compat.record VERSION`.
 
-Record a release once, when it is made. Needs root. The snapshots hold only the lab's made-up objects. The two kinds of
-private keys that are kept were made for these files alone: the one that decrypts the store, and the one that signs the
-journal of the killed run.
+Record a release once, when it is made. Needs root. The snapshots hold only the lab's made-up objects. All private keys
+that are kept were made for these files alone: those that decrypt the stores, the one that signs the journal of the
+killed run, and, inside the bundle, those of a lab that is gone.
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
+import os
 import shutil
 import sys
+from functools import partial
 from pathlib import Path
-
-import pyrage
-import yaml
 
 from runbook.lab import Lab
 from runbook.lab.guest import kernel
 from tests.compat import options
-from tests.compat.releases import FIRST, RELEASES, run
+from tests.compat.releases import FIRST, RELEASES, WITH_REPAIRS, run
 from tests.compat.responder import Responder
+from tests.lab import repairkit
 
 HOME = Path("/srv/incident")
 SNAPSHOT = "/var/tmp/snapshot.db"
@@ -37,26 +38,19 @@ def become_a_laptop():
 
 def backups(release, at, out):
     """A snapshot in a store; from 0.2.0 on signed, with a followed log and the evidence of a drill."""
-    key = pyrage.x25519.Identity.generate()
-    (out / "age-key.txt").write_text(f"# A throwaway key. It decrypts only the lab's snapshot in store/.\n{key}\n")
-    (HOME / "store").mkdir()
-    restore = yaml.safe_load(at.plan.read_text())["spec"]
-    spec = {"store": {"url": f"file://{HOME}/store"}, "nodes": restore["nodes"], "ssh": restore["ssh"]}
-    spec |= {"compress": True, "encrypt": {"recipients": [str(key.to_public())]}}
+    spec = {}
     if release is not FIRST:
         run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "", "-f", HOME / "signer")
         shutil.copy(HOME / "signer.pub", out)
         spec["sign"] = str(HOME / "signer")
-    plan = HOME / "backup.yaml"
-    plan.write_text(
-        yaml.safe_dump({"apiVersion": "runbook/v1", "kind": "EtcdBackup", "metadata": {"name": "lab"}, "spec": spec})
-    )
+    plan = at.write_backup(**spec)
+    shutil.copy(at.age_key, out)
     at.etcdctl("m1", "del", "after")
     at.put("era", "kept")
     at.released(release, "snapshot", *(("save",) if release is FIRST else ("follow", "--once")), plan)
     at.put("era", "lost")
     at.put("after", "the snapshot")
-    newest = (f"file://{HOME}/store?latest=verified", "--identity-file", shutil.copy(out / "age-key.txt", HOME))
+    newest = (f"file://{HOME}/store?latest=verified", "--identity-file", at.age_key)
     if release is not FIRST:
         at.released(release, "snapshot", "follow", "--once", plan)
         at.released(release, "drill", *newest, "--sign", HOME / "signer")
@@ -79,20 +73,23 @@ def plans(release, at, out):
         (out / f"plans/{kind}.yaml").write_text(text.replace(str(release.python().parents[1]), "/opt/runbook"))
 
 
+def keep_run(release, at, out, name, *also):
+    """Keep the newest run, with what the release itself says about it."""
+    directory = max((at.home / "state/runs").iterdir())
+    kept = out / name / "runs" / directory.name
+    kept.mkdir(parents=True)
+    shutil.copy(directory / "journal.jsonl", kept)
+    for path in (*directory.glob("plan*.yaml"), *map(directory.joinpath, also)):
+        shutil.copy(path, kept)
+    said = at.released(release, "status", directory.name, "--output", "json").stdout
+    (out / name / "status.json").write_text(json.dumps(json.loads(said), indent=1) + "\n")
+
+
 def runs(release, at, out):
-    """Three runs, each with what the release itself says about it: refused, killed and closed."""
-
-    def keep(name, *also):
-        directory = max((HOME / "state/runs").iterdir())
-        kept = out / name / "runs" / directory.name
-        kept.mkdir(parents=True)
-        for path in (directory / "journal.jsonl", *directory.glob("plan*.yaml"), *map(directory.joinpath, also)):
-            shutil.copy(path, kept)
-        said = at.released(release, "status", directory.name, "--output", "json").stdout
-        (out / name / "status.json").write_text(json.dumps(json.loads(said), indent=1) + "\n")
-
+    """Three restores: refused, killed and closed."""
+    keep = partial(keep_run, release, at, out)
     snapshot = {"from": f"host://m1{SNAPSHOT}"}
-    at.write_plan(snapshot=snapshot, tools={"etcdutl": "/missing/etcdutl"})
+    at.write_plan(snapshot=snapshot, paths={"dataDir": "/var/lib/missing"})
     at.released(release, "run", at.plan, "--yes", code=3)
     keep("refused")
 
@@ -111,6 +108,43 @@ def runs(release, at, out):
     keep("closed")
 
 
+def whole_run(release, at, out, name, plan):
+    """Run a plan and finish the run. A test cuts the journal to get an unfinished one."""
+    plan.write_text(plan.read_text().replace(str(release.python().parents[1]), "/opt/runbook"))
+    at.released(release, "run", plan, "--yes")
+    at.released(release, "finish", "--yes")
+    keep_run(release, at, out, name)
+
+
+def repairs(release, at, out):
+    whole_run(release, at, out, "replace", repairkit.plan(at, {"replace": "m3"}))
+    whole_run(release, at, out, "renewal", repairkit.plan(at, {"renewCertificates": "m1"}, {"renewCertificates": "m2"}))
+
+
+def units(release, at, out):
+    at.init(release, at.snapshot)
+    whole_run(release, at, out, "units", at.plan)
+
+
+def new_machines(release, at, out):
+    """A store with a bundle, and the restore from it."""
+    os.environ["RUNBOOK_AGE_IDENTITY"] = str(at.age_key)
+    at.init(release, at.lose_machines(release), "--fresh-hosts")
+    shutil.copytree(at.home / "store", out / "new-machines/store")
+    shutil.copy(at.age_key, out / "new-machines")
+    whole_run(release, at, out, "new-machines", at.plan)
+
+
+@contextlib.contextmanager
+def on_a_lab(release, home, **layout):
+    home.mkdir(exist_ok=True)
+    name = f"released-{release.version.replace('.', '-')}"
+    try:
+        yield Responder(Lab.up(name, **layout), home)
+    finally:
+        Lab(name).down()
+
+
 def main(version):
     release = next(one for one in RELEASES if one.version == version)
     listed = run(release.python(), "-I", options.__file__)
@@ -118,13 +152,16 @@ def main(version):
     out = HOME / "recorded"
     out.mkdir()
     (out / "options.txt").write_text(listed)
-    lab = Lab.up(f"released-{version.replace('.', '-')}", nodes=1)
-    try:
-        at = Responder(lab, HOME)
+    with on_a_lab(release, HOME, nodes=1) as at:
         for part in (backups, plans, runs):
             part(release, at, out)
-    finally:
-        lab.down()
+    if release in WITH_REPAIRS:
+        with on_a_lab(release, HOME / "repairs", nodes=3) as at:
+            repairs(release, at, out)
+        with on_a_lab(release, HOME / "units", nodes=1, units="etcd") as at:
+            units(release, at, out)
+        with on_a_lab(release, HOME / "new", nodes=1) as at:
+            new_machines(release, at, out)
     shutil.rmtree(release.stored, ignore_errors=True)
     shutil.copytree(out, release.stored)
 

@@ -88,4 +88,10 @@ class Release:
 
 FIRST = Release("0.1.0", "465b10bfe23566ecef45bf18696d26b4e07de2fc", "constraints.txt", "runbook.journal")
 SECOND = Release("0.2.0", "9968abf940e90ed816ab6470ac91c3e483aa7fd6", "requirements.txt", "runbook.runs.journal")
-RELEASES = (FIRST, SECOND)
+THIRD = Release("0.3.0", "fd2b3d72a73dac75bb445c0c6673cb4c613c5243", "requirements.txt", "runbook.runs.journal")
+RELEASES = (FIRST, SECOND, THIRD)
+RESUMABLE = RELEASES[1:]
+"""The releases whose unfinished runs today's program continues. They also sign, follow and drill."""
+WITH_REPAIRS = RELEASES[2:]
+"""The releases that have repairs, units and new machines."""
+LAST = RELEASES[-1]

@@ -7,6 +7,9 @@ import os
 import signal
 import subprocess
 
+import pyrage
+import yaml
+
 from tests.faults.kit import Row
 
 KILLED = """
@@ -43,6 +46,41 @@ class Responder(Row):
         """Type a command of a released program, which is killed at the first journal line with these fields."""
         launcher = [release.python(), "-I", "-c", KILLED, release.journal_module, json.dumps(line)]
         self.typed([*launcher, *words], -signal.SIGKILL)
+
+    def logins(self):
+        """Return the options that name all nodes."""
+        hosts = [f"--host=root@{node.ip}" for node in self.lab.nodes]
+        return [*hosts, f"--identity-file={self.lab.identity}", f"--known-hosts-file={self.lab.known_hosts}"]
+
+    def init(self, release, snapshot, *words):
+        """Let a release write the plan of a restore."""
+        self.released(release, "init", *self.logins(), f"--snapshot={snapshot}", *words, "-o", self.plan, "--force")
+
+    def write_backup(self, **spec):
+        """Write a backup plan, its empty `store`, and the `age-key.txt` that decrypts it. Return the plan."""
+        key, store, file = pyrage.x25519.Identity.generate(), self.home / "store", self.home / "backup.yaml"
+        self.age_key.touch(0o600)
+        self.age_key.write_text(f"# A throwaway key. It decrypts only the lab's snapshot in store/.\n{key}\n")
+        store.mkdir()
+        restore = yaml.safe_load(self.plan.read_text())["spec"]
+        spec |= {"store": {"url": f"file://{store}"}, "nodes": restore["nodes"], "ssh": restore["ssh"]}
+        spec |= {"compress": True, "encrypt": {"recipients": [str(key.to_public())]}}
+        plan = {"apiVersion": "runbook/v1", "kind": "EtcdBackup", "metadata": {"name": "lab"}, "spec": spec}
+        file.write_text(yaml.safe_dump(plan))
+        return file
+
+    @property
+    def age_key(self):
+        return self.home / "age-key.txt"
+
+    def lose_machines(self, release):
+        """Let a release store a snapshot with a bundle, then empty every host. Return the snapshot's URL."""
+        self.etcdctl("m1", "del", "after")
+        self.put("era", "kept")
+        self.released(release, "snapshot", "save", self.write_backup(bundle=True))
+        for node in self.lab.nodes:
+            self.sh(node.name, "kubeadm reset --force")
+        return f"file://{self.home}/store?latest"
 
     def document(self, *words, code=0):
         """Return what a command of today's program prints for programs."""

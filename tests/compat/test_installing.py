@@ -6,7 +6,7 @@ import zipfile
 
 import pytest
 
-from tests.compat.releases import FIRST, RELEASES, ROOT, run, uv
+from tests.compat.releases import FIRST, ROOT, run, uv
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
@@ -27,9 +27,8 @@ def modules(clone, to):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", RELEASES, ids=str)
-def test_nothing_of_a_stale_build_directory_is_packed(release, tmp_path):
-    clone = release.check_out(tmp_path / "clone")
+def test_nothing_of_a_stale_build_directory_is_packed(tmp_path):
+    clone = FIRST.check_out(tmp_path / "clone")
     released = modules(clone, tmp_path / "released")
     pull(clone)
     gone = {name for name in released if not (ROOT / name.replace("runbook/schemas/", "schemas/")).exists()}

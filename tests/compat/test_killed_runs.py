@@ -1,10 +1,10 @@
-"""0.2.0 is killed in each phase, and today's program ends its run. etcd and the hosts' disks say how it ended."""
+"""A release is killed in each phase, and today's program ends its run. etcd and the hosts' disks say how it ended."""
 
 import pytest
 
-from tests.compat.releases import SECOND
+from tests.compat.releases import RESUMABLE
 
-pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.lab, pytest.mark.parametrize("release", RESUMABLE, ids=str)]
 
 PHASES = {
     "checking": {"event": "finding"},
@@ -30,8 +30,8 @@ def _nothing_is_left(responder):
     assert responder.tree() == before
 
 
-def killed_run(responder, phase):
-    responder.killed(SECOND, ("run", responder.plan, "--yes"), PHASES[phase])
+def killed_run(release, responder, phase):
+    responder.killed(release, ("run", responder.plan, "--yes"), PHASES[phase])
 
 
 def adopted(responder):
@@ -41,22 +41,22 @@ def adopted(responder):
 
 
 @pytest.mark.parametrize("phase", PHASES)
-def test_a_killed_run_is_resumed(responder, phase):
-    killed_run(responder, phase)
+def test_a_killed_run_is_resumed(release, responder, phase):
+    killed_run(release, responder, phase)
     responder.runbook("resume", "--output", "json")
     responder.restored()
 
 
 @pytest.mark.parametrize("phase", PHASES)
-def test_a_killed_run_is_rolled_back(responder, phase):
-    killed_run(responder, phase)
+def test_a_killed_run_is_rolled_back(release, responder, phase):
+    killed_run(release, responder, phase)
     responder.runbook("rollback", "--discard-writes", "--output", "json")
     responder.rolled_back()
 
 
 @pytest.mark.parametrize("phase", [phase for phase in PHASES if phase != "checking"])  # no host knows of it by then
-def test_a_killed_run_is_adopted_and_resumed(responder, phase):
-    killed_run(responder, phase)
+def test_a_killed_run_is_adopted_and_resumed(release, responder, phase):
+    killed_run(release, responder, phase)
     second = adopted(responder)
     second.runbook("resume")
     second.restored()
@@ -64,24 +64,24 @@ def test_a_killed_run_is_adopted_and_resumed(responder, phase):
 
 @pytest.mark.parametrize("laptop", ["kept", "lost"])
 @pytest.mark.parametrize("phase", ROLLBACKS)
-def test_a_killed_rollback_is_completed(responder, phase, laptop):
+def test_a_killed_rollback_is_completed(release, responder, phase, laptop):
     forward, back = ROLLBACKS[phase]
-    killed_run(responder, forward)
-    responder.killed(SECOND, ("rollback", "--discard-writes"), back)
+    killed_run(release, responder, forward)
+    responder.killed(release, ("rollback", "--discard-writes"), back)
     responder = responder if laptop == "kept" else adopted(responder)
     responder.runbook("rollback", "--discard-writes")
     responder.rolled_back()
 
 
-def test_the_release_does_not_continue_a_run_of_today(responder):
+def test_the_release_does_not_continue_a_run_of_today(release, responder):
     responder.kill_at(("run", responder.plan, "--yes"), lambda line: line.get("step") == "SwapData")
-    refused = responder.released(SECOND, "resume", "--output", "json", code=2)
+    refused = responder.released(release, "resume", "--output", "json", code=2)
     assert '"other-version"' in refused.stdout + refused.stderr
     responder.runbook("resume")
     responder.restored()
 
 
-def test_a_killed_finish_is_completed(responder):
-    responder.released(SECOND, "run", responder.plan, "--yes")
-    responder.killed(SECOND, ("finish", "--yes"), {"event": "finishing"})
+def test_a_killed_finish_is_completed(release, responder):
+    responder.released(release, "run", responder.plan, "--yes")
+    responder.killed(release, ("finish", "--yes"), {"event": "finishing"})
     responder.restored()

@@ -1,4 +1,4 @@
-"""An unfinished run of 0.2.0 that today's program resumes, for every CI run."""
+"""An unfinished run of the last release that today's program resumes, for every CI run."""
 
 import json
 import shutil
@@ -9,30 +9,30 @@ import pytest
 from runbook.runs.directory import Run
 from tests.compat.files import Laptop, host_copy
 from tests.compat.record import SNAPSHOT
-from tests.compat.releases import SECOND, NoHistory
+from tests.compat.releases import LAST, NoHistory
 from tests.compat.responder import Responder
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
 
 def killed_now(up, home):
-    """0.2.0 is installed from git, and killed in the swap on three nodes."""
-    SECOND.python()
+    """The release is installed from git, and killed in the swap on three nodes."""
+    LAST.python()
     at = Responder(up(nodes=3), home)
-    at.killed(SECOND, ("run", at.plan, "--yes"), {"event": "end", "step": "SwapData"})
+    at.killed(LAST, ("run", at.plan, "--yes"), {"event": "end", "step": "SwapData"})
     return at
 
 
 def killed_when_recorded(up, home):
-    """The recorded files of a run of 0.2.0 are put on this machine and on one node. It was killed while preparing."""
+    """The recorded files of its run are put on this machine and on one node. It was killed while preparing."""
     at, laptop = Responder(up(nodes=1), home), Laptop(home)
-    store, key = laptop.store(SECOND)
+    store, key = laptop.store(LAST)
     disk = Path(f"/proc/{at.lab.host_pid('m1')}/root")
     at.runbook("snapshot", "fetch", f"file://{store}?latest=verified", *key, "-o", home / "fetched.db")
     shutil.copy(home / "fetched.db", f"{disk}{SNAPSHOT}")
-    shutil.copytree(host_copy(SECOND), disk / "var/lib/etcd-runbook" / host_copy(SECOND).name)
-    shutil.copy(SECOND.stored / "killed/host/etcd-runbook.lock", disk / "var/lib")
-    laptop.run(SECOND, "killed")
+    shutil.copytree(host_copy(LAST), disk / "var/lib/etcd-runbook" / host_copy(LAST).name)
+    shutil.copy(LAST.stored / "killed/host/etcd-runbook.lock", disk / "var/lib")
+    laptop.run(LAST, "killed")
     at.write_plan(snapshot={"from": f"host://m1{SNAPSHOT}"})
     at.snapshot_revision = json.loads(next(store.glob("*.age.json")).read_text())["revision"]
     return at
@@ -41,7 +41,7 @@ def killed_when_recorded(up, home):
 def resumed(at):
     events = map(json.loads, at.runbook("resume", "--plan", at.plan, "--output", "json").stdout.splitlines())
     (told,) = (event for event in events if event["event"] == "build")
-    assert told["previewed"]["installed"] == {"commit": SECOND.commit}
+    assert told["previewed"]["installed"] == {"commit": LAST.commit}
     (directory,) = (at.home / "state/runs").iterdir()
     assert [line["running"] for line in Run(directory).lines() if line["event"] == "build"] == [told["running"]]
     at.restored()

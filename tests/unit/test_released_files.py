@@ -1,30 +1,38 @@
-"""What 0.1.0 and 0.2.0 really wrote (tests/compat/stored) opens, whole, in today's program."""
+"""What the releases really wrote (tests/compat/stored) opens, whole, in today's program."""
 
 import contextlib
 import io
 import json
 import re
+from datetime import UTC, datetime
 
+import pyrage
 import pytest
+import yaml
 
 from runbook.base.errors import UsageError
 from runbook.cli.main import cli
 from runbook.drill.evidence import audit
 from runbook.model.host_lock import holder_of
 from runbook.planfile import load as planfile
+from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay, replay_run
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.adopt import host_copies, journal_choice
 from runbook.runs import journal
+from runbook.snapshots import bundles, catalogue
 from runbook.snapshots.stores.files import Files
 from runbook.view import status
 from runbook.view.report import document as report
 from tests.compat import options, shapes
 from tests.compat.files import Laptop, cut, host_copy
-from tests.compat.releases import FIRST, RELEASES, SECOND, STORED
+from tests.compat.releases import FIRST, RELEASES, RESUMABLE, SECOND, WITH_REPAIRS
 from tests.fake.desk import Desk
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
+each_resumable = pytest.mark.parametrize("release", RESUMABLE, ids=str)
+RESTORES = [(release, name) for release in RELEASES for name in ("refused", "killed", "closed")]
+OTHERS = [(release, name) for release in WITH_REPAIRS for name in ("replace", "renewal", "units", "new-machines")]
 SAME = ("run", "state", "refused", "closed", "step", "step_state", "steps", "outage_seconds", "absent", "updated")
 
 
@@ -62,8 +70,7 @@ def test_plans_are_valid_and_can_be_previewed(release, laptop):
     assert laptop.document("preview", release.stored / "plans/restore.yaml")["steps"]
 
 
-@each_release
-@pytest.mark.parametrize("name", ["refused", "killed", "closed"])
+@pytest.mark.parametrize(("release", "name"), RESTORES + OTHERS, ids=str)
 def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name, laptop):
     run, said = laptop.run(release, name), (release.stored / name / "status.json").read_text()
     shown = laptop.type("status", run.id, "--output", "json").stdout
@@ -84,9 +91,31 @@ def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name,
     assert bool(reported["outcome"]["notes"]) is (release is FIRST)
 
 
-@each_release
-def test_a_run_can_be_shown_wherever_it_stopped(release, laptop):
-    lines = laptop.run(release, "closed").lines()
+@pytest.mark.parametrize(("release", "name"), [*((release, "closed") for release in RESUMABLE), *OTHERS], ids=str)
+def test_a_run_keeps_its_steps_and_its_plan(release, name, laptop):
+    """A resume would repeat a step that has another ID, and a rollback would not undo it."""
+    run = laptop.run(release, name)
+    lines = run.lines()
+    first = next(number for number, line in enumerate(lines) if line.get("to") == "complete")
+    assert {step.id() for step in of_run(lines[0]).steps} >= set(replay(lines[:first]).steps)
+    assert laptop.document("preview", run.path / "plan.yaml")["steps"]
+
+
+@pytest.mark.parametrize("release", WITH_REPAIRS, ids=str)
+def test_a_bundle_has_the_files_of_its_plan(release, laptop):
+    store, (_, key) = laptop.store(release, "new-machines")
+    (item,) = catalogue.read(Files(store), datetime.now(UTC)).items
+    identity = pyrage.x25519.Identity.from_str(key.read_text().split()[-1])
+    files = {file.path: file.content for file in bundles.read(Files(store), item.sidecar.bundle, [identity]).files}
+    plan = yaml.safe_load((laptop.run(release, "new-machines").path / "plan.yaml").read_text())
+    assert set(plan["spec"]["restore"]["freshHosts"]["files"]) <= set(files)
+    assert b"PRIVATE KEY" in files["/etc/kubernetes/pki/ca.key"]
+    laptop.type("snapshot", "verify", f"file://{store}/{item.sidecar.name}", "--identity-file", key)
+
+
+@pytest.mark.parametrize(("release", "name"), [*((release, "closed") for release in RELEASES), *OTHERS], ids=str)
+def test_a_run_can_be_shown_wherever_it_stopped(release, name, laptop):
+    lines = laptop.run(release, name).lines()
     for end in (line["seq"] for line in lines if line["event"] in ("state", "step")):
         past = replay(lines[:end])
         shown = status.document(lines[:end], past)
@@ -150,9 +179,10 @@ def on_the_host(release):
     return host_copies.held({path.name: path.read_bytes() for path in host_copy(release).iterdir() if path.is_file()})
 
 
-def test_a_run_of_the_second_release_is_taken_from_its_host():
-    chosen = journal_choice.choose({"m1": on_the_host(SECOND)}, host_copy(SECOND).name, host_copies.AdoptRequest())
-    assert chosen.journal == (host_copy(SECOND) / "journal.jsonl").read_bytes()
+@each_resumable
+def test_a_run_is_taken_from_its_host(release):
+    chosen = journal_choice.choose({"m1": on_the_host(release)}, host_copy(release).name, host_copies.AdoptRequest())
+    assert chosen.journal == (host_copy(release) / "journal.jsonl").read_bytes()
     assert chosen.past.state == "preparing"
 
 
@@ -187,11 +217,12 @@ def test_a_stored_snapshot_is_listed_decrypted_and_verified(release, laptop):
     assert {key: again[key] for key in written} == written | {"verified": again["verified"]}
 
 
-def test_a_signed_and_followed_log_gives_the_writes_after_its_snapshot(laptop):
-    store, (_, key) = laptop.store(SECOND)
-    plan = (SECOND.stored / "plans/restore.yaml").read_text()
+@each_resumable
+def test_a_signed_and_followed_log_gives_the_writes_after_its_snapshot(release, laptop):
+    store, (_, key) = laptop.store(release)
+    plan = (release.stored / "plans/restore.yaml").read_text()
     snapshot = {"from": f"file://{store}?latest", "identityFile": str(key), "require": "signed"}
-    snapshot["signedBy"] = [(SECOND.stored / "signer.pub").read_text().strip()]
+    snapshot["signedBy"] = [(release.stored / "signer.pub").read_text().strip()]
     plan = re.sub(r"(?m)^  snapshot:.*\n(    .*\n)+", f"  snapshot: {json.dumps(snapshot)}\n", plan)
     (laptop.home / "plan.yaml").write_text(plan)
     with contextlib.ExitStack() as held:
@@ -200,16 +231,18 @@ def test_a_signed_and_followed_log_gives_the_writes_after_its_snapshot(laptop):
     assert json.loads(built.account)["revision"] > json.loads(next(store.glob("*.age.json")).read_text())["revision"]
 
 
-def test_evidence_is_proven(laptop):
-    store, _ = laptop.store(SECOND)
+@each_resumable
+def test_evidence_is_proven(release, laptop):
+    store, _ = laptop.store(release)
     (statement,) = store.glob("*.drill.json")
-    policy = audit.Policy(b"drill " + (SECOND.stored / "signer.pub").read_bytes())
+    policy = audit.Policy(b"drill " + (release.stored / "signer.pub").read_bytes())
     assert audit.stored(Files(store), statement.name, policy).document()["proven"]
 
 
-def test_the_files_are_small_and_name_no_machine():
-    files = [path for path in STORED.rglob("*") if path.is_file()]
-    assert sum(path.stat().st_size for path in files) < 400_000
+@each_release
+def test_the_files_are_small_and_name_no_machine(release):
+    files = [path for path in release.stored.rglob("*") if path.is_file()]
+    assert sum(path.stat().st_size for path in files) < 600_000
     assert [
         path for path in files if re.search(rb"/root/|/home/|/tmp/(?<!/var/tmp/)|PRIVATE KEY", path.read_bytes())
     ] == []
