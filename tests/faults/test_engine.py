@@ -25,6 +25,7 @@ POINTS: dict[str, Callable[[Line], bool]] = {
     "not bound to a snapshot yet": reaches("CheckEverything", "ACTING"),
     "locking": begins("LockHosts", "m2"),
     "a manifest saved": ends("SaveManifests"),
+    "staging": begins("StageSnapshot"),
     "restoring aside": begins("RestoreAside", "m3"),
     "API servers stop": begins("StopApiServers", "m1"),
     "API servers stopped": reaches("StopApiServers", "DONE"),
@@ -34,6 +35,7 @@ POINTS: dict[str, Callable[[Line], bool]] = {
     "etcd proven": reaches("StartEtcd", "DONE"),
     "API servers start": begins("StartApiServers", "m1"),
     "kubelets restart": begins("RestartKubelets", "m2"),
+    "verifying": reaches("VerifyCluster", "ACTING"),
 }
 
 
@@ -48,9 +50,11 @@ def test_killed_then_resumed(row: Row, point: str) -> None:
 @pytest.mark.parametrize("point", list(POINTS))
 def test_killed_then_rolled_back(row: Row, point: str) -> None:
     """The engine is killed with SIGKILL, then rolled back | at a sample of lines of the journal."""
+    before = row.tree()
     row.kill_when(typed(row), POINTS[point])
     row.runbook(*BACK)
     row.rolled_back()
+    assert row.tree() == before
 
 
 def test_killed_twice(row: Row) -> None:
@@ -61,7 +65,7 @@ def test_killed_twice(row: Row) -> None:
     row.restored()
 
 
-@pytest.mark.parametrize("point", ["StartEtcd", "SwapData", "StopEtcd", "RestoreAside"])
+@pytest.mark.parametrize("point", ["StartEtcd", "StopEtcd", "RestoreAside"])
 def test_killed_in_a_rollback(row: Row, point: str) -> None:
     """The engine is killed while it rolls back, then resumed | at the undoing of a step."""
     row.kill_when(typed(row), reaches("StartEtcd", "DONE"))

@@ -59,45 +59,7 @@ def reaches(step: str, state: str) -> Callable[[Line], bool]:
     return lambda line: line["event"] == "step" and line["step"] == step and line["to"] == state
 
 
-POINTS = {
-    "staging": begins("StageSnapshot"),
-    "restoring aside": begins("RestoreAside", "m2"),
-    "first manifest parked": begins("StopApiServers"),
-    "stopping etcd": begins("StopEtcd", "m3"),
-    "swap announced": reaches("SwapData", "ACTING"),
-    "swap on one host": ends("SwapData"),
-    "etcd starting": begins("StartEtcd", "m1"),
-    "API servers starting": begins("StartApiServers"),
-    "verifying": reaches("VerifyCluster", "ACTING"),
-}
-
-
-@pytest.mark.parametrize("point", POINTS)
-def test_killed_and_resumed(desk: Desk, point: str) -> None:
-    desk.write_plan()
-    revision = desk.take_snapshot()
-    desk.kill_at(("run", desk.plan, "--yes"), POINTS[point])
-    desk.runbook("resume")
-    desk.assert_restored(revision + BUMP)
-    assert desk.status()["state"] == "complete"
-    desk.runbook("finish", "--yes")
-
-
-BACK = ["restoring aside", "stopping etcd", "swap on one host", "etcd starting"]
-
-
-@pytest.mark.parametrize("point", BACK)
-def test_killed_and_rolled_back(desk: Desk, point: str) -> None:
-    before = desk.tree()
-    desk.write_plan()
-    desk.take_snapshot()
-    least = desk.revision("m1")
-    desk.kill_at(("run", desk.plan, "--yes"), POINTS[point])
-    desk.runbook("rollback")
-    desk.assert_old(least)
-    if desk.status()["closed"] is False:
-        desk.runbook("finish", "--yes")
-    assert desk.tree() == before
+POINTS = {"restoring aside": begins("RestoreAside", "m2"), "stopping etcd": begins("StopEtcd", "m3")}
 
 
 def test_rollback_after_the_end_needs_consent(desk: Desk) -> None:
@@ -117,27 +79,15 @@ def test_rollback_after_the_end_needs_consent(desk: Desk) -> None:
     desk.runbook("finish", "--yes")
 
 
-@pytest.mark.parametrize("step", ["StartEtcd", "SwapData", "RestoreAside"])
-def test_killed_while_rolling_back(desk: Desk, step: str) -> None:
+def test_killed_while_rolling_back(desk: Desk) -> None:
     desk.write_plan()
     desk.take_snapshot()
     least = desk.revision("m1")
     desk.kill_at(("run", desk.plan, "--yes"), reaches("StartEtcd", "DONE"))
     seen = len(desk.lines())
-    desk.kill_at(("rollback",), reaches(step, "UNDOING"), after=seen)
+    desk.kill_at(("rollback",), reaches("SwapData", "UNDOING"), after=seen)
     desk.runbook("resume")
     desk.assert_old(least)
-    desk.runbook("finish", "--yes")
-
-
-def test_killed_twice_in_a_row(desk: Desk) -> None:
-    desk.write_plan()
-    revision = desk.take_snapshot()
-    desk.kill_at(("run", desk.plan, "--yes"), ends("SwapData"))
-    seen = len(desk.lines())
-    desk.kill_at(("resume",), begins("StartEtcd"), after=seen)
-    desk.runbook("resume")
-    desk.assert_restored(revision + BUMP)
     desk.runbook("finish", "--yes")
 
 
