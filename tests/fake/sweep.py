@@ -223,6 +223,15 @@ def every(like: Case) -> Iterator[Case]:
         yield replace(like, at=at, kind=kind, then=then)
 
 
+PARTS = 16
+"""A whole sweep is cut into so many tests, so that each takes only minutes."""
+
+
+def part_of(cases: Iterable[Case], part: int) -> Iterator[Case]:
+    """The cases of one in ``PARTS`` moments. Those of one moment stay together, because equal ones are played once."""
+    return (case for case in cases if (case.at + case.second) % PARTS == part)
+
+
 def doubles(count: int, seed: int, *, paces: int = 4) -> Iterator[Case]:
     """Two accidents of any kind: the second strikes while the engine resumes, or rolls back."""
     chance = random.Random(seed)  # noqa: S311 - which cases are tried, nothing secret

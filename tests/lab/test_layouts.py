@@ -20,6 +20,7 @@ from tests.faults.triage.damage import NAMESPACE, expire, takes_writes
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import NAME, eventually
 from tests.lab.kit import BUMP
+from tests.lab.moments import PARTS, Moment, Moments
 from tests.lab.repairkit import on, writing
 from tests.waits import set_waits
 
@@ -36,7 +37,6 @@ cd /etc; find systemd/system kubernetes/manifests etcd.env -type d -print -o -ex
 find /var/lib /var/lib/etcd -maxdepth 1 \\( -name '.*' -o -name '*-runbook*' \\) ! -empty
 """
 RUNNING = "pgrep -x 'etcd|kube-apiserver' || :"
-Moment = tuple[str, ...]
 
 
 class Operator(Responder):
@@ -67,15 +67,15 @@ class Operator(Responder):
             self.runbook("finish", "--yes")
         return ways
 
-    def killed_at_a_new_moment(self, words: tuple[str | Path, ...], seen: set[Moment]) -> Moment:
+    def killed_at_a_new_moment(self, words: tuple[str | Path, ...], seen: Moments) -> Moment:
         """Return the moment, or () if there was no new one, and the run is killed before its verification."""
 
         def is_new(line: Line) -> bool:
-            return moment(line) not in {(), *seen} or line.get("step") == "VerifyCluster"
+            return seen.is_new(moment(line)) or line.get("step") == "VerifyCluster"
 
         self.stops_between_commands = True
         found = moment(self.kill_at(words, is_new, after=len(self.lines())))
-        seen.add(found)
+        seen.tried.add(found)
         print("killed after", found)
         return found
 
@@ -110,11 +110,11 @@ def test_a_restore_and_its_rollback_are_resumed_after_each_command(desk: Operato
     with writing(desk, "m1") as writes:
         desk.init(desk.snapshot)
     for words, era in ((("run", desk.plan, "--yes"), "kept"), (("rollback", "--discard-writes"), "lost")):
-        seen, command = set[Moment](), words
+        seen, command = Moments(), words
         while desk.killed_at_a_new_moment(command, seen):
             command = ("resume",)
         desk.runbook("resume")
-        assert len(seen) > 15
+        assert len(seen.met) > 15
         desk.serves(era)
         assert desk.revision("m1") > shown + BUMP // 2
         shown = desk.revision("m1")
@@ -125,11 +125,12 @@ def test_a_restore_and_its_rollback_are_resumed_after_each_command(desk: Operato
 
 
 @pytest.mark.sweep
-def test_a_restore_is_rolled_back_after_each_command(desk: Operator) -> None:
-    before, seen = desk.files(), set[Moment]()
+@pytest.mark.parametrize("part", range(PARTS))
+def test_a_restore_is_rolled_back_after_each_command(desk: Operator, part: int) -> None:
+    before, seen = desk.files(), Moments(part)
     while True:
         desk.lab.snapshot(desk.snapshot)
-        desk.put("era", era := f"after snapshot {len(seen)}")
+        desk.put("era", era := f"after snapshot {len(seen.tried)}")
         desk.init(desk.snapshot)
         desk.forget_runs()
         found = desk.killed_at_a_new_moment(("run", desk.plan, "--yes"), seen)
@@ -140,7 +141,7 @@ def test_a_restore_is_rolled_back_after_each_command(desk: Operator) -> None:
         assert desk.files() == before, found
         if not found:
             break
-    assert len(seen) > 15
+    assert len(seen.met) > 15
 
 
 def test_a_reboot_starts_nothing_and_another_machine_takes_over(desk: Operator) -> None:

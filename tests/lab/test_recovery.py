@@ -18,6 +18,7 @@ from runbook.planfile.load import load
 from runbook.snapshots.recovery.disks import HostDisk, host_disks
 from runbook.snapshots.recovery.rebuild import opened
 from tests.lab.kit import BUMP, Desk
+from tests.lab.moments import PARTS
 
 pytestmark = pytest.mark.lab
 NAMESPACE, VALUE = "/registry/namespaces/payments", "never-to-be-shown"
@@ -144,15 +145,18 @@ def test_quorum_that_returns_halts_the_restore(desk: Desk) -> None:
 
 
 @pytest.mark.sweep
-@pytest.mark.timeout(14400)
-def test_killed_at_every_line_before_the_hosts_have_the_snapshot(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("part", range(PARTS))
+def test_killed_at_every_line_before_the_hosts_have_the_snapshot(
+    fresh_lab: Callable[..., Lab], tmp_path: Path, part: int
+) -> None:
     """From then on, the source plays no part, and the sweep on the fake hosts applies."""
     desk = Desk(fresh_lab(nodes=1), tmp_path)
     desk.put("era", "kept")
     run = ("run", desk.write_plan(snapshot={"from": "member://freshest?force=true"}), "--yes")
     desk.runbook(*run)
     early = itertools.takewhile(lambda line: line.get("step") != "RestoreAside", desk.lines())
-    for moment in dict.fromkeys(map(_kind, early)):
+    for moment in list(dict.fromkeys(map(_kind, early)))[part::PARTS]:
         for way in ("resume", "rollback"):
             desk.runbook("finish", desk.lines()[0]["run"], "--yes")
             shutil.rmtree(tmp_path / "state")

@@ -5,7 +5,6 @@ A client writes all the time through m1. After each kill, m1 must still have a q
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,12 +14,12 @@ import pytest
 from runbook.runs.journal import Line
 from tests.faults.triage.damage import do, takes_writes
 from tests.faults.triage.kit import Responder
+from tests.lab.moments import PARTS, Moment, Moments
 from tests.lab.repairkit import LEFT, furnished, members, on, plan, writing
 from tests.waits import set_waits
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 FILES = "cd /etc/kubernetes; find . -type f ! -name 'etcd.yaml' -exec cksum {} + | sort"
-Moment = tuple[str, ...]
 
 
 def removed(desk: Responder) -> None:
@@ -65,14 +64,14 @@ def moment(line: Line) -> Moment:
     return (line["step"],) if (line["event"], line.get("to")) == ("step", "DONE") else ()
 
 
-def killed_at_a_new_moment(desk: Responder, words: tuple[str | Path, ...], seen: set[Moment], after: int = 0) -> Moment:
+def killed_at_a_new_moment(desk: Responder, words: tuple[str | Path, ...], seen: Moments, after: int = 0) -> Moment:
     """Return the moment, or () if there was no new one, and the run is killed before its verification."""
 
     def is_new(line: Line) -> bool:
-        return moment(line) not in {(), *seen} or line.get("step") == "VerifyRepair"
+        return seen.is_new(moment(line)) or line.get("step") == "VerifyRepair"
 
     found = moment(desk.kill_at(words, is_new, after=after))
-    seen.add(found)
+    seen.tried.add(found)
     print("killed after", found)
     assert desk.get("m1", "era") == "kept"  # a linearizable read needs the quorum
     return found
@@ -85,7 +84,7 @@ def assert_clean(desk: Responder) -> None:
 
 @pytest.mark.parametrize("name", CASES)
 def test_resumed_after_each_command(desk: Responder, name: str) -> None:
-    case, seen = CASES[name], set[Moment]()
+    case, seen = CASES[name], Moments()
     with writing(desk, "m1") as writes:
         case.breaks(desk)
         words, after = ("run", plan(desk, case.entry), "--yes"), 0
@@ -93,7 +92,7 @@ def test_resumed_after_each_command(desk: Responder, name: str) -> None:
         while killed_at_a_new_moment(desk, words, seen, after):
             words, after = ("resume",), len(desk.lines())
         desk.runbook("resume")
-    assert len(seen) > 5
+    assert len(seen.tried) > 5
     if name == "remove":
         assert set(members(desk)) == {"m1", "m2"}
     else:
@@ -104,12 +103,13 @@ def test_resumed_after_each_command(desk: Responder, name: str) -> None:
 
 
 @pytest.mark.sweep
+@pytest.mark.parametrize("part", range(PARTS))
 @pytest.mark.parametrize("name", CASES)
-def test_rolled_back_after_each_command(desk: Responder, name: str) -> None:
+def test_rolled_back_after_each_command(desk: Responder, name: str, part: int) -> None:
     """Without ``--give-up``, members and files are as before. With it, the next repair makes the cluster whole."""
-    case, seen, whole = CASES[name], set[Moment](), True
+    case, seen, whole = CASES[name], Moments(part), True
     with writing(desk, "m1") as writes:
-        for number in itertools.count():
+        while True:
             if whole:
                 case.breaks(desk)
             before = members(desk), on(desk, "m3", FILES)
@@ -128,7 +128,7 @@ def test_rolled_back_after_each_command(desk: Responder, name: str) -> None:
                 desk.runbook("run", plan(desk, {case.mends: "m3"}), "--yes")
                 desk.runbook("finish", "--yes")
             if not found:
-                assert number > 5
+                assert len(seen.met) > 5
                 break
         desk.etcdctl("m1", "alarm", "disarm")
         takes_writes(desk, "m3")

@@ -13,7 +13,7 @@ from runbook.procedures.replay import replay
 from runbook.snapshots.recovery.later_writes import Later
 from tests.fake.moving_host import PLAIN
 from tests.fake.sessions import RUN, STAMP, Life, plan
-from tests.fake.sweep import Case, every, play
+from tests.fake.sweep import PARTS, Case, every, part_of, play
 from tests.fake.world import MANIFEST
 from tests.support.patching import everywhere
 
@@ -106,9 +106,10 @@ def test_a_sample_of_accidents():
 
 
 @pytest.mark.sweep
-@pytest.mark.timeout(14400)
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("part", range(PARTS))
 @pytest.mark.parametrize(("what", "members"), [("forward", 3), ("forward", 1), ("backward", 1), ("restored", 1)])
-def test_every_accident_at_every_moment(what, members):
-    number, failed = play(every(Case(0, "", "", nodes=members, apis=2, what=what)))
+def test_every_accident_at_every_moment(what, members, part):
+    number, failed = play(part_of(every(Case(0, "", "", nodes=members, apis=2, what=what)), part))
     print(f"{number} different cases")
     assert not failed, "\n".join(failed[:10])

@@ -24,7 +24,21 @@ from runbook.supervisors.static_pods import scripts as pod_scripts
 from tests.fake import mutations
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, plan
-from tests.fake.sweep import KINDS, WAYS, Case, doubles, effect, faults, moments, no_checks, play, returns, singles
+from tests.fake.sweep import (
+    KINDS,
+    PARTS,
+    WAYS,
+    Case,
+    doubles,
+    effect,
+    faults,
+    moments,
+    no_checks,
+    part_of,
+    play,
+    returns,
+    singles,
+)
 from tests.fake.world import MANIFEST
 from tests.support.golden import golden
 from tests.support.patching import everywhere
@@ -85,31 +99,35 @@ def test_a_rollback_that_restores_may_be_cut_off(what: str) -> None:
 
 
 @pytest.mark.sweep
-@pytest.mark.timeout(14400)
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("part", range(PARTS))
 @pytest.mark.parametrize("wal", [False, True], ids=["one directory", "own WAL directory"])
 @pytest.mark.parametrize("what", ["backward", "restored"])
-def test_every_accident_at_every_moment_of_a_rollback_that_restores(what: str, wal: bool) -> None:
-    all_end_well(returns(what, wal=wal))
+def test_every_accident_at_every_moment_of_a_rollback_that_restores(what: str, wal: bool, part: int) -> None:
+    all_end_well(part_of(returns(what, wal=wal), part))
 
 
 @pytest.mark.sweep
-@pytest.mark.timeout(7200)
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("part", range(PARTS))
 @pytest.mark.parametrize("pace", [-1, 0])
 @pytest.mark.parametrize("wal", [False, True], ids=["one directory", "own WAL directory"])
-def test_every_accident_at_every_moment(wal: bool, pace: int) -> None:
-    all_end_well(singles(wal=wal, pace=pace))
+def test_every_accident_at_every_moment(wal: bool, pace: int, part: int) -> None:
+    all_end_well(part_of(singles(wal=wal, pace=pace), part))
 
 
 @pytest.mark.sweep
-@pytest.mark.timeout(7200)
-def test_every_accident_at_every_moment_on_one_node() -> None:
-    all_end_well(itertools.chain(singles(nodes=1), singles(nodes=1, wal=True)))
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("part", range(PARTS))
+def test_every_accident_at_every_moment_on_one_node(part: int) -> None:
+    all_end_well(part_of(itertools.chain(singles(nodes=1), singles(nodes=1, wal=True)), part))
 
 
 @pytest.mark.sweep
-@pytest.mark.timeout(7200)
-def test_many_pairs_of_accidents() -> None:
-    all_end_well(doubles(4000, seed=3))
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("part", range(PARTS))
+def test_many_pairs_of_accidents(part: int) -> None:
+    all_end_well(part_of(doubles(4000, seed=3), part))
 
 
 # Longer stories.

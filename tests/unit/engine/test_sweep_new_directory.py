@@ -10,7 +10,7 @@ import pytest
 
 from tests.fake.moving_host import MOUNTED, PLAIN
 from tests.fake.sessions import Life, plan
-from tests.fake.sweep import KINDS, Case, every, play
+from tests.fake.sweep import KINDS, PARTS, Case, every, part_of, play
 from tests.support.patching import everywhere
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("directory", [PLAIN, MOUNTED])]
@@ -31,22 +31,25 @@ def test_a_sample_of_accidents(directory: str) -> None:
 
 
 @pytest.mark.sweep
-@pytest.mark.timeout(14400)
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("part", range(PARTS))
 @pytest.mark.parametrize(("what", "nodes"), [("forward", 3), ("forward", 1), ("backward", 1), ("restored", 1)])
-def test_every_accident_at_every_moment(directory: str, what: str, nodes: int) -> None:
-    number, failed = play(cases(directory, what, nodes))
+def test_every_accident_at_every_moment(directory: str, what: str, nodes: int, part: int) -> None:
+    number, failed = play(part_of(cases(directory, what, nodes), part))
     print(f"{number} different cases")
     assert not failed, "\n".join(failed[:10])
 
 
 @pytest.mark.sweep
-@pytest.mark.timeout(14400)
-def test_every_accident_at_every_moment_of_the_undo(directory: str) -> None:
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("part", range(PARTS))
+def test_every_accident_at_every_moment_of_the_undo(directory: str, part: int) -> None:
     life = Life(plan(1, wal=True, moves=directory))
     life.until("StartEtcd")
     case = Case(life.moments - 1, "engine", "backward", wal=True, nodes=1, moves=directory)
     life.session("backward")
-    _, failed = play(replace(case, second=at, second_kind=kind) for at in range(life.moments) for kind in KINDS[2:])
+    twice = (replace(case, second=at, second_kind=kind) for at in range(life.moments) for kind in KINDS[2:])
+    _, failed = play(part_of(twice, part))
     assert not failed, "\n".join(failed[:10])
 
 
