@@ -10,7 +10,7 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test test-more test-long lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
-	test-lab-3.7 etcd-3.7 kubernetes-types \
+	test-slice more-tools test-lab-3.7 etcd-3.7 kubernetes-types \
 	compat coverage mutation sweep broken-clusters damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 help: ## list the targets
@@ -24,17 +24,22 @@ test: setup ## lint, types, the fast tests and the main stories on the lab (unde
 	@if [ "$$(uname) $$(id -u)" = "Linux 0" ]; then $(MAKE) --no-print-directory tools; fi
 	@sh tests/run.sh test
 
-test-more: setup tools ## the rest of CI: slow tests, S3, more labs, a real cluster (needs root and micromamba; 35 minutes)
+test-more: more-tools ## the rest of CI: slow tests, S3, more labs, a real cluster (needs root and micromamba)
+	@sh tests/run.sh test-more
+
+test-slice: more-tools ## only the slice of the long tests that test-more has; SLICE=123 for the one that it printed
+	@RUNBOOK_SLICE=$(SLICE) sh tests/run.sh test-slice
+
+more-tools: setup tools
 	@sh tests/packages.sh $(PACKAGES)
 	$(BIN)/python -m tests.stores.building s3
 	@$(MAKE) --no-print-directory etcd-3.7 kube-apiserver
-	@sh tests/run.sh test-more
 
-test-long: setup tools stores etcd-3.6 etcd-3.7 kube-apiserver ## every test that CI leaves out (hours)
+test-long: setup tools stores etcd-3.6 etcd-3.7 kube-apiserver ## all other tests, stalest first; resumable; MINUTES=20, ONLY=PATH
 	@sh tests/packages.sh $(PACKAGES) chromium:chromium chromedriver:chromium-driver \
 		strace:strace zsh:zsh fish:fish ksh:ksh tcsh:tcsh csh:csh
-	$(BIN)/python -m tests.real build
-	@sh tests/run.sh test-long
+	$(BIN)/python -m tests.real build --kubernetes $$($(BIN)/python -c 'import tests.real.releases as r; print(r.DEFAULT)')
+	$(BIN)/python -m tests.long $(if $(MINUTES),--minutes $(MINUTES)) $(if $(MISSING),--missing) $(ONLY)
 
 PACKAGES = ssh:openssh-client busybox:busybox shellcheck:shellcheck systemd-analyze:systemd git:git
 
@@ -51,13 +56,13 @@ shellcheck: ## check the shell scripts
 test-unit: setup ## the fast unit tests (under a minute); the same as pytest -n auto
 	$(BIN)/pytest -q -n auto
 
-test-matrix: ## the fast unit tests and the demo with each Python from 3.11 to 3.14 that this machine has
-	sh tests/matrix.sh
+test-matrix: setup ## the fast unit tests and the demo with each Python from 3.11 to 3.14
+	$(BIN)/pytest -q -m long tests/long/test_pythons.py
 
 test-stores: setup stores ## tests on real object stores
 	$(BIN)/pytest -q -n 3 -m stores tests/stores
 
-test-lab: setup tools ## all tests of tests/lab (an hour)
+test-lab: setup tools ## all tests of tests/lab but the sweeps (hours)
 	$(BIN)/pytest -q -n 3 --dist loadfile -m "lab and not sweep" tests/lab
 
 test-lab-3.6: setup tools etcd-3.6 ## the same with etcd 3.6

@@ -29,22 +29,18 @@ case $target in
     part fast session -n 2 --dist worksteal -m "not lab"
     ;;
   test-more)
+    python -m tests.slices
     part shellcheck make --no-print-directory shellcheck
     part real make --no-print-directory test-real
     part slow session -n 4 --dist worksteal -m "not lab"
     ;;
-  test-long)
+  test-slice)
     part slow session -n 2 --dist worksteal -m "not lab"
     ;;
 esac
 # By default, the files with one long story would start last, and leave a core idle.
 part lab session -n 4 --dist loadfile --no-loadscope-reorder -m lab
-if [ "$target" = test-long ]; then
-  part real make --no-print-directory real
-  part real-1.31 make --no-print-directory real KUBERNETES=1.31.4 \
-    S="plain rollback destroyed corrupt_member reset_host phantom_voter expired last_disk"
-  part real-1.29 make --no-print-directory real KUBERNETES=1.29.4 S="plain rollback destroyed"
-fi
+[ "$target" = test ] || python -m tests.slices
 
 [ "$(id -u)" = 0 ] && [ "$(uname)" = Linux ] ||
   echo "make $target: the tests on the lab were left out, because it needs root on Linux"

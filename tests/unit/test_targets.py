@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests import targets
+from tests import slices, targets
 
 HOME = Path(targets.__file__).parent
 SUITE = """
@@ -34,6 +34,17 @@ def test_excused(): pytest.skip("something traces already")
 def test_pytest_finds_every_file_with_tests():
     with_tests = [path for path in HOME.rglob("*.py") if re.search("^def test_", path.read_text(), re.MULTILINE)]
     assert [p for p in with_tests if not p.name.startswith("test_") and not p.is_relative_to(HOME / "real")] == []
+
+
+@pytest.mark.parametrize("count", [1, 3, 5, 12])
+def test_every_slice_is_small_and_every_test_is_in_some(count):
+    tests = [f"test_{number}" for number in range(count)]
+    shares = [slices.share(tests, number) for number in range(slices.STRIDE)]
+    assert all(1 <= len(share) <= count // slices.STRIDE + 1 for share in shares)
+    assert {test for share in shares for test in share} == set(tests)
+    drawn = [slices.one_of(tests, number) for number in range(200)]
+    assert drawn == [slices.one_of(reversed(tests), number) for number in range(200)]
+    assert set(drawn) == set(tests)
 
 
 @pytest.mark.slow

@@ -1,0 +1,87 @@
+"""What `make test-long` consists of: its own tests, a sample on other series of etcd, and the real cluster."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from tests import targets
+from tests.long.plugin import LISTING
+from tests.product import ROOT
+from tests.real.__main__ import SCENARIOS
+from tests.real.building import NEWEST
+
+OLDER_KUBERNETES = {
+    "1.31.4": "plain rollback destroyed corrupt_member reset_host phantom_voter expired last_disk",
+    "1.29.4": "plain rollback destroyed",
+}
+"""The scenarios that also run on these releases."""
+OTHER_SERIES = ("3.6", "3.7")
+PYTEST = (sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-m", "")
+LABS_AT_ONCE = 3
+
+
+@dataclass(frozen=True)
+class Case:
+    """One test, with one set of programs."""
+
+    test: str
+    at_once: int = 1
+    """How many files with such tests may run side by side."""
+    etcd: str = ""
+    kubernetes: str = ""
+
+    @property
+    def file(self) -> str:
+        return self.test.partition("::")[0]
+
+    @property
+    def name(self) -> str:
+        return self.test.partition("::")[2].removeprefix("test_").partition("[")[0]
+
+    @property
+    def variant(self) -> str:
+        if self.kubernetes:
+            return f"@kubernetes-{self.kubernetes}"
+        return f"@etcd-{self.etcd}" if self.etcd else ""
+
+    def __str__(self) -> str:
+        return self.test + self.variant
+
+
+def collect() -> list[Case]:
+    # Two sessions: beside their directory, pytest would ignore the scenarios' files.
+    return [case for paths in (["tests"], SCENARIOS) for test in _listed(paths) for case in cases_of(test)]
+
+
+def cases_of(test: dict) -> Iterator[Case]:
+    name = test["id"]
+    if test["target"] == targets.REAL:
+        older = [version for version, names in OLDER_KUBERNETES.items() if Case(name).name in names.split()]
+        yield from (Case(name, kubernetes=version) for version in (NEWEST, *older))
+    if test["target"] == targets.LONG:
+        yield Case(name, _at_once(test["marks"]))
+    if targets.names(targets.ON_EVERY_SERIES, name):
+        yield from (Case(name, LABS_AT_ONCE, etcd=series) for series in OTHER_SERIES)
+
+
+def _at_once(marks: Sequence[str]) -> int:
+    """A lab waits most of the time, and a sweep on the fake hosts takes all cores."""
+    if "lab" in marks:
+        return LABS_AT_ONCE
+    return 1 if "sweep" in marks else 2
+
+
+def _listed(paths: Sequence[str]) -> list[dict]:
+    with tempfile.NamedTemporaryFile() as file:
+        argv, env = [*PYTEST, "--collect-only", "-qq", *paths], {**os.environ, LISTING: file.name}
+        done = subprocess.run(argv, cwd=ROOT, env=env, capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise SystemExit(f"test-long: pytest cannot collect the tests:\n{done.stdout[-4000:]}{done.stderr}")
+        return json.loads(Path(file.name).read_text())
