@@ -13,7 +13,7 @@ labels='--label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.co
 containerd() { ctr --connect-timeout 3s -n k8s.io "$@" 2> /dev/null; }
 read_image() {
   image=$(sed -n -E "s/^[^#]*[ {,\"]image\"?: *[\"']?([^ \"',}]*etcd[^ \"',}]*).*/\\1/p" "$manifests/etcd.yaml" \
-    2> /dev/null | head -n 1)
+    "$manifests/.etcd.yaml.fenced" 2> /dev/null | head -n 1)
   series=$(printf '%s\n' "${image%%@*}" | sed -n -E 's/.*:v?([0-9]+\.[0-9]+)\.[^:/]*$/\1/p')
   searched=
   [ -n "$manifests" ] || { image='' series='' directories='' searched=yes; }

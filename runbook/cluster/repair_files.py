@@ -10,7 +10,7 @@ from runbook.cluster.host_config import ServiceConfig
 from runbook.model import repair_order
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, Repair
-from runbook.model.step import Target
+from runbook.model.step import Command, Target
 
 RESET = "`kubeadm reset`, which also deletes etcd's data on that host: copy it first"
 CERTIFICATES = load(__file__, "renewable")
@@ -45,6 +45,11 @@ def wal(node: Node) -> str:
     return node.paths.wal_dir or f"{node.paths.data_dir}/member/wal"
 
 
+def list_log(n: Target) -> Command:
+    """Return the question that prints something if the member has a write-ahead log."""
+    return Command(("find", "-H", wal(n.node), "-maxdepth", "1", "-name", "*.wal"), changes=False)
+
+
 def certificate_places(node: Node) -> tuple[str, str, str]:
     """Return the directories of etcd's certificates, of Kubernetes', and of the kubeconfigs, as kubeadm nests them."""
     of_etcd = posixpath.dirname(node.paths.etcd_ca)
@@ -76,3 +81,8 @@ def kubelet_renewed(n: Target) -> str:
 def kubelet_started(n: Target) -> str:
     """Return the file that exists if this run has found the kubelet stopped."""
     return in_run(n, "kubelet-started")
+
+
+def fenced_by_run(n: Target) -> str:
+    """Return the directory that has a file for each manifest and each unit that this run has fenced."""
+    return in_run(n, "fenced")

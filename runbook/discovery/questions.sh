@@ -60,7 +60,7 @@ left_over() {
     LC_ALL=C find -H "$volume" ! -type d 2>&1 | grep -v 'No such file' | head -n 1
   done)" ]
 }
-if [ ! -e "$dir/etcd.yaml" ]; then
+if [ ! -e "$dir/etcd.yaml" ] && [ ! -e "$dir/.etcd.yaml.fenced" ]; then
   IFS='|'
   for sign in $signs; do if [ -e "$sign" ]; then say sign "$sign"; fi; done
   unset IFS

@@ -26,7 +26,8 @@ def added(pods: HostConfig, found: Mapping[str, Unit]) -> HostConfig:
     api = pods.api or (host_config.api_server(own) if own and own.runs(API_SERVER) else None)
     chosen = _of_cluster(members(found), api)
     chosen = [one for one in chosen if found[one.unit].is_wanted] or chosen
-    return replace(pods, member=chosen[0] if len(chosen) == 1 else None, api=api)
+    fenced = pods.fenced or any(one.is_fenced for one in found.values())
+    return replace(pods, member=chosen[0] if len(chosen) == 1 else None, api=api, fenced=fenced)
 
 
 def members(found: Mapping[str, Unit]) -> list[MemberConfig]:

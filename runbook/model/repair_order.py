@@ -86,6 +86,7 @@ def witnesses(plan: Plan, absent: Collection[str] = ()) -> list[str]:
 
 
 def verbs(plan: Plan, name: str) -> set[Verb]:
-    """Return what the plan does to a node."""
+    """Return what the plan does to a node, apart from a fence, which takes a host in any state."""
     own = {repair.verb for repair in plan.repair if repair.target == name and repair.verb is not Verb.CLEAR_ALARM}
+    own.discard(Verb.FENCE)
     return own | {Verb.RESTART for repair in plan.repair if name in repair.then_start}

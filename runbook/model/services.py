@@ -13,3 +13,5 @@ STATIC_POD = "static-pod"
 """The value of ``runsAs`` for services that the kubelet runs from manifests."""
 SYSTEMD = "systemd"
 """The value for services that are units."""
+ADDRESS_HOLDERS = ("kube-vip", "keepalived")
+"""The programs that hold a virtual IP for the API servers."""

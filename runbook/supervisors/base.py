@@ -69,12 +69,15 @@ class Supervisor(ABC):
         """None of them runs, and nothing will start one."""
 
     @abstractmethod
-    def start(self, *services: str, unless: str = "") -> Command:
-        """Let the services start. Fail if somebody has let the service ``unless`` start."""
+    def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
+        """Let the services start. Fail if somebody has let the service ``unless`` start.
+
+        A fenced service starts only with ``lift``, which is for a host that has been given the right data.
+        """
 
     def undo_stop(self, *services: str) -> Command:
-        """Leave the services as :meth:`stop` has found them."""
-        return self.start(*services)
+        """Leave the services as :meth:`stop` has found them. Only the first generation finds a fence."""
+        return self.start(*services, lift=bool(self.n.bound.back.number))
 
     @abstractmethod
     def enabled(self, *services: str) -> Probe:
@@ -156,6 +159,10 @@ class Editor(Supervisor):
     @abstractmethod
     def forget_retired(self) -> list[Command]:
         """Remove what :meth:`retire` has kept."""
+
+    @abstractmethod
+    def fence(self) -> list[Command]:
+        """Stop all its services, so that they stay stopped beyond the run; see ``runbook.supervisors.fence``."""
 
 
 class Mover(Editor):

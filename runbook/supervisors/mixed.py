@@ -98,9 +98,9 @@ class Mixed(Supervisor):
         """Ask each for its own services."""
         return _all([one.stopped(*names) for one, names in self._of(services)])
 
-    def start(self, *services: str, unless: str = "") -> Command:
+    def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
         """The services belong to one supervisor, and ``unless`` to the other."""
-        start = self._one(*services).start(*services)
+        start = self._one(*services).start(*services, lift=lift)
         return in_turn(self._one(unless).start(unless=unless), start) if unless else start
 
     def undo_stop(self, *services: str) -> Command:

@@ -453,7 +453,9 @@ class Shell:
             return ""
         if part.cut == "%/*":
             return value.rpartition("/")[0] if "/" in value else value
-        return value.rpartition("/")[2] if part.cut else value
+        if part.cut.startswith("%"):
+            return value.removesuffix(part.cut[1:])
+        return value.rpartition(part.cut[3:])[2] if part.cut else value
 
     def _sum(self, words: Sequence[str]) -> int:
         total, sign = 0, 1

@@ -105,7 +105,7 @@ def _braced(text: str) -> Parameter:
     rest = text[name.end() :]
     if rest.startswith(":-"):
         return Parameter(name[0], fallback=tuple(_parts(rest[2:])) or ("",))
-    if rest not in ("", "%/*", "##*/"):
+    if rest not in ("", "%/*", "##*/", "##*/.") and not re.fullmatch(r"%\.\w+", rest):
         raise Unsupported(text)
     return Parameter(name[0], cut=rest)
 

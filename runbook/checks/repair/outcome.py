@@ -40,7 +40,7 @@ class Repaired(Check, id="Repaired"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The member's status. On a repaired host also the API server's, the containers, and the nodes."""
-        if n.plan.repair[0].verb is Verb.PREPARE:  # the restore's own checks judge these hosts
+        if n.plan.repair[-1].verb is Verb.PREPARE:  # the restore's own checks judge these hosts
             return ()
         status = own_status(n) if n.node.is_member else ask("true")
         if not _has_clients(n):
@@ -81,7 +81,8 @@ class Repaired(Check, id="Repaired"):
 
 
 def _subjects(plan: Plan) -> list[str]:
-    return repair_order.subjects([repair for repair in plan.repair if not repair.files_only])
+    started = repair_order.subjects([repair for repair in plan.repair if not repair.files_only])
+    return [name for name in started if name not in repair_order.fenced(plan.repair)]
 
 
 def _has_clients(n: Target) -> bool:

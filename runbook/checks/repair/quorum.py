@@ -93,7 +93,7 @@ class Quorum(Check, id="Quorum"):
     def _interruptions(self, plan: Plan, views: dict[str, _View]) -> Iterator[Finding]:
         serving = {s.member_id for view in views.values() for s in view.everyone if s.leader and not s.is_learner}
         ready = [name for name, view in views.items() if view.api_ready]
-        stopped = {repair.target for repair in plan.repair if repair.verb in (Verb.RENEW, *LEAVING)}
+        stopped = {repair.target for repair in plan.repair if repair.verb in (Verb.RENEW, Verb.FENCE, *LEAVING)}
         if saw := last_api_server(ready, stopped):
             yield self.warns("", saw, CHOOSE_A_TIME)
         defragments = any(repair.verb is Verb.CLEAR_ALARM and repair.target == NOSPACE for repair in plan.repair)
@@ -215,5 +215,5 @@ def _hashes(n: Target, urls: str) -> Command:
 
 
 def _staying(plan: Plan) -> list[str]:
-    changed = {repair.target for repair in plan.repair if repair.verb in (*LEAVING, *JOINING)}
+    changed = {repair.target for repair in plan.repair if repair.verb in (Verb.FENCE, *LEAVING, *JOINING)}
     return [node.name for node in plan.members if node.name not in changed]

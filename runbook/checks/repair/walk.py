@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
+from typing import assert_never
 
 from runbook.base.text import listed
 from runbook.cluster import membership
@@ -84,12 +85,22 @@ class Walk:
         return membership.matching(self.members, self.plan, target)
 
     def _apply(self, at: int, repair: Repair) -> Iterator[Objection]:
-        if repair.verb is Verb.RESTART:
-            self.serving |= {member.id for member in self._found(repair.target)}
-        if repair.verb in LEAVING:
-            yield from self._remove(repair)
-        if repair.verb in JOINING:
-            yield from self._add(at, repair)
+        match repair.verb:
+            case Verb.RESTART:
+                self.serving |= {member.id for member in self._found(repair.target)}
+            case Verb.FENCE:
+                self.serving -= {member.id for member in self._found(repair.target)}
+            case Verb.REMOVE:
+                yield from self._remove(repair)
+            case Verb.ADD:
+                yield from self._add(at, repair)
+            case Verb.REPLACE:
+                yield from self._remove(repair)
+                yield from self._add(at, repair)
+            case Verb.RENEW | Verb.CLEAR_ALARM | Verb.PREPARE:
+                pass
+            case _:
+                assert_never(repair.verb)
 
     def _remove(self, repair: Repair) -> Iterator[Objection]:
         found, everyone = self._found(repair.target), listed(f"{m.name} ({m.id:x})".strip() for m in self.members)
@@ -117,7 +128,7 @@ class Walk:
         if self._found(node.name):
             yield Objection(f"{node.name} is a member already", f"write `replace: {node.name}`")
         if down := self._down():
-            saw = f"etcd adds no member while another one is down, and {down} does not serve"
+            saw = f"a repair adds no member while another one is down, and {down} does not serve"
             yield Objection(
                 saw, "restart that member first, or remove it in an earlier entry and add it in a later one"
             )

@@ -29,7 +29,8 @@ def start(n: Target) -> Sequence[str]:
     one = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync -d {manifests}/".${{f##*/}}"'
     return [
         f"for f in {run_dir}/manifests/*.yaml; do {one} &&",
-        f'  mv -T {manifests}/".${{f##*/}}" {manifests}/"${{f##*/}}"; done',
+        '  to=${f##*/} && if [ -e "${f%/*}/.$to.fenced" ]; then to=.$to.fenced; fi &&',
+        f'  mv -T {manifests}/".${{f##*/}}" {manifests}/"$to"; done',
     ]
 
 

@@ -13,7 +13,7 @@ from runbook.cluster.commands import in_run, look, script, silent
 from runbook.cluster.host_config import HostConfig
 from runbook.cluster.tools import with_crictl
 from runbook.model import data_places
-from runbook.model.services import COMPONENTS, KUBE_SYSTEM
+from runbook.model.services import ADDRESS_HOLDERS, CLIENTS, COMPONENTS, ETCD, KUBE_SYSTEM
 from runbook.model.step import NOTHING, Command, Probe, Result, Target, probe
 from runbook.supervisors.base import Mover
 from runbook.supervisors.static_pods import (
@@ -83,6 +83,9 @@ class StaticPods(Mover):
         If the kubelet does not stop the pods, the container runtime does. For etcd, the pod is then watched until the
         kubelet has reread its manifests: data never moves while etcd may start again.
         """
+        return self._stop(self._places, services)
+
+    def _stop(self, places: tuple[str, str], services: Sequence[str]) -> Sequence[Command]:
         if not (services := self._own(services)):
             return []
         limit = max(self.n.plan.timeouts.stop, WAITS.kubelet_relist + 8)
@@ -91,7 +94,7 @@ class StaticPods(Mover):
         sockets = {**PORTS, "kube-apiserver": api.socket if api.bind_address else api.secure_port}
         words = [f"{name}/{sockets[name]}" if name in sockets else name for name in services]
         parts = (scripts.KEEP_LOGS, scripts.PARK, scripts.AWAIT_STOPPED, scripts.REMOVE_EXITED)
-        asked = (*parts, *self._places, str(int(limit)), str(relist), *words)
+        asked = (*parts, *places, str(int(limit)), str(relist), *words)
         stopped = "etcd" if "etcd" in services else "the pods"  # the others are only kept from restarting
         waits = f"{stopped} to stop (can take 30 s; do not restart the kubelet)"
         return [
@@ -100,9 +103,10 @@ class StaticPods(Mover):
             )
         ]
 
-    def start(self, *services: str, unless: str = "") -> Command:
+    def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
         """Put manifests back, each atomically; ``unless``: a manifest that must not be in place yet."""
-        return script(scripts.START, *self._places, self.n.bound.run, unless, *services, timeout=self._wait)
+        words = (*self._places, self.n.bound.run, unless, "lift" if lift else "", *services)
+        return script(scripts.START, *words, timeout=self._wait)
 
     def enabled(self, *services: str) -> Probe:
         """The manifests are in the kubelet's directory, and identical to the saved copies."""
@@ -272,6 +276,15 @@ class StaticPods(Mover):
         """Remove what :meth:`retire` has left."""
         files = (f"{self.n.node.paths.manifests}/.{name}.yaml.removed" for name in COMPONENTS)
         return [script(repair_scripts.FORGET_RETIRED, *files, timeout=self._wait)]
+
+    def fence(self) -> list[Command]:
+        """Hide the manifests as ``.FILE.fenced``, and stop their pods. etcd is last, and may take half a minute."""
+        places = (self.n.node.paths.manifests, repair_files.fenced_by_run(self.n))
+        holders = "|".join(ADDRESS_HOLDERS) if self.n.node.is_api_host else ""
+        hide = script(repair_scripts.HIDE, *places, holders, *self.config_files(), timeout=self._wait)
+        stop_holders = script(repair_scripts.STOP_HOLDERS, holders, timeout=self._wait, optional=True)
+        clients = [*self._stop(places, CLIENTS), with_crictl(self.n, stop_holders)] if holders else []
+        return [*self.start_runtime(), hide, *clients, *self._stop(places, [ETCD])]
 
     def wake(self, *services: str) -> Command:
         """Start the kubelet, or restart it if one of these components does not run."""

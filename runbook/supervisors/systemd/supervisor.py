@@ -91,13 +91,15 @@ class Units(Editor):
             return NOTHING
         return self._look(f"{', '.join(units)} stopped, and held by a drop-in", scripts.STOPPED, self._saved, *units)
 
-    def start(self, *services: str, unless: str = "") -> Command:
+    def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
         """Remove the drop-ins, and start the units without waiting."""
-        return self._script(scripts.START, self._saved, "", "".join(self._units([unless])), *self._units(services))
+        words = ("", "".join(self._units([unless])), "lift" if lift else "")
+        return self._script(scripts.START, self._saved, *words, *self._units(services))
 
     def undo_stop(self, *services: str) -> Command:
         """Remove the drop-ins. A unit that was down before stays down."""
-        return self._script(scripts.START, self._saved, self.n.generation_dir, "", *self._units(services))
+        lift = "lift" if self.n.bound.back.number else ""
+        return self._script(scripts.START, self._saved, self.n.generation_dir, "", lift, *self._units(services))
 
     def enabled(self, *services: str) -> Probe:
         """The units are not held, and their files are as saved."""
@@ -158,7 +160,7 @@ class Units(Editor):
         back = 'find . -type f | while read -r f; do cat "$f" > "/$f"; done'
         return [*(f"(cd {at} && {back})" for at in copies), "systemctl daemon-reload   # first remove any new drop-in"]
 
-    # For repairs. They stop only etcd.
+    # For repairs. Except for a fence, they stop only etcd.
 
     def start_runtime(self) -> list[Command]:
         """Systemd always runs."""
@@ -170,7 +172,7 @@ class Units(Editor):
 
     def put_back(self, *services: str) -> list[Command]:
         """force-new-cluster never comes back. A unit that was down before stays down."""
-        words = (self._saved, self.n.generation_dir, "")
+        words = (self._saved, self.n.generation_dir, "", "")
         return [self.edit_etcd(), *(self._script(scripts.PUT_BACK, *words, one) for one in self._units(services))]
 
     def are_back(self, *services: str) -> Probe:
@@ -202,3 +204,13 @@ class Units(Editor):
     def forget_retired(self) -> list[Command]:
         """The start has removed the drop-in."""
         return []
+
+    def fence(self) -> list[Command]:
+        """Give each unit a drop-in that belongs to no run, and stop it."""
+        return [self.fence_units(grace, *units) for group, grace in GRACE if (units := self._units(group))]
+
+    def fence_units(self, grace: float, *units: str) -> Command:
+        """Do that for those of these units that the host has. ``grace`` is the seconds until SIGKILL."""
+        limit = self.n.plan.timeouts.stop
+        words = (repair_files.fenced_by_run(self.n), str(int(min(grace, limit / 2))), str(int(limit)), *units)
+        return self._script(scripts.FENCE, *words, timeout=limit + self.n.plan.timeouts.command)

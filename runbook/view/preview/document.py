@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
 from runbook.model.plan import RestorePlan
+from runbook.model.repair import Verb
 from runbook.model.services import COMPONENTS, ETCD
 from runbook.model.step import Action, Command, Effect, Irreversible, Probe, RunInputs, Upload
-from runbook.supervisors.systemd.unit import hold_of
+from runbook.supervisors.systemd.unit import fence_of, hold_of
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import fresh_hosts, repair
 from runbook.view.preview.follow_up import follow_up
@@ -52,8 +53,11 @@ def never_restored(*, fresh: bool) -> tuple[str, ...]:
 
 
 def holding(plan: Plan) -> list[str]:
-    """Return the drop-ins that keep the plan's units stopped. A repair stops only etcd."""
-    return [hold_of(unit) for name in ((ETCD,) if plan.repair else COMPONENTS) if (unit := plan.runs_as.unit_of(name))]
+    """Return the drop-ins that keep the plan's units stopped. A repair stops only etcd, unless it fences a host."""
+    held = [hold_of(unit) for name in ((ETCD,) if plan.repair else COMPONENTS) if (unit := plan.runs_as.unit_of(name))]
+    if any(repair.verb is Verb.FENCE for repair in plan.repair):
+        held += [fence_of(unit) for name in COMPONENTS if (unit := plan.runs_as.unit_of(name))]
+    return held
 
 
 def document(plan: Plan, bound: RunInputs, procedure: Procedure) -> dict[str, Any]:

@@ -32,9 +32,16 @@ def service(plan: Plan) -> list[str]:
     """Return what clients notice, as far as the plan shows it. The checks know which members really serve."""
     verbs = {repair.verb for repair in plan.repair}
     members = len(repair_order.members_before(plan, 0))
-    if Verb.PREPARE in verbs:
-        return ["etcd is restarted where its manifest changes; the Kubernetes API comes back only with the restore"]
     said = []
+    if fenced := listed(repair_order.fenced(plan.repair)):
+        said.append(f"the control plane on {fenced} stays stopped until a rollback, `replace`, `add` or a restore")
+    if verbs == {Verb.FENCE}:
+        return said
+    if Verb.PREPARE in verbs:
+        return [
+            *said,
+            "etcd is restarted where its manifest changes; the Kubernetes API comes back only with the restore",
+        ]
     if verbs & {*LEAVING, *JOINING} and not plan.is_stacked:
         said.append("the API servers keep running, with the other members in their --etcd-servers; a request may fail")
     renewed = {repair.target for repair in plan.repair if repair.verb is Verb.RENEW and not repair.files_only}

@@ -28,7 +28,7 @@ class Host:
         return subprocess.run(argv, env=self.env, check=True, stdout=subprocess.PIPE, text=True).stdout
 
     def start(self):
-        self.run(pod_scripts.START, "run-1", "", "etcd")
+        self.run(pod_scripts.START, "run-1", "", "", "etcd")
         self.run(pod_scripts.IN_PLACE, "etcd.yaml")
         assert list(self.manifests.iterdir()) == [self.manifest]
 

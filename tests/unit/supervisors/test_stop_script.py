@@ -328,7 +328,7 @@ def test_an_etcd_that_the_kubelet_may_be_about_to_start_is_watched_too(runtime: 
 def test_where_an_api_server_starts_the_kubelet_can_see_one_again(runtime: Runtime) -> None:
     put(runtime, "saved", "kube-apiserver")
     (runtime.place / "kubelet-refuses").write_text("5\n")
-    words = [str(runtime.place / "manifests"), str(runtime.place / "saved"), "run", "", "kube-apiserver"]
+    words = [str(runtime.place / "manifests"), str(runtime.place / "saved"), "run", "", "", "kube-apiserver"]
     subprocess.run(["sh", "-c", pod_scripts.START, "runbook", *words], check=True)
     assert not runtime.refused
 

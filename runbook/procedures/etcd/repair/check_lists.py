@@ -8,6 +8,7 @@ from runbook.checks.preflight.newer_versions import NewerVersions
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.repair.blank_hosts import BlankHosts
+from runbook.checks.repair.fences import FencedAddress, FenceSafe, StaysFenced
 from runbook.checks.repair.hosts import Renewal, RepairFiles, RepairRoom, RepairSettings
 from runbook.checks.repair.outcome import Repaired
 from runbook.checks.repair.quorum import Quorum, SameData
@@ -26,6 +27,8 @@ REPAIR = CheckList(
         BlankHosts(),
         RepairSettings(),
         RepairUnit(),
+        FenceSafe(),
+        StaysFenced(),
         Quorum(),
         SameData(),
         Renewal(),
@@ -37,5 +40,7 @@ REPAIR = CheckList(
 )
 """Before anything is changed."""
 
-REPAIRED = CheckList("repaired", (StillReachable(), Repaired(), Secrets(), Rbac(), OwnChecks(), HeldBack()))
+REPAIRED = CheckList(
+    "repaired", (StillReachable(), Repaired(), FencedAddress(), Secrets(), Rbac(), OwnChecks(), HeldBack())
+)
 """On the repaired cluster."""

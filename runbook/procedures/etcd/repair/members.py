@@ -18,6 +18,7 @@ from runbook.model.step import Action, Command, Probe, Scope, Target, probe
 from runbook.procedures.etcd import cluster
 from runbook.procedures.etcd.repair import etcd, host, issuing, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
+from runbook.supervisors import fence
 from runbook.supervisors.kubeadm import kubelet_access
 from runbook.supervisors.registry import editor, supervisor
 
@@ -208,7 +209,7 @@ class StartLearner(RepairStep, id="StartLearner"):
     def do(self, n: Target) -> Sequence[Action]:
         return [
             *editor(n).start_runtime(),
-            editor(n).start("etcd"),
+            editor(n).start("etcd", lift=True),
             *([issuing.configure_kubelet(n)] if n.plan.is_stacked else editor(n).forget_retired()),
             editor(n).wake(),
         ]
@@ -249,7 +250,8 @@ class StartClients(RepairStep, id="StartClients"):
 
     def do(self, n: Target) -> Sequence[Action]:
         return [
-            supervisor(n).start(*CLIENTS),
+            supervisor(n).start(*CLIENTS, lift=True),
+            fence.lift(n),
             *editor(n).forget_retired(),
             issuing.register(n),
             kubelet_access.grant(n),

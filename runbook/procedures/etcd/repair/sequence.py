@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import groupby
+from typing import assert_never
 
 from runbook.cluster.commands import in_run
 from runbook.model import repair_order
@@ -12,7 +13,7 @@ from runbook.model.procedure import Procedure
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Repair, Verb
 from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Target, Upload
 from runbook.procedures.etcd import data, host
-from runbook.procedures.etcd.repair import alarms, check_lists, etcd, issuing, members, renewal, services
+from runbook.procedures.etcd.repair import alarms, check_lists, etcd, fencing, issuing, members, renewal, services
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.steps.prepare import CheckEverything, LockHosts
 from runbook.procedures.etcd.steps.verify import VerifyCluster
@@ -54,7 +55,9 @@ class VerifyRepair(VerifyCluster, id="VerifyRepair"):
     checks, after, keeps = check_lists.REPAIRED, "the repair was verified", ""
 
     def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
-        return tuple(n for n in nodes if _is_member(n) or not n.node.is_member)
+        return tuple(
+            n for n in nodes if _is_member(n) or not n.node.is_member or n.name in repair_order.fenced(n.plan.repair)
+        )
 
 
 def procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked: bool = True) -> Procedure:
@@ -62,7 +65,8 @@ def procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked: bool 
 
     Unless etcd is ``stacked``, an API server uses all members, so it keeps running while one is replaced.
     """
-    steps = [step for step in _steps(repairs, nodes) if stacked or not isinstance(step, _OF_STACKED)]
+    unused = (fencing.LiftFence,) if stacked else _OF_STACKED
+    steps = [step for step in _steps(repairs, nodes) if not isinstance(step, unused)]
     for step in () if stacked else steps:
         step.after = step.after_alone or step.after
     return Procedure(
@@ -97,22 +101,39 @@ def _steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:
             issued = True
             for at in repair_order.newcomers(repairs).values():
                 yield _until_promoted(issuing.IssueFiles, at, repairs[at])
+        steps = list(_of_group(verb, entries, repairs, nodes))
         if verb in (*LEAVING, Verb.CLEAR_ALARM) and not saved:
             saved = True
-            yield members.TakeSnapshot(*entries[0])
-        if verb is Verb.RESTART:
+            # The API server that leaves may serve the wrong data, so it does not wait for the snapshot.
+            steps.insert(1 if isinstance(steps[0], members.StopClients) else 0, members.TakeSnapshot(*entries[0]))
+        yield from steps
+
+
+def _of_group(verb: Verb, entries: Entries, repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:
+    targets = [repair.target for _, repair in entries]
+    match verb:
+        case Verb.FENCE:
+            yield fencing.Fence(*entries[0], targets)
+        case Verb.RESTART:
             yield from (services.MendManifest(*entry) for entry in entries)
-            yield services.StartServices(*entries[0], [repair.target for _, repair in entries])
-        elif verb is Verb.PREPARE:
-            targets = [repair.target for _, repair in entries]
+            yield services.StartServices(*entries[0], targets)
+        case Verb.PREPARE:
             yield from (kind(*entries[0], targets) for kind in (services.MendForRestore, services.StartKubelet))
-        elif verb is Verb.RENEW:
-            yield from renewal.steps(entries, repairs)
-        elif verb is Verb.ADD:
+        case Verb.RENEW:
+            fenced = repair_order.fenced(repairs)
+            own = [(at, replace(one, files_only=True) if one.target in fenced else one) for at, one in entries]
+            yield from renewal.steps(own, repairs)
+        case Verb.ADD:
             yield from _add(entries)
-        else:
-            for at, repair in entries:
-                yield from _alone(at, repair, nodes, repairs[at + 1 :])
+        case Verb.CLEAR_ALARM:
+            yield from (step for entry in entries for step in _clear(*entry))
+        case Verb.REMOVE:
+            yield from (step for at, one in entries for step in _remove(at, one, nodes, repairs[at + 1 :]))
+        case Verb.REPLACE:
+            for entry in entries:
+                yield from (*_leave(*entry, nodes), _until_promoted(members.SetDataAside, *entry), *_join(*entry))
+        case _:
+            assert_never(verb)
 
 
 def _add(entries: Entries) -> Iterator[Step]:
@@ -127,11 +148,12 @@ def _add(entries: Entries) -> Iterator[Step]:
         yield from _join(*entry)
 
 
-def _alone(at: int, repair: Repair, nodes: Sequence[str], later: Sequence[Repair]) -> Iterator[Step]:
-    if repair.verb is Verb.CLEAR_ALARM:
-        of_space = (alarms.Compact, alarms.Defragment, alarms.DisarmNoSpace)
-        yield from (kind(at, repair) for kind in (of_space if repair.target == NOSPACE else (alarms.DisarmCorrupt,)))
-        return
+def _clear(at: int, repair: Repair) -> Iterator[Step]:
+    of_space = (alarms.Compact, alarms.Defragment, alarms.DisarmNoSpace)
+    return (kind(at, repair) for kind in (of_space if repair.target == NOSPACE else (alarms.DisarmCorrupt,)))
+
+
+def _leave(at: int, repair: Repair, nodes: Sequence[str]) -> Iterator[Step]:
     remove = members.RemoveMember(at, repair)
     if repair.target not in nodes:
         yield remove
@@ -140,9 +162,10 @@ def _alone(at: int, repair: Repair, nodes: Sequence[str], later: Sequence[Repair
         yield from (members.StopClients(at, repair), members.StopMember(at, repair), start, remove)
     else:
         yield from (members.StopClients(at, repair), remove, members.StopMember(at, repair))
-    if repair.verb is Verb.REPLACE:
-        yield from (_until_promoted(members.SetDataAside, at, repair), *_join(at, repair))
-        return
+
+
+def _remove(at: int, repair: Repair, nodes: Sequence[str], later: Sequence[Repair]) -> Iterator[Step]:
+    yield from _leave(at, repair, nodes)
     if repair.target in nodes:
         yield members.Retire(at, repair)
     if not any(one.verb in (*LEAVING, *JOINING) for one in later):
@@ -159,4 +182,4 @@ def _until_promoted(kind: type[RepairStep], at: int, repair: Repair) -> Step:
 def _join(at: int, repair: Repair) -> Iterator[Step]:
     yield from (alarms.DisarmCorrupt(at, repair), members.AddLearner(at, repair))
     yield _until_promoted(members.StartLearner, at, repair)
-    yield from (members.Promote(at, repair), members.StartClients(at, repair))
+    yield from (members.Promote(at, repair), members.StartClients(at, repair), fencing.LiftFence(at, repair))

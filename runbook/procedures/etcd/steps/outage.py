@@ -10,6 +10,7 @@ from runbook.model.services import API_SERVER, COMPONENTS, CONTROLLERS, ETCD
 from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Target
 from runbook.procedures.etcd import cluster, data, host, new_directory
 from runbook.procedures.etcd.proof import bump_enough, same_data_everywhere
+from runbook.supervisors import fence
 from runbook.supervisors.registry import editor, supervisor
 
 
@@ -185,7 +186,7 @@ class StartEtcd(Step, id="StartEtcd"):
 
     def do(self, n: Target) -> Sequence[Action]:
         wake = [editor(n).wake()] if n.plan.restore.start_kubelet else []
-        return [supervisor(n).start(ETCD, unless=API_SERVER), *wake]
+        return [supervisor(n).start(ETCD, unless=API_SERVER, lift=True), *wake]
 
     def turn(self, n: Target) -> Probe:
         return supervisor(n).etcd_serves_peers().within(5)
@@ -231,7 +232,7 @@ class StartApiServers(Step, id="StartApiServers"):
 
     def do(self, n: Target) -> Sequence[Action]:
         wake = [editor(n).wake()] if n.plan.restore.start_kubelet and not n.runs(ETCD) else []
-        return [supervisor(n).start(API_SERVER), *wake]
+        return [supervisor(n).start(API_SERVER, lift=True), *wake]
 
     def done(self, n: Target) -> Probe:
         up = (
@@ -271,10 +272,11 @@ class StartControllers(Step, id="StartControllers"):
         return (cluster.api_ready(n) & cluster.secrets_readable(n)).within(30)
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [supervisor(n).start(*CONTROLLERS)]
+        return [supervisor(n).start(*CONTROLLERS, lift=True), fence.lift(n)]
 
     def done(self, n: Target) -> Probe:
-        return (supervisor(n).enabled(*CONTROLLERS) & supervisor(n).running(*CONTROLLERS)).within(n.plan.timeouts.stop)
+        up = supervisor(n).enabled(*CONTROLLERS) & supervisor(n).running(*CONTROLLERS)
+        return (up & fence.lifted(n)).within(n.plan.timeouts.stop)
 
     def undo(self, n: Target) -> Sequence[Action]:
         return supervisor(n).stop(*CONTROLLERS)

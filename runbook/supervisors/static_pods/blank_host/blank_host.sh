@@ -20,7 +20,7 @@ issued_files() {
 # kubeadm would keep a certificate for another address, so a host is blank only without any of these files.
 is_blank() {
   for pod in $PODS; do
-    [ ! -e "$manifests/$pod" ] && [ ! -e "$manifests/.$pod.removed" ] || return 1
+    [ ! -e "$manifests/$pod" ] && [ ! -e "$manifests/.$pod.removed" ] && [ ! -e "$manifests/.$pod.fenced" ] || return 1
   done
   { shared_files; issued_files; } | while IFS= read -r file; do [ ! -e "$file" ] || exit 1; done
 }

@@ -1,6 +1,7 @@
 # Arguments: etcd.yaml, etcd's configuration file or "", WAL directory, the members that an etcd without a log must join
 # or "". Read-only. Without a log and without these members, nothing may start.
 
+[ -e "$1" ] || [ ! -e "${1%/*}/.etcd.yaml.fenced" ] || set -- "${1%/*}/.etcd.yaml.fenced" "$2" "$3" "$4"
 members=
 if ! ls "$3"/*.wal > /dev/null 2>&1; then
   [ -n "$4" ] || exit 0

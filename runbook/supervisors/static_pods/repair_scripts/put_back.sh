@@ -6,6 +6,6 @@ start=$1 from=$2 saved=$3 run=$4
 shift 4
 for name in "$@"; do
   if [ -e "$saved/.$name.yaml.was" ] && [ -e "$saved/$name.yaml" ]; then
-    sh -c "$start" runbook "$from" "$saved" "$run" "" "$name"
+    sh -c "$start" runbook "$from" "$saved" "$run" "" "" "$name"
   fi
 done

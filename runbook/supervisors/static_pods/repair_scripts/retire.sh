@@ -4,7 +4,7 @@
 set -eu
 for saved in "$2"/*.yaml; do
   f=${saved##*/}
-  if [ ! -e "$saved" ] || [ -e "$1/$f" ]; then continue; fi
+  if [ ! -e "$saved" ] || [ -e "$1/$f" ] || [ -e "$1/.$f.fenced" ]; then continue; fi
   cp -a -- "$saved" "$1/.$f.part"
   sync -d -- "$1/.$f.part"
   mv -T -- "$1/.$f.part" "$1/.$f.removed"

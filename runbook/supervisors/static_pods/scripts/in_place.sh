@@ -1,14 +1,16 @@
-# Arguments: manifest directory, saved copies, files. Read-only.
+# Arguments: manifest directory, saved copies, files. Read-only. On a fenced host, a manifest's place is behind the fence.
 
 set -u
 from=$1
 saved=$2
 shift 2
 for f in "$@"; do
-  [ -e "$from/$f" ] || { echo "$from/$f is missing"; exit 1; }
+  file=$from/$f
+  [ -e "$file" ] || file=$from/.$f.fenced
+  [ -e "$file" ] || { echo "$from/$f is missing"; exit 1; }
   [ -e "$saved/$f" ] || { echo "the saved copy $saved/$f is missing"; exit 1; }
-  cmp -- "$from/$f" "$saved/$f" > /dev/null || {
-    echo "$from/$f was changed since this run saved it ($saved/$f)"
+  cmp -- "$file" "$saved/$f" > /dev/null || {
+    echo "$file was changed since this run saved it ($saved/$f)"
     exit 1
   }
 done

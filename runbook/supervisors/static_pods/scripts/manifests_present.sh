@@ -6,10 +6,12 @@ from=$1
 saved=$2
 shift 2
 for f in "$@"; do
-  [ -e "$from/$f" ] || { echo "$from/$f is missing"; exit 1; }
+  file=$from/$f
+  [ -e "$file" ] || file=$from/.$f.fenced
+  [ -e "$file" ] || { echo "$from/$f is missing"; exit 1; }
   [ -e "$saved/$f" ] || continue
-  cmp -- "$from/$f" "$saved/$f" > /dev/null || {
-    echo "$from/$f was changed since this run saved it ($saved/$f)"
+  cmp -- "$file" "$saved/$f" > /dev/null || {
+    echo "$file was changed since this run saved it ($saved/$f)"
     exit 1
   }
 done

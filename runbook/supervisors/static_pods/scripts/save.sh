@@ -1,5 +1,5 @@
 # Arguments: manifest directory, saved copies, files. Of a symbolic link, saves the content, and the link itself as
-# ``.FILE.link``.
+# ``.FILE.link``. Among the copies, ``.FILE.fenced`` marks a manifest that a fence has hidden.
 
 set -eu
 from=$1
@@ -7,8 +7,13 @@ saved=$2
 shift 2
 mkdir -p -m 700 -- "$saved"
 for f in "$@"; do
-  if [ -L "$from/$f" ]; then cp -aT -- "$from/$f" "$saved/.$f.link"; fi
-  cp -aL -- "$from/$f" "$saved/.$f"
+  file=$from/$f
+  if [ ! -e "$file" ] && [ -e "$from/.$f.fenced" ]; then
+    file=$from/.$f.fenced
+    touch -- "$saved/.$f.fenced"
+  fi
+  if [ -L "$file" ]; then cp -aT -- "$file" "$saved/.$f.link"; fi
+  cp -aL -- "$file" "$saved/.$f"
   sync -d -- "$saved/.$f"
   mv -T -- "$saved/.$f" "$saved/$f"
 done

@@ -1,13 +1,16 @@
-# Arguments: manifest directory, saved copies, run, component that must not be in place or "", components. The kubelet
-# ignores dot-files, so it never reads a partial manifest. A symbolic link returns as a link if its target still has
-# the saved content.
+# Arguments: manifest directory, saved copies, run, component that must not be in place or "", `lift` or "",
+# components. The kubelet ignores dot-files, so it never reads a partial manifest. A symbolic link returns as a link if
+# its target still has the saved content.
+#
+# Without `lift`, a manifest that this run has taken from behind a fence returns there.
 
 set -eu
 from=$1
 saved=$2
 run=$3
 unless=$4
-shift 4
+lift=$5
+shift 5
 if [ -n "$unless" ]; then
   if [ -e "$from/$unless.yaml" ]; then
     echo "$from/$unless.yaml was put back by someone: remove that file, then type runbook resume" >&2
@@ -18,6 +21,7 @@ for name in "$@"; do
   if [ "$name" = kube-apiserver ]; then
     rm -f -- "${saved%/*}/kubelet-refuses" "${saved%/*}/etcd-unseen" "${saved%/*}/api-unready"
   fi
+  if [ -n "$lift" ] && [ -e "$from/.$name.yaml.fenced" ]; then rm -f -- "$from/.$name.yaml.fenced"; fi
   if [ ! -e "$from/$name.yaml" ]; then
     new=$from/.$name.yaml.$run
     if [ -L "$saved/.$name.yaml.link" ]; then
@@ -28,7 +32,9 @@ for name in "$@"; do
       cp -a -- "$saved/$name.yaml" "$new"
       sync -d -- "$new"
     fi
-    mv -T -- "$new" "$from/$name.yaml"
+    to=$from/$name.yaml
+    if [ -z "$lift" ] && [ -e "$saved/.$name.yaml.fenced" ]; then to=$from/.$name.yaml.fenced; fi
+    mv -T -- "$new" "$to"
   fi
 done
 sync -d -- "$from"

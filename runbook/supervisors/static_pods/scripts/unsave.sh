@@ -6,7 +6,7 @@ saved=$2
 shift 2
 for f in "$@"; do
   rm -f -- "$saved/.$f"
-  if [ -e "$from/$f" ]; then
+  if [ -e "$from/$f" ] || [ -e "$from/.$f.fenced" ]; then
     rm -f -- "$saved/$f" "$saved/.$f.link"
   fi
 done

@@ -1,10 +1,10 @@
-# Arguments: saved copies, generation directory or "", a unit that must still be held or "", units. With the directory,
-# this undoes ``stop.sh``: a unit that was down before stays down. No start waits, because etcd reports to systemd only
-# once it has a quorum.
+# Arguments: saved copies, generation directory or "", a unit that must still be held or "", `lift` or "", units.
+# With the directory, this undoes ``stop.sh``: a unit that was down before stays down. No start waits, because etcd
+# reports to systemd only once it has a quorum. Without `lift`, a fence stays, and one that this run has lifted returns.
 # shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
 
-saved=$1 marks=$2 unless=$3
-shift 3
+saved=$1 marks=$2 unless=$3 lift=$4
+shift 4
 if [ -n "$unless" ]; then
   look_at "$unless"
   [ -e "$hold" ] || { echo "someone has removed $hold: type runbook rollback" >&2; exit 1; }
@@ -16,6 +16,11 @@ for name in "$@"; do
     look_at "$name"
   fi
   [ ! -e "$hold" ] || unchanged || { changed >&2; exit 1; }
+  if [ -n "$lift" ] && [ -e "$fence" ]; then
+    put "$saved/.$unit.fenced" < "$fence" && rm -f -- "$fence" || exit 1
+  elif [ -z "$lift" ] && [ -e "$hold" ] && [ -e "$saved/.$unit.fenced" ]; then
+    put "$fence" < "$saved/.$unit.fenced" || exit 1
+  fi
 done
 for name in "$@"; do
   directory=$units/$name.d

@@ -1,11 +1,9 @@
 # Arguments: saved copies, generation directory, run, seconds until SIGKILL, time limit, units. ``UNIT.was`` in the
-# generation's directory has the state in which this generation first found the unit.
-# shellcheck disable=SC2154,SC2086 # units.sh sets `unit` and `hold`; the names of units are single words
+# generation's directory has the state in which this generation first found the unit. ``end_units.sh`` follows.
+# shellcheck disable=SC2154,SC2034 # units.sh sets `unit` and `hold`; end_units.sh reads the times
 
 saved=$1 marks=$2 run=$3 grace=$4 limit=$5
 shift 5
-now() { cut -d . -f 1 /proc/uptime; }
-put() { cat > "$1.part" && chmod 644 -- "$1.part" && sync -d -- "$1.part" && mv -T -- "$1.part" "$1" && sync -d -- "${1%/*}"; }
 reload=
 for name in "$@"; do
   look_at "$name"
@@ -28,20 +26,3 @@ for name in "$@"; do
   case " $(fact DropInPaths) " in *" $hold "*) ;; *) reload=yes ;; esac
 done
 [ -z "$reload" ] || systemctl daemon-reload || exit 1
-systemctl stop --no-block -- "$@" || exit 1
-begun=$(now)
-killed=
-while :; do
-  left=
-  for name in "$@"; do
-    case $(systemctl is-active -- "$name") in inactive | failed) ;; *) left="$left $name" ;; esac
-  done
-  [ -n "$left" ] || exit 0
-  waited=$(($(now) - begun))
-  [ "$waited" -le "$limit" ] || { echo "not stopped after $limit s:$left" >&2; exit 1; }
-  if [ "$waited" -ge "$grace" ] && [ -z "$killed" ]; then
-    killed=yes
-    systemctl kill -s SIGKILL -- $left 2> /dev/null
-  fi
-  sleep 0.1
-done

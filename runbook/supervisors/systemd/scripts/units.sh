@@ -5,7 +5,8 @@
 #
 # In the directory of the run's copies, ``UNIT`` has the text of all the unit's files, and ``.UNIT.files`` the files
 # themselves. ``.UNIT.held`` has the drop-in's text, from before the drop-in exists until systemd was told to start the
-# unit. ``.UNIT.made`` says that the drop-in's directory is the run's.
+# unit. ``.UNIT.made`` says that the drop-in's directory is the run's. A fence is a second such drop-in, and
+# ``.UNIT.fenced`` has its text once the run has lifted it.
 # shellcheck disable=SC2154,SC2034 # the scripts set `saved`, and read `hold`
 
 set -u
@@ -14,6 +15,7 @@ shift
 look_at() {
   unit=$1
   hold=$units/$unit.d/zz-runbook.conf
+  fence=$units/$unit.d/zz-runbook-fence.conf
   facts=$(systemctl show -p Id -p LoadState -p ActiveState -p UnitFileState -p NeedDaemonReload -p MainPID \
     -p FragmentPath -p DropInPaths -p EnvironmentFiles -p Environment -p ExecStart -p User -p Group \
     -p RequiredBy -p BoundBy -p ConsistsOf -- "$unit") || exit 3
@@ -21,7 +23,7 @@ look_at() {
 # Old versions print EnvironmentFiles without its s.
 fact() { printf '%s\n' "$facts" | sed -n "s/^$1s\\{0,1\\}=//p"; }
 is_down() { case $(fact ActiveState) in inactive | failed) ;; *) return 1 ;; esac; }
-unit_files() { { fact FragmentPath; fact DropInPaths | tr ' ' '\n'; } | grep -v -x -F -e '' -e "$hold"; }
+unit_files() { { fact FragmentPath; fact DropInPaths | tr ' ' '\n'; } | grep -v -x -F -e '' -e "$hold" -e "$fence"; }
 variable_files() {
   fact EnvironmentFile | while IFS= read -r line; do
     IFS=
@@ -39,6 +41,7 @@ config_files() {
 all_files() { unit_files; variable_files; config_files; }
 settings() { all_files | while IFS= read -r file; do printf '# %s\n' "$file"; cat -- "$file" 2> /dev/null; echo; done; }
 unchanged() { settings | cmp -s - "$saved/$unit"; }
+put() { cat > "$1.part" && chmod 644 -- "$1.part" && sync -d -- "$1.part" && mv -T -- "$1.part" "$1" && sync -d -- "${1%/*}"; }
 changed() { echo "the files of $unit were changed since this run saved them ($saved/$unit)"; }
 program() { command -v -- "$(fact ExecStart | sed -n '1s/^{ path=\([^ ]*\) .*/\1/p')"; }
 copy_files() {

@@ -1,0 +1,226 @@
+"""Check that a fence stops only wrong data, that no other entry lifts one, and that the virtual IP has left."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from runbook.base.text import listed
+from runbook.base.untrusted import ParseError
+from runbook.checks.commands import ask, is_member, ssh_command
+from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.preflight.members import all_statuses, members_listing, own_status, statuses
+from runbook.checks.preflight.peer_network import api_address
+from runbook.checks.repair.quorum import TRIAGE
+from runbook.cluster import clients, etcd, membership, repair_files
+from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS
+from runbook.model import repair_order
+from runbook.model.check import Answers, Check, heard
+from runbook.model.finding import Finding, Severity
+from runbook.model.network_address import host_and_port
+from runbook.model.plan import Plan
+from runbook.model.repair import Verb
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.timeouts import longer
+from runbook.supervisors import fence
+
+NAME_THE_OTHERS = f"if another host has the right data, add it to spec.nodes; otherwise {TRIAGE}"
+LIFTED_BY = "only a rollback, `replace`, `add` or a restore starts it again"
+
+
+def _targets(plan: Plan) -> list[str]:
+    return [repair.target for repair in plan.repair if repair.verb is Verb.FENCE]
+
+
+@dataclass(frozen=True)
+class _Copy:
+    """What a host shows of its data. ``empty``: its etcd has answered, and has neither sign of a real cluster."""
+
+    own: etcd.EndpointStatus | None
+    has_log: bool
+    listens: bool
+    api_ready: bool
+    members: tuple[etcd.Member, ...]
+    everyone: tuple[etcd.EndpointStatus, ...]
+    by_kubeadm: bool
+    empty: bool
+
+    @classmethod
+    def of(cls, results: Sequence[Result]) -> _Copy:
+        own, _, log, port, api, listing, everyone, config, workloads = (*results, *[Result(1)] * 4)[:9]
+        try:
+            members = etcd.member_list(listing.out).members if listing.ok else ()
+        except ParseError:
+            members = ()
+        return cls(
+            own=next(iter(statuses(own)), None),
+            has_log=bool(log.out.strip()),
+            listens=bool(port.out.strip()),
+            api_ready=api.ok,
+            members=members,
+            everyone=statuses(everyone),
+            by_kubeadm=bool(config.out.strip()),
+            empty=all(one.ok and not one.out.strip() for one in (config, workloads)),
+        )
+
+
+class FenceSafe(Check, id="FenceSafe"):
+    """A fence takes neither a real cluster's quorum nor the only copy of its data.
+
+    An empty cluster may always be fenced. Another one may lose its quorum only if a host outside it has data that may
+    be the right one.
+    """
+
+    advice = "List all hosts in `spec.nodes`, or type `runbook triage`."
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if the plan fences a host."""
+        return bool(_targets(plan))
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The member's status, the API server's prefix, the write-ahead log, the member's port, and the API's state."""
+        if not is_member(n):
+            return ()
+        port = ask("ss", "-Hltn", "sport", "=", f":{clients.client_port(n.node)}")
+        api = clients.kubectl(n, "get", "--raw", "/readyz", timeout=5, early=True)
+        asks_api = n.plan.is_stacked and n.name in _targets(n.plan)
+        return [own_status(n), read_config(n), repair_files.list_log(n), port, api if asks_api else ask("false")]
+
+    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+        """A member that answers is asked for its cluster."""
+        if not (results and statuses(results[0])):
+            return ()
+        api = config_of(n.plan, n.node, results[1]).api
+        return self._of_cluster(n, api.etcd_prefix if api else ETCD_PREFIX)
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """The member list, all statuses, and the signs of a real cluster."""
+        return self._of_cluster(n, "$PREFIX") if is_member(n) else ()
+
+    def _of_cluster(self, n: Target, prefix: str) -> Sequence[Command]:
+        signs = (clients.etcdctl(n, *s.question(prefix), timeout=30, early=True) for s in (BY_KUBEADM, BY_WORKLOADS))
+        return [longer(members_listing(n)), longer(all_statuses(n)), *signs]
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Each host is judged as if all of the plan's fences stood."""
+        asked = list(heard(answers, plan.members))
+        fenced = {node.name for node, results in asked if config_of(plan, node, results[1]).fenced}
+        copies = {node.name: _Copy.of(results) for node, results in asked if node.name not in fenced}
+        others = {name: c for name, c in copies.items() if name not in _targets(plan) and c.has_log and not c.empty}
+        for name in _targets(plan):
+            if not plan.node(name).is_member:
+                saw = "this host has no member, so neither `replace` nor `add` can lift its fence"
+                yield self.warns(name, saw, "to lift it without a restore, type `runbook rollback` before `finish`")
+            elif name in fenced:
+                yield self.ok(name, "this host is fenced already")
+            elif copy := copies.get(name):
+                yield self._one(plan, name, copy, others)
+
+    def _one(self, plan: Plan, name: str, copy: _Copy, others: Mapping[str, _Copy]) -> Finding:
+        if copy.empty:
+            return self.ok(name, "etcd here has an empty cluster")
+        if copy.own and copy.own.leader:
+            return self._serving(plan, name, copy, others)
+        if not (copy.has_log or copy.listens):
+            return self.ok(name, "etcd here has no data")
+        if not others:
+            return self.blocks(name, "this may be the only copy of the cluster's data", NAME_THE_OTHERS)
+        if copy.listens and not copy.own:
+            saw = "etcd here runs but does not answer, so it is unknown whether a real cluster needs its vote"
+            if copy.api_ready:
+                return self.blocks(name, saw, "let spec.paths name a certificate that etcd accepts, or renew it first")
+            return self.warns(name, saw, f"{LIFTED_BY}; if in doubt, {TRIAGE}")
+        return self.ok(name, f"etcd here does not serve, and there is data on {listed(others)}")
+
+    def _serving(self, plan: Plan, name: str, copy: _Copy, others: Mapping[str, _Copy]) -> Finding:
+        stopped = {one.id for target in _targets(plan) for one in membership.matching(copy.members, plan, target)}
+        voters = {member.id for member in copy.members if not member.is_learner}
+        left = (voters - stopped) & {status.member_id for status in copy.everyone if status.leader}
+        if 2 * len(left) > len(voters):
+            return self.warns(
+                name, f"etcd here is one of {len(voters)} voters, and {len(left)} keep serving", LIFTED_BY
+            )
+        rivals = [other for other, its in others.items() if _is_rival(plan, copy, other, its)]
+        saw = "etcd here serves a cluster that is not empty, and the fence takes its quorum"
+        if rivals:
+            return self.warns(name, saw, f"go on only if the right data is on {listed(rivals)}")
+        return self.blocks(name, saw, NAME_THE_OTHERS)
+
+
+def _is_rival(plan: Plan, fenced: _Copy, name: str, other: _Copy) -> bool:
+    """Return True if the other host has another history. Against kubeadm's ConfigMap, an unread disk proves nothing."""
+    if other.by_kubeadm != fenced.by_kubeadm:
+        return other.by_kubeadm
+    if not fenced.members:
+        return False
+    is_foreign = bool(other.own and fenced.own and other.own.cluster_id != fenced.own.cluster_id)
+    return is_foreign or not membership.matching(fenced.members, plan, name)
+
+
+def _started(plan: Plan) -> set[str]:
+    """Return the nodes whose services the plan would start on the data that they have."""
+    named = {r.target for r in plan.repair if r.verb in (Verb.RESTART, Verb.RENEW) and not r.files_only}
+    named |= {name for repair in plan.repair for name in repair.then_start}
+    return named - {*repair_order.newcomers(plan.repair), *_targets(plan)}
+
+
+class StaysFenced(Check, id="StaysFenced"):
+    """No restart and no renewal is meant to start a fenced host."""
+
+    advice = "Write `replace` or `add` for that host, or restore the cluster."
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if the plan starts a host on its own data."""
+        return bool(_started(plan))
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The services' settings."""
+        return [read_config(n)] if n.name in _started(n.plan) else ()
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """The steps would leave the fence, and wait in vain."""
+        for node, (result,) in heard(answers, plan.nodes):
+            if config_of(plan, node, result).fenced:
+                do = f"to renew its certificates, add `filesOnly: true`; to bring it back, {TRIAGE}"
+                yield self.blocks(node.name, f"this host is fenced: {LIFTED_BY}", do)
+            else:
+                yield self.ok(node.name, "this host is not fenced")
+
+
+class FencedAddress(Check, id="FencedAddress"):
+    """A fenced host has given up its virtual IP."""
+
+    advice = "Stop what holds the address on that host, and remove the address."
+    severity = Severity.WARNS
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if the plan leaves a host fenced."""
+        return bool(repair_order.fenced(plan.repair))
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The URLs at which the kubelet and the administrator call the API."""
+        return [api_address(n)] if n.name in repair_order.fenced(n.plan.repair) and n.node.is_api_host else ()
+
+    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+        """Which of these addresses the host has, and which of kube-vip's and keepalived's."""
+        called = (host_and_port(url, 0) for result in results for url in result.out.split())
+        return [fence.held_addresses(n, *dict.fromkeys(one[0] for one in called if one))] if results else ()
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """The same, for the preview."""
+        return [fence.held_addresses(n, "$ENDPOINT")] if self.asks(n) else ()
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Clients of an address that stays here reach no API server."""
+        for node, results in heard(answers, plan.nodes):
+            result = results[-1]
+            if not result.ok:
+                saw = f"it is unknown whether this host still has a virtual IP: {result.tail(1)}"
+                yield self.warns(node.name, saw, f"look at its addresses: {ssh_command(node, 'ip', 'address')}")
+            elif not result.out.strip():
+                yield self.ok(node.name, "this host has no virtual IP")
+            for address, _, device in (line.partition(" ") for line in result.out.splitlines()):
+                remove = ssh_command(node, "ip", "address", "del", address, "dev", device)
+                saw = f"this host still has {address}, so clients of that address may reach no API server"
+                yield self.warns(node.name, saw, f"if that is a virtual IP, stop what holds it here, then: {remove}")

@@ -1,0 +1,62 @@
+"""Fence a host, and lift the fence, whichever supervisors it has.
+
+A fence is made of files outside the run's directory, so it outlasts the run: each manifest is hidden as
+``.FILE.fenced``, and each unit has a drop-in. A run that gives the host the right data starts etcd and the API server
+with ``lift``, and ends with :func:`lift` for the rest, so that a virtual IP returns only to a host that serves.
+"""
+
+from __future__ import annotations
+
+from urllib.parse import urlsplit
+
+from runbook.base.shell import Script, load
+from runbook.cluster import repair_files
+from runbook.cluster.commands import in_run, look, script, silent
+from runbook.model.step import Command, Probe, Target
+from runbook.supervisors.registry import editors
+from runbook.supervisors.systemd import unit
+from runbook.supervisors.systemd.supervisor import Units
+
+KEEPALIVED = "keepalived.service"
+HANDOVER = 10
+"""Seconds for keepalived to give its addresses up."""
+
+_ADDRESSES = load(__file__, "addresses")
+DROP_ADDRESS = Script("fence.DROP_ADDRESS", _ADDRESSES + load(__file__, "drop_address"))
+HELD_ADDRESSES = Script("fence.HELD_ADDRESSES", _ADDRESSES + load(__file__, "held_addresses"))
+LEFT = load(__file__, "left", "fence.LEFT")
+LIFT = load(__file__, "lift", "fence.LIFT")
+
+
+def put_up(n: Target) -> list[Command]:
+    """Return the commands that fence the host. The API server stops before etcd."""
+    services = [command for each in reversed(editors(n)) for command in each.fence()]
+    if not n.node.is_api_host:
+        return services
+    drop = script(DROP_ADDRESS, *_address_words(n), timeout=n.plan.timeouts.command, optional=True)
+    return [Units(n).fence_units(HANDOVER, KEEPALIVED), *services, drop]
+
+
+def lift(n: Target, *, only_own: bool = False) -> Command:
+    """Start all that is still fenced; with ``only_own``, what this run has fenced."""
+    return script(LIFT, *_places(n, only_own), in_run(n, "manifests"), timeout=n.plan.timeouts.command)
+
+
+def lifted(n: Target, *, only_own: bool = False) -> Probe:
+    """Nothing is left that :func:`lift` would start."""
+    return look("no fence is left", LEFT, *_places(n, only_own), timeout=n.plan.timeouts.command, judge=silent)
+
+
+def held_addresses(n: Target, *endpoints: str) -> Command:
+    """Print each virtual IP that the host has, and its interface. ``endpoints`` are the hosts that clients call."""
+    return script(HELD_ADDRESSES, *_address_words(n), *endpoints, timeout=n.plan.timeouts.command, changes=False)
+
+
+def _places(n: Target, only_own: bool) -> tuple[str, ...]:
+    manifests = n.node.paths.manifests if n.plan.pods(n.node) else ""
+    return manifests, unit.DIRECTORY, repair_files.fenced_by_run(n) if only_own else ""
+
+
+def _address_words(n: Target) -> tuple[str, str]:
+    own = (urlsplit(url).hostname or "" for url in (*n.node.peer_urls, *n.node.client_urls))
+    return n.node.paths.manifests, " ".join(dict.fromkeys((n.node.host, *own)))

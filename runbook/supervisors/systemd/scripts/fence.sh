@@ -1,0 +1,21 @@
+# Arguments: the run's directory for what it fences, seconds until SIGKILL, time limit, units. Gives those that the host
+# has the drop-in of a fence, and notes in which state it has found them. ``end_units.sh`` follows.
+# shellcheck disable=SC2154,SC2034,SC2016 # units.sh sets `unit` and `fence`; end_units.sh reads the times
+
+ours=$1 grace=$2 limit=$3
+shift 3
+for name in "$@"; do
+  shift
+  look_at "$name"
+  [ "$(fact LoadState)" = loaded ] || continue
+  # Lifting a fence starts the unit, so a keepalived that is only installed gets none.
+  case $name,$(fact ActiveState),$(fact UnitFileState) in keepalived.service,inactive,disabled) continue ;; esac
+  set -- "$@" "$name"
+  [ ! -e "$fence" ] || continue
+  mkdir -p -m 700 -- "$ours" && mkdir -p -m 755 -- "${fence%/*}" && sync -d -- "${ours%/*}" "$units" || exit 1
+  fact ActiveState | put "$ours/$unit" || exit 1
+  printf '%s\n' '# runbook has fenced this host, which has the wrong data. `runbook triage` shows how it can join again.' \
+    '[Unit]' "ConditionPathExists=!$fence" | put "$fence" || exit 1
+done
+[ $# != 0 ] || exit 0
+systemctl daemon-reload || exit 1
