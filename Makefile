@@ -30,7 +30,7 @@ test-more: more-tools ## the rest of CI: slow tests, S3, more labs, a real clust
 test-slice: more-tools ## only the slice of the long tests that test-more has; SLICE=123 for the one that it printed
 	@RUNBOOK_SLICE=$(SLICE) sh tests/run.sh test-slice
 
-more-tools: setup tools
+more-tools: setup tools ## install the programs that test-more needs
 	@sh tests/packages.sh $(PACKAGES)
 	$(BIN)/python -m tests.stores.building s3
 	@$(MAKE) --no-print-directory etcd-3.7 kube-apiserver
