@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from runbook.checks.newer_versions import NewerVersions
 from runbook.checks.preflight.api_servers import ApiServerManifest
 from runbook.checks.preflight.certificate_chain import Chain, SnapshotsCluster
 from runbook.checks.preflight.certificates import Certificates, SameCertificates
@@ -18,7 +19,6 @@ from runbook.checks.preflight.etcd_tools import EtcdTools, EtcdVersion, Tools
 from runbook.checks.preflight.host_locks import Locks
 from runbook.checks.preflight.kept_server import KeptServer
 from runbook.checks.preflight.members import ControlPlaneNodes, Members
-from runbook.checks.preflight.newer_versions import NewerVersions
 from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.ownership import Ownership
 from runbook.checks.preflight.peer_network import ApiAddress, PeerPorts

@@ -5,13 +5,13 @@ from __future__ import annotations
 from runbook.checks.fresh_hosts.bundle import BundleFits
 from runbook.checks.fresh_hosts.machines import MachinePrograms, NewMachines
 from runbook.checks.fresh_hosts.old_cluster import OldClusterGone
+from runbook.checks.newer_versions import NewerVersions
 from runbook.checks.preflight.cluster_token import Token
 from runbook.checks.preflight.connectivity import Clocks, Reachable
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.checks.preflight.etcd_tools import EtcdTools
 from runbook.checks.preflight.host_locks import Locks
-from runbook.checks.preflight.newer_versions import NewerVersions
 from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.peer_network import PeerPorts
 from runbook.checks.preflight.revision_bump import Bump

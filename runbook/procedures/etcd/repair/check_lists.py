@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from runbook.checks.newer_versions import NewerVersions
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
 from runbook.checks.preflight.host_locks import Locks
-from runbook.checks.preflight.newer_versions import NewerVersions
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.repair.blank_hosts import BlankHosts

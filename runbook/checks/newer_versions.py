@@ -23,14 +23,14 @@ class NewerVersions(Check, id="NewerVersions"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The images, and what the member says of itself. New machines get the bundle's images."""
-        if not is_node(n) or plane_of(n.plan):
+        if not is_node(n) or n.plan.fresh_hosts:
             return ()
         return [read_config(n), own_status(n)] if is_member(n) else [read_config(n)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One line for the whole cluster."""
         kubernetes, etcd = [], []
-        if plane := plane_of(plan):
+        if plan.fresh_hosts and (plane := plane_of(plan)):
             kubernetes, etcd = [plane.api.version], [plane.member.version]
         for node, (text, *own) in heard(answers, plan.nodes):
             config = config_of(plan, node, text)
