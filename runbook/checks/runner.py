@@ -1,6 +1,7 @@
 """Run a list of checks on all hosts at once, and collect their findings.
 
-A check must not pass without an answer: lost answers block, and so does a failure of the check itself.
+A check must not pass without an answer: lost answers block, and so does a failure of the check itself. A check that
+ran out of time is asked again, and then warns.
 """
 
 from __future__ import annotations
@@ -24,11 +25,12 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.sequels import ask_whole
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.timeouts import longer, timed_out
+from runbook.model.timeouts import TIMED_OUT, longer, timed_out
 from runbook.model.transport import Hosts
+from runbook.model.workers import UNFIT
 
-POLL = 0.5
-"""Seconds between two attempts of checks that may still pass."""
+POLL, LONGEST_POLL = 0.5, 5.0
+"""Seconds between two attempts of checks that may still pass. The pause grows, to spare a struggling cluster."""
 
 STAGES = {
     0: "connections",
@@ -38,7 +40,7 @@ STAGES = {
 """The progress message of each round; see ``Check.round``."""
 
 FINDINGS = 1000
-"""Maximum number of findings per check, because hosts decide how many there are."""
+"""Maximum number of findings per check, besides one for each worker, because hosts decide how many there are."""
 
 LOCAL = ""
 """The host name for results from the responder's own machine."""
@@ -61,30 +63,50 @@ def inspect(
     targets: Sequence[Target],
     clock: Clock,
     tell: Callable[[str], None] = lambda _: None,
+    *,
+    needs_workers: bool = False,
 ) -> list[Finding]:
     """Return all findings of the checks for these hosts, in table order, including ok.
 
     A blocking check is repeated until it passes or its time is over. If it has any time, it is repeated at least once:
     the first pass also waits for all other checks, and for the snapshot to be read.
-    ``tell`` is called with a progress message before each round.
+    ``tell`` is called with a progress message before each round. A worker blocks only with ``needs_workers``.
     """
     asked = [c for c in checks if c.applies(plan)]
     start = clock.monotonic()
     try:
-        found = _Pass(hosts, plan, bound, targets, tell=tell).run(asked)
+        new_pass = partial(_Pass, hosts, plan, bound, targets)
+        found = new_pass(tell=tell).run(asked)
         elapsed = 0.0
         while True:
-            again = [c for c in asked if _blocked(found[c.id()]) and elapsed < c.within(plan)]
+            again = [c for c in asked if _pending(found[c.id()], elapsed) and elapsed < c.within(plan)]
             if not again:
-                return [f for c in asked for f in found[c.id()]]
-            first = next(f for f in found[again[0].id()] if _blocked([f]))
+                break
+            first = _pending(found[again[0].id()], elapsed)[0]
             more = f" and {len(again) - 1} more" if again[1:] else ""
             _awaited[0] = f"the check {again[0].reference()}{more}: {first.host}{': ' * bool(first.host)}{first.saw}"
-            clock.sleep(POLL)
-            found |= _Pass(hosts, plan, bound, targets, repeats=True).run(again)
+            clock.sleep(min(LONGEST_POLL, max(POLL, elapsed / 20)))
+            found |= new_pass(repeats=True).run(again)
             elapsed = clock.monotonic() - start
+        passed = not any(_blocked(own) for own in found.values())
+        rest = new_pass().run([part for c in asked if passed and (part := c.afterwards())])
     finally:
         _awaited[0] = ""
+    spare = set() if needs_workers else {worker.name for worker in plan.workers}
+    return [_spared(f) if f.host in spare else f for c in asked for f in (*found[c.id()], *rest.get(c.id(), ()))]
+
+
+def _pending(findings: Sequence[Finding], elapsed: float) -> list[Finding]:
+    """Return the findings for which a check is worth repeating."""
+    return [f for f in findings if _blocked([f]) or elapsed < f.patience]
+
+
+def _spared(found: Finding) -> Finding:
+    """Turn a worker's blocking finding into a warning: the control plane is restored without it."""
+    if found.severity is not Severity.BLOCKS:
+        return found
+    do = f"{found.do}; the run goes on in any case, and says whether you must restart this kubelet by hand"
+    return replace(found, severity=Severity.WARNS, do=do, data=UNFIT)
 
 
 def _blocked(findings: Sequence[Finding]) -> bool:
@@ -157,7 +179,7 @@ class _Pass:
             return broken.get(c.id()) or self._judge(c, {**asked.of(c), LOCAL: here[c.id()].after(took)})
 
         found = {c.id(): judged(c) for c in checks}
-        blocking = [c for c in checks if _blocked(found[c.id()]) and not c.within(self.plan)]
+        blocking = [c for c in checks if (_blocked(found[c.id()]) or asked.late(c)) and not c.within(self.plan)]
         if asked.again(blocking):
             found |= {c.id(): judged(c) for c in blocking}
         for c in checks:
@@ -166,7 +188,28 @@ class _Pass:
                 refused = {f.host: f.saw for f in found[c.id()] if f.host and f.severity is not Severity.OK}
                 self.silent |= {host: Result(None, err=saw) for host, saw in refused.items()}
                 self.reported |= set(refused)
-        return found
+        return found | self._out_of_time(checks, asked, found)
+
+    def _out_of_time(
+        self, checks: Sequence[Check], asked: _Asked, found: Mapping[str, list[Finding]]
+    ) -> dict[str, list[Finding]]:
+        """Return other findings for the checks that lack an answer and do not block. One warning names them all."""
+        late = {}
+        for c in (c for c in checks if not _blocked(found[c.id()])):
+            told = {f.host for f in found[c.id()] if f.severity is not Severity.OK}
+            if hosts := [host for host in asked.late(c) if host not in told]:
+                late[c] = hosts
+        changed = {
+            c.id(): [f for f in found[c.id()] if f.severity is not Severity.OK or f.data or f.host not in ("", *hosts)]
+            for c, hosts in late.items()
+        }
+        if late:
+            slow = listed(dict.fromkeys(host for hosts in late.values() for host in hosts))
+            saw = f"these checks ran out of time on {slow}, and have not passed: {listed(c.reference() for c in late)}"
+            first = next(iter(late))
+            warning = first.warns("", saw, "find out why the answers are slow, and check again", {"late": True})
+            changed[first.id()].append(warning)
+        return changed
 
     def _here(self, check: Check, broken: dict[str, list[Finding]]) -> _Here:
         """Run the check's commands and ``look`` on the responder's machine."""
@@ -189,12 +232,13 @@ class _Pass:
         return self.silent.get(host)
 
     def _judge(self, check: Check, answers: dict[str, tuple[Result, ...]]) -> list[Finding]:
+        most = FINDINGS + len(self.plan.workers)
         try:
-            found = list(itertools.islice(check.judge(self.plan, self.bound, answers), FINDINGS + 1))
+            found = list(itertools.islice(check.judge(self.plan, self.bound, answers), most + 1))
         except Exception as error:  # a check that cannot judge must not pass
             return [_failed(check, error)]
-        if len(found) > FINDINGS:  # no cluster has so many; the rest is unknown
-            found[FINDINGS:] = [
+        if len(found) > most:  # no cluster has so many; the rest is unknown
+            found[most:] = [
                 check.blocks("", f"this check has more than {FINDINGS} findings", "fix the first ones, then try again")
             ]
         return found
@@ -259,6 +303,20 @@ class _Asked:
 
     def _answer(self, host: str, command: Command) -> Result:
         return self._known[host][command] if host in self._known else self._survey.silent[host]
+
+    def late(self, check: Check) -> list[str]:
+        """Return the hosts on which a question of this check ran out of time.
+
+        If etcd or an API server lets a client wait, that is an answer: it is down. This does not hold if the cluster
+        has a quorum, and the check has that result on every host.
+        """
+        asks = {h: {c: known[c] for c in self._asks[check.id()][h]} for h, known in self._known.items()}
+        killed = [host for host, own in asks.items() if any(r.code == TIMED_OUT for r in own.values())]
+        if not any(c.needs_quorum and r.ok for known in self._known.values() for c, r in known.items()):
+            return killed
+        clients = {host: results for host, own in asks.items() if (results := [r for c, r in own.items() if c.longer])}
+        waited = all(any(timed_out(r) and not r.out for r in results) for results in clients.values())
+        return list(dict.fromkeys([*killed, *clients])) if waited else killed
 
     def again(self, checks: Sequence[Check]) -> bool:
         """Repeat commands that timed out, because a timeout is not a "no". Return True if there were any."""

@@ -90,7 +90,8 @@ def of_quorum(n: Target, question: Command) -> Command:
     status = etcdctl(n, "endpoint", "status", "-w", "fields", timeout=LEADER, early=True).argv
     first = ("sh", "-c", WITHOUT_LEADER, "runbook", " ".join(ports), option, str(len(status)), *status)
     again = question.longer and of_quorum(n, question.longer)
-    return replace(question, argv=(*first, *question.argv), timeout=question.timeout + LEADER, longer=again)
+    argv, of_etcd = (*first, *question.argv), WITHOUT_ETCD not in question.argv  # an API server has a cache
+    return replace(question, argv=argv, timeout=question.timeout + LEADER, longer=again, needs_quorum=of_etcd)
 
 
 def etcdctl(n: Target, *args: str, timeout: float = 10.0, early: bool = False, everyone: bool = False) -> Command:

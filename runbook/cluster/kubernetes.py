@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, whole
 
@@ -21,6 +21,8 @@ class KubeNode:
     """The first InternalIP."""
     tainted: bool = False
     """Whether it has the taint of a control plane."""
+    since: str = field(default="", compare=False)
+    """When ``ready`` last changed, in RFC 3339 and UTC; "" if the Node does not say."""
 
 
 _ROLES = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
@@ -35,7 +37,7 @@ def node(item: Untrusted) -> KubeNode:
     """Parse one Node. Raises ParseError."""
     meta, status = item.child("metadata"), item.maybe("status")
     ready, why = _condition(status)
-    labels = meta.maybe("labels")
+    labels, conditions = meta.maybe("labels"), status.children("conditions")
     addresses = [(a.text("type", ""), a.text("address", "")) for a in status.children("addresses")]
     return KubeNode(
         name=meta.text("name"),
@@ -45,6 +47,7 @@ def node(item: Untrusted) -> KubeNode:
         addresses=tuple(address for _, address in addresses),
         internal=next((address for kind, address in addresses if kind == "InternalIP"), ""),
         tainted=any(taint.text("key", "") in _ROLES for taint in item.maybe("spec").children("taints")),
+        since=next((c.text("lastTransitionTime", "") for c in conditions if c.text("type", "") == "Ready"), ""),
     )
 
 

@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from runbook.base.errors import Halted, NextStep, UsageError
-from runbook.engine import changed_manifests
+from runbook.engine import changed_manifests, workers
 from runbook.engine.executor import Executor
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
@@ -40,7 +40,11 @@ if TYPE_CHECKING:
 def declare(plan: Plan, journal: Journal, names: Sequence[str], *, resumes: bool = False) -> None:
     """Journal that the run continues without these nodes. Raises UsageError if the run cannot do without them."""
     past = replay(journal.lines)
+    given_up = [worker.name for worker in plan.workers if worker.name in names]
+    names = [name for name in names if name not in given_up]
     most_absent(plan, [*past.away, *names], past.run)
+    for name in given_up:
+        workers.give_up(journal, name)
     if new := [name for name in dict.fromkeys(names) if name not in past.away]:
         if resumes:
             refuse_running_api(plan, past, new)

@@ -14,9 +14,6 @@ from runbook.model.events import Event
 from runbook.model.step import Target
 from runbook.snapshots.format.reader import beside
 
-COUNT_TIMEOUT = 300.0
-"""Seconds for which a restored and verified cluster waits for the count."""
-
 
 class Counting:
     """The count of one engine. It never stops a run: the cluster serves, whatever becomes of it."""
@@ -42,10 +39,12 @@ class Counting:
             return
         if not self._result.done():
             self._live.journal.append(Event.COUNTING, {})
+        limit = self._live.plan.timeouts.restore  # the time for everything that grows with the data
         try:
-            fields = self._result.result(COUNT_TIMEOUT)
+            fields = self._result.result(limit)
         except TimeoutError:
-            fields = {"why": f"reading the old data took longer than {duration(COUNT_TIMEOUT)}", "failed": True}
+            why = f"reading the old data took longer than spec.timeouts.restore ({duration(limit)})"
+            fields = {"why": why, "failed": True}
         except Exception:
             logger().error("counting the loss failed", exc_info=True)
             fields = {"why": "runbook has a bug; details are in the run's debug.log", "failed": True}

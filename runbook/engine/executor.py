@@ -12,7 +12,7 @@ from runbook.base import formats
 from runbook.base.clock import Clock
 from runbook.base.errors import Halted, HostLocked, NextStep, UsageError
 from runbook.checks.runner import inspect
-from runbook.engine import newer_writes
+from runbook.engine import newer_writes, workers
 from runbook.engine.context import Review, RunContext
 from runbook.engine.probing import ask_before, ask_once, ask_until
 from runbook.guidance import explanation, run_commands
@@ -28,7 +28,7 @@ from runbook.model.reason import CHECK, IRREVERSIBLE, Reason
 from runbook.model.recorded_words import words
 from runbook.model.services import ETCD
 from runbook.model.states import READY, StepState, Verdict, View, Views, cause, failure, output
-from runbook.model.step import Action, Command, Irreversible, Phase, Probe, Result, RunInputs, Step, Target
+from runbook.model.step import Action, Command, Irreversible, Phase, Probe, Result, RunInputs, Scope, Step, Target
 from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED
 from runbook.runs import host_records
 from runbook.runs.journal import Journal
@@ -58,6 +58,8 @@ class Executor:
         self.findings: list[Finding] = []
         self.recent_answers = RecentAnswers(self.clock)
         self.known_not_done = KnownNotDone(self.clock)
+        self._passed_over: dict[str, View] = {}
+        """The workers that cannot begin the current step. Each further question would wait for them again."""
         self._cleared = ""
         """The step to which nothing has just objected."""
 
@@ -94,6 +96,20 @@ class Executor:
             )
         if isinstance(step, CheckStep):
             return self._inspect(step)
+        if step.on is Scope.WORKERS:
+            return self._done_on_workers(step, targets)
+        return self._done(step, targets)
+
+    def _done_on_workers(self, step: Step, targets: Sequence[Target]) -> Views:
+        """Return the workers' views. One that fails, and did not work before the run either, is left to a person."""
+        passed_over, self._passed_over = self._passed_over, {}
+        views = {**self._done(step, [n for n in targets if n.name not in passed_over]), **passed_over}
+        unfit = workers.before(self.context.past).unfit
+        left = [host for host, view in views.items() if host in unfit and view.verdict is not Verdict.YES]
+        self.record_findings(step, [workers.by_hand(self.plan, host, views[host].saw) for host in left])
+        return {host: view for host, view in views.items() if host not in left}
+
+    def _done(self, step: Step, targets: Sequence[Target]) -> Views:
         probes = {n.name: step.done(n) for n in targets}
         at: dict[str, float] = {}
         views = ask_until(self.hosts, probes, self.clock, set(self.trouble), at)
@@ -117,6 +133,8 @@ class Executor:
             objections = self._objections(step, [n for n in targets if views[n.name] is READY])
             self._cleared = "" if objections else step.id()
             views |= objections
+        if step.on is Scope.WORKERS:
+            self._passed_over = {h: view for h, view in views.items() if view.verdict in (Verdict.NO, Verdict.UNKNOWN)}
         return views
 
     def _objections(self, step: Step, acting: Sequence[Target]) -> dict[str, View]:
@@ -164,14 +182,19 @@ class Executor:
         self.record_findings(step, [f for f in self.findings if f.check in changed])
 
     def _check(self, step: CheckStep) -> list[Finding]:
-        found = inspect(step.checks, self.plan, self.bound, self.hosts, self.targets(step), self.clock)
+        bound, final = replace(self.bound, workers=workers.before(self.context.past)), step.phase is Phase.VERIFY
+        found = inspect(step.checks, self.plan, bound, self.hosts, self._checked(step), self.clock, needs_workers=final)
         return decisive(found)
 
+    def _checked(self, step: CheckStep) -> list[Target]:
+        """Return the hosts that the step's checks ask: not the workers that an earlier check has found unfit."""
+        unfit = workers.before(self.context.past).unfit if self.workers else ()
+        return [n for n in self.targets(step) if n.name not in unfit]
+
     def _inspect(self, step: CheckStep) -> Views:
-        targets = self.targets(step)
         self.findings = self._check(step)
         self.record_findings(step, self.findings)
-        views: dict[str, View] = {n.name: View(Verdict.YES) for n in targets}
+        views: dict[str, View] = {n.name: View(Verdict.YES) for n in self._checked(step)}
         # Once hosts are prepared, a silent host only halts the run (UNKNOWN). The responder waits for it or excludes
         # it; the preparation is not undone.
         waits = step.phase is Phase.PREPARE and self.bound.known and not (self.bound.back.number or self.plan.repair)
@@ -185,12 +208,15 @@ class Executor:
     def look(self, checks: CheckList, targets: Sequence[Target]) -> list[Finding]:
         """Return the findings of these checks, without those that a node which catches up skips."""
         asked = checks.only(lambda check: not check.skip_on_catch_up)
-        bound = replace(self.bound, joining="")  # here the joining node is asked and counted like any other
+        # Here the joining node is asked and counted like any other.
+        bound = replace(self.bound, joining="", workers=workers.before(self.context.past))
         return decisive(inspect(asked, self.plan, bound, self.hosts, targets, self.clock))
 
     def act(self, step: Step) -> None:
         """Settle the hosts, then run the step only on those that report it as not done."""
-        targets = {n.name: n for n in self.targets(step)}
+        if step.on is Scope.WORKERS and not self._passed_over and self._cleared != step.id():  # after a resume
+            self._may_start(step, self.targets(step))
+        targets = {n.name: n for n in self.targets(step) if n.name not in self._passed_over}
         todo = {name: list(step.do(n)) for name, n in targets.items()}
         self.trouble, self.unsettled = {}, set()
         if not any(todo.values()):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from runbook.base.errors import Halted
+from runbook.engine import workers
 from runbook.engine.last_copy import require_serving
 from runbook.engine.live_run import LiveRun
 from runbook.guidance import next_steps
@@ -71,4 +72,5 @@ def _removed(
 def _touched_workers(live: LiveRun) -> Sequence[Target]:
     past = live.past
     begun = any(past.ever_begun(s.step.id()) for s in live.steps if s.step.on is Scope.WORKERS)
-    return live.executor.workers if begun else ()
+    gone = workers.left_by_hand(past)
+    return [n for n in live.executor.workers if n.name not in gone] if begun else ()

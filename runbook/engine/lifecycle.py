@@ -15,7 +15,7 @@ from transitions import EventData, Machine
 
 from runbook.model.generation import RESTORED, Generation
 from runbook.model.states import RUN_STATES, STEP_STATES, UNDER_WAY, StepState, Verdict, Views
-from runbook.model.step import Step
+from runbook.model.step import Scope, Step
 
 logging.getLogger("transitions").setLevel(logging.ERROR)
 # It warns about every trigger that a model defines as a method, which StepRun does on purpose.
@@ -38,6 +38,7 @@ STEP_TRANSITIONS: list[Row] = [
         "proceed",
         (StepState.PENDING, StepState.SKIPPED, "done_everywhere"),
         (StepState.PENDING, StepState.ACTING, "every_host_ready_or_done"),
+        (StepState.PENDING, StepState.ACTING, "is_for_workers"),
         (StepState.PENDING, StepState.BLOCKED, ""),
         (StepState.ACTING, StepState.DONE, "done_everywhere"),
         (StepState.ACTING, StepState.FAILED, "a_host_says_no"),
@@ -216,6 +217,10 @@ class StepRun:
     def every_host_ready_or_done(self, _: EventData) -> bool:
         """Every host may start the step, or has done it."""
         return self._all(Verdict.YES, Verdict.READY)
+
+    def is_for_workers(self, _: EventData) -> bool:
+        """Workers have no barrier: none waits for another."""
+        return self.step.on is Scope.WORKERS
 
     def undone_everywhere(self, _: EventData) -> bool:
         """Nothing of the step remains on any host."""

@@ -6,6 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
+from runbook.checks.preflight.workers import Workers
+from runbook.model.check import CheckStep
 from runbook.model.events import Event
 from runbook.model.generation import FORWARD, Generation
 from runbook.model.services import API_SERVER, ETCD
@@ -73,7 +75,7 @@ def gather(lines: Sequence[Line], past: RunState) -> dict[str, Fact]:
     names = [*past.header.get("nodes", ()), *past.header.get("workers", ())]
     procedure = of_run(past.header)
     only = dict.fromkeys(past.etcd_only, ETCD) | dict.fromkeys(past.api_hosts, API_SERVER)
-    reader = _Reader(procedure, {name: Fact() for name in names}, only)
+    reader = _Reader(procedure, {name: Fact() for name in names}, only, past.header.get("workers", ()))
     for line in lines:
         reader.take(line)
     facts = reader.facts
@@ -95,8 +97,10 @@ class _Reader:
     ``only`` has the service of each host that has etcd or an API server, but not both.
     """
 
-    def __init__(self, procedure: Procedure, facts: dict[str, Fact], only: Mapping[str, str]) -> None:
-        self.only = only
+    def __init__(
+        self, procedure: Procedure, facts: dict[str, Fact], only: Mapping[str, str], workers: Iterable[str]
+    ) -> None:
+        self.only, self.workers = only, set(workers)
         self.procedure, self.facts, self.back, self.undoing = procedure, facts, FORWARD, False
         self.before: list[tuple[Generation, dict[str, Fact]]] = []
 
@@ -116,6 +120,8 @@ class _Reader:
             facts[line["host"]].become(
                 ("", OLD_AND_WHOLE, "")
             )  # catching up undoes every step but the first, which is a check
+        elif event == Event.FINDING and line.get("check") == Workers.id() and line.get("host") in facts:
+            facts[line["host"]] = Fact("the kubelet was not restarted; that is work by hand")
         elif event == Event.SERVING:
             _take_serving(line, facts)
         elif ".sweep." in line.get("key", "") and line.get("host"):
@@ -132,7 +138,8 @@ class _Reader:
             verdict, why = journalled_view(answer)
             fact.silent = verdict == "unknown"
             fact.at = fact.at if fact.silent else line["at"]
-            if verdict == "yes":
+            # What a check leaves behind describes the control plane, not a worker.
+            if verdict == "yes" and not (host in self.workers and isinstance(self.procedure.find(step), CheckStep)):
                 undone = to in (StepState.UNDONE, StepState.STUCK)
                 fact.become((before if undone else after)(step, self.procedure, self.back, self.only.get(host, "")))
                 fact.begun = ""

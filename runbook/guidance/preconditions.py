@@ -96,7 +96,7 @@ def may_do_without(past: RunState, run: str, names: Sequence[str]) -> None:
     """Raise UsageError if a repair or a restore on new machines goes on, and still needs one of these nodes."""
     forward = past.state not in ("rolling-back", "stuck", "rolled-back")
     if forward and past.fresh_hosts:
-        refuse_for_fresh_hosts(names)
+        refuse_for_fresh_hosts([name for name in names if name not in past.header.get("workers", ())])
     if forward and past.repairs and repairs.needs(past, names):
         raise UsageError(
             f"--without {', '.join(names)}: the repair has steps left that need this; this command changed nothing",

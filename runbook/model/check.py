@@ -78,6 +78,10 @@ class Check(ABC):
         """Return for how many seconds a blocking check is repeated; 0 means once."""
         return 0.0
 
+    def afterwards(self) -> Check | None:
+        """Return a part of the check that costs too much to be repeated. It runs once, after all checks have passed."""
+        return None
+
     def asks(self, n: Target) -> Sequence[Command]:
         """Return the read-only commands for this host."""
         return ()

@@ -55,6 +55,8 @@ class Finding:
     """What the check has found out, for programs, such as the snapshot's SHA-256."""
     data: Mapping[str, Any] = field(default_factory=dict, hash=False)
     """The figures in ``saw``, for the report: numbers, times and validated names, never a host's free text."""
+    patience: float = 0.0
+    """Seconds for which the check is repeated although this finding only warns, because it may still go away."""
 
     @property
     def reference(self) -> str:

@@ -21,6 +21,7 @@ from runbook.model.generation import FORWARD, Generation, directory, tag
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.reason import Reason
 from runbook.model.trouble import Trouble
+from runbook.model.workers import WorkersBefore
 
 
 class Phase(StrEnum):
@@ -112,6 +113,8 @@ class Command:
     """A large file on the host, and the copy that the command makes of it. Their sizes show the progress."""
     parallel: bool = False
     """The question may wait for a server, so a host answers it at the same time as its other questions."""
+    needs_quorum: bool = False
+    """An answer proves that the cluster serves."""
     sequel: Callable[[Result], Command | None] | None = None
     """Returns the question that completes an answer, if it needs one; see ``runbook.model.sequels``."""
 
@@ -273,6 +276,8 @@ class RunInputs:
     crictl_sha256: str = ""
     gathers_tools: bool = False
     """The run has etcdctl and etcdutl in its own directory. Runs of 0.2.0 have only uploaded tools there."""
+    workers: WorkersBefore = field(default_factory=WorkersBefore)
+    """Filled in only for the checks."""
 
     @property
     def known(self) -> bool:

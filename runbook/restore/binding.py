@@ -87,6 +87,8 @@ def leaving_out(plan: Plan, bound: RunInputs, names: Sequence[str]) -> RunInputs
 
     Raises UsageError if a node is unknown or holds the snapshot, or if there are too many.
     """
+    workers = {worker.name for worker in plan.workers}  # a run does without a dead one in any case
+    names = [name for name in names if name not in workers]
     if plan.repair:
         require_needed(plan, tuple(names))
     if plan.fresh_hosts:

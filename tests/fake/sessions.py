@@ -189,7 +189,7 @@ class Life:
         fuse = fuse or Fuse()
         known = replay(self.lines).header.get("snapshot_sha256")  # learned after the first checks, and journalled
         bound = BOUND if known else replace(BOUND, sha256=RunInputs.sha256)
-        targets = [Target(self.plan, bound, node) for node in self.plan.nodes]
+        targets = [Target(self.plan, bound, place) for place in (*self.plan.nodes, *self.plan.workers)]
         journal = MemoryJournal(fuse, self.lines)
         journal.epoch += 1
         journal.append("engine")

@@ -71,6 +71,8 @@ class World:
         }
         for node in plan.nodes:
             self.hosts[node.name] = (MovingHost if plan.moves and node.is_member else FakeHost)(self, node)
+        for worker in plan.workers:
+            self.hosts[worker.name] = FakeHost(self, Node(worker.name, worker.host, (), (), services=()))
 
     @property
     def members(self) -> list[FakeHost]:

@@ -228,6 +228,18 @@ def test_a_lost_worker_leaves_a_doubt(fresh_lab: Callable[..., Lab], tmp_path: P
     assert desk.status()["state"] == "complete"
 
 
+@pytest.mark.parametrize("planned", [True, False])
+def test_a_worker_that_was_gone_is_work_by_hand(fresh_lab: Callable[..., Lab], tmp_path: Path, planned: bool) -> None:
+    desk = Desk(fresh_lab(nodes=1, workers=2), tmp_path)
+    alive, dead = (h for h in desk.lab.hosts if h.worker)
+    desk.write_plan(workers=[alive.ip, dead.ip] if planned else [alive.ip])
+    desk.take_snapshot()
+    desk.lab.crash(dead.name)
+    for words in (("run", desk.plan, "--yes"), ("rollback", "--discard-writes")):
+        assert dead.name in desk.runbook(*words).stdout.partition("Do by hand")[2]
+    desk.runbook("finish", "--yes")
+
+
 def test_a_wal_directory_apart(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     desk = Desk(fresh_lab(nodes=3, workers=1, wal_dir="/var/lib/etcd-wal/wal"), tmp_path)
     worker = next(h for h in desk.lab.hosts if h.worker)

@@ -44,6 +44,7 @@ from runbook.checks.preflight import (
     running_jobs,
     snapshot_content,
     snapshot_integrity,
+    workers,
     workspace,
 )
 from runbook.checks.runner import inspect
@@ -328,6 +329,10 @@ def _script(n: Target, text: str) -> str:
         return f"size 24608\nmagic edda0ced\nwhole {'a' * 64}\nbody {'b' * 64}\ntrailer {'b' * 64}\n"
     if text == LIST:
         return listing() if n.name == "m1" else "elsewhere https://10.0.1.10:2379\n"
+    if text == workloads.UNWELL:
+        return "counted 0 12\n"
+    if text == workers.PAUSE:
+        return leases_json(w1=1_000_001_006)
     if text == workloads.THERE:
         return "there\n"
     if text == etcd.HASHES:
@@ -388,7 +393,7 @@ def _program(n: Target, words: tuple[str, ...]) -> str | None:
             return json.dumps({"kind": kind, "items": []})
         if words[-1].endswith("/leases"):
             return leases_json()
-        return pods_json() if words[-1].endswith("/pods") else nodes_json()
+        return pods_json() if "/pods?" in words[-1] else nodes_json()
     return _etcd(n, words)
 
 
@@ -510,7 +515,7 @@ def findings(
     targets = [Target(plan, bound, p) for p in places(plan) if p.name not in bound.absent]
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(snapshot_content, "begin_there", fetching or Fetching())
-        return inspect(LISTS[group], plan, bound, fake, targets, FakeClock())
+        return inspect(LISTS[group], plan, bound, fake, targets, FakeClock(), needs_workers=group == "verify")
 
 
 def bad(found: Sequence[Finding]) -> list[Finding]:

@@ -49,7 +49,7 @@ def _advice(place: Node | Worker, trouble: Trouble) -> str:
 SUDO = Trouble("commands do not run as root", Cause.SUDO_REFUSED)
 SILENT = (Cause.UNREACHABLE, Cause.LOST)
 """The host may be dead, so a run may continue without it. If its name is unknown, DNS or the plan is wrong."""
-WORKER = "; or remove the worker from spec.workers: the restore works without it, but does not restart its kubelet"
+WORKER = "; the run goes on without this worker, and you restart its kubelet by hand later"
 
 
 def _silent(plan: Plan, answers: Answers) -> list[str]:
@@ -83,6 +83,8 @@ def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] =
     for place in places(plan):
         spare = isinstance(place, Worker) and isinstance(check, Reachable)
         say, more = (check.warns, WORKER) if spare else (check.blocks, "")
+        if isinstance(place, Worker) and not spare:
+            more = f"; if it stays dead, add --without {place.name} to `runbook resume`"
         for result in answers.get(place.name, ())[:1]:
             if result.unknown:
                 trouble = result.trouble or Trouble(result.tail() or "no answer")

@@ -29,8 +29,8 @@ from runbook.snapshots.format.object_names import RESTLESS
 from runbook.snapshots.recovery.election import Standing
 from runbook.snapshots.wal.summary import Tail
 
-SECONDS = 15
-"""Maximum seconds for a host to list its objects."""
+SECONDS = 120
+"""Maximum seconds for a host to list its objects. A single page that hangs ends the listing much sooner."""
 SAVE_FIRST = "if you need these changes, ask `runbook triage`, or save the objects first (kubectl get KIND -A -o yaml)"
 TRIAGE_FIRST = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
 NAMED = {
@@ -196,7 +196,8 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
             return
         source = replace(source, says=f"{source.says}, {plural(gap, 'revision')} before the current one on {node.name}")
         if not now.whole:
-            yield from self._uncounted(content, source, now.why, SAVE_FIRST)
+            why = f"{now.why}; so the run cannot notice either if the loss grows before the outage"
+            yield from self._uncounted(content, source, why, SAVE_FIRST)
             return
         restored, unfinished = _stamps(content), {key.encode() for key in content.unfinished_jobs}
         why = ""

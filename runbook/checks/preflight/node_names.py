@@ -40,6 +40,14 @@ def kube_name(node: Node, known: Sequence[kubernetes.KubeNode]) -> str:
     return next((k.name for k in known if is_at(node, k.addresses)), node.name)
 
 
+def worker_of(plan: Plan, node: kubernetes.KubeNode) -> str:
+    """Return the plan's worker that is this Node, by address or by name with or without a domain; "" if none is."""
+    own = {place.lower() for place in (node.name, *node.addresses)}
+    exact = (w.name for w in plan.workers if w.host.lower() in own)
+    alike = (w.name for w in plan.workers if w.host.startswith(f"{node.name}.") or node.name.startswith(f"{w.host}."))
+    return next(exact, "") or next(alike, "")
+
+
 def told_by_runtime(result: Result, components: Sequence[str]) -> str:
     """Return the node's name from the host's own ``crictl ps -a -o json``; "" if it has no matching container."""
     try:

@@ -38,8 +38,7 @@ class KubeletActive(Check, id="KubeletActive"):
                 yield self.ok(place.name, "stopped; the run starts it once the restored data is in place")
             else:
                 do = f"start the kubelet: {ssh_command(place, 'systemctl', 'start', 'kubelet')}"
-                say = self.blocks if isinstance(place, Node) else self.warns  # a worker runs none of the steps' pods
-                yield say(place.name, f"the kubelet is {state or result.tail() or 'not active'}", do)
+                yield self.blocks(place.name, f"the kubelet is {state or result.tail() or 'not active'}", do)
 
 
 class Runtime(Check, id="Runtime"):

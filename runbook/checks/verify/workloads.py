@@ -11,13 +11,15 @@ from urllib.parse import quote
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
 from runbook.checks.commands import ask, is_api_host, is_member, script, ssh_command
-from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime
+from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime, worker_of
+from runbook.checks.preflight.snapshot_content import names as some
+from runbook.checks.preflight.workers import HEARTBEATS
 from runbook.checks.scripts import shell
 from runbook.cluster import etcd, kubernetes
-from runbook.cluster.clients import kubectl
+from runbook.cluster.clients import kubectl, kubectl_words
 from runbook.cluster.tools import with_crictl
 from runbook.model.check import Answers, Check, heard
-from runbook.model.finding import LATER, Finding
+from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan
 from runbook.model.services import COMPONENTS, KUBE_SYSTEM
@@ -50,29 +52,11 @@ LISTING = 30.0
 """Seconds to list all nodes or pods of a large cluster."""
 
 
-class _FromApi(OnCluster):
-    """A check of one list of the API; the first API server that answers is enough."""
-
-    path = ""
-
-    def of(self, n: Target) -> Sequence[Command]:
-        """Return one request, answered in plain JSON."""
-        return [replace(kubectl(n, "get", "--raw", self.path, timeout=LISTING), large=True)]
-
-    def first(self, plan: Plan, answers: Answers) -> tuple[str, str]:
-        """Return the first successful response, or else the error texts."""
-        said = []
-        for node, (result, *_) in heard(answers, plan.api_hosts):
-            if result.ok:
-                return result.out, ""
-            said.append(f"{node.name}: {result.tail(1)}")
-        return "", listed(said)
-
-
 NODES = "/api/v1/nodes"
 OUTSIDE = "outside"
 """In a finding's data: the address of each control plane that the restore has left out, by the name of its Node."""
-HEARTBEATS = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+GRACE = 20.0
+"""Seconds to wait for a Node that need not come back: two heartbeats."""
 
 
 class NodesReady(OnCluster, id="NodesReady"):
@@ -99,6 +83,7 @@ class NodesReady(OnCluster, id="NodesReady"):
         """Nodes that are not ready block, with the reason. Absent nodes are ignored.
 
         Control planes outside the plan only warn: after a restore on the survivors, the dead ones never become ready.
+        So do workers that were not seen to work before the run.
         """
         try:
             nodes, instead = self._nodes(plan, answers)
@@ -106,7 +91,9 @@ class NodesReady(OnCluster, id="NodesReady"):
             nodes, instead = {}, str(error)
         absent = {kube_name(n, tuple(nodes)) for n in plan.nodes if n.name in bound.absent}
         outside = _outside(plan, tuple(nodes))
-        waiting = {n.name: why for n, why in nodes.items() if why and n.name not in absent | outside}
+        planned = {kube_name(n, tuple(nodes)) for n in plan.nodes}
+        late = {n: why for n, why in nodes.items() if why and n.name not in absent | outside}
+        waiting = {n.name: why for n, why in late.items() if n.name in planned or _must_return(plan, bound, n)}
         gone = [n.name for n, why in nodes.items() if why and n.name in outside]
         if instead:
             yield self.blocks("", f"cannot list the nodes: {instead}", CHECK_API_SERVERS)
@@ -130,6 +117,13 @@ class NodesReady(OnCluster, id="NodesReady"):
             do = f"if {listed(gone)} will not be back: {delete}; then join new ones: {join}"
             places = {n.name: n.internal for n in nodes if n.name in gone and url_address(n.internal)}
             yield self.warns("", saw, do, {**LATER, OUTSIDE: places})
+        if excused := some([n.name for n in late if n.name not in waiting]):
+            saw = f"these nodes are not Ready, and were not seen to work before the run either: {excused}"
+            do = (
+                f"look after the nodes that are not Ready: {excused}; restart the kubelet of one that comes back, and "
+                "delete one that is gone for good with `kubectl delete node NAME`"
+            )
+            yield replace(self.warns("", saw, do, LATER), patience=GRACE)
 
     def _nodes(self, plan: Plan, answers: Answers) -> tuple[dict[kubernetes.KubeNode, str], str]:
         """Return why each node is not ready, "" if it is; or the error texts if there is no list. Raises ParseError."""
@@ -157,6 +151,17 @@ class NodesReady(OnCluster, id="NodesReady"):
         }, ""
 
 
+def _must_return(plan: Plan, bound: RunInputs, node: kubernetes.KubeNode) -> bool:
+    """Return True for a control plane, and for a worker that worked before the run."""
+    if node.control_plane:
+        return True
+    before, worker = bound.workers, worker_of(plan, node)
+    if worker in before.unfit or node.name in before.not_ready:
+        return False
+    restored_so = not node.ready and node.since < before.at
+    return node.name in before.working or (bool(worker) and not restored_so)
+
+
 def _outside(plan: Plan, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     """Return the control planes that are not in the plan; none if a planned node cannot be told from them."""
     planned = {kube_name(n, nodes) for n in plan.api_hosts}
@@ -164,52 +169,42 @@ def _outside(plan: Plan, nodes: Sequence[kubernetes.KubeNode]) -> set[str]:
     return there - planned if planned <= there else set()
 
 
-class Pods(_FromApi, id="Pods"):
+class Pods(OnCluster, id="Pods"):
     """The control-plane pods of every node are ready."""
 
     advice = "Check the containers on the host."
-    path = "/api/v1/pods"
 
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""
         return plan.verify.pods
 
     def of(self, n: Target) -> Sequence[Command]:
-        """Also query the host's containers, because their names contain the kubelet's name for this node."""
-        return [*super().of(n), with_crictl(n, ask("crictl", "ps", "-a", "-o", "json"))]
+        """The host's containers, because their names contain the kubelet's name for this node."""
+        return [with_crictl(n, ask("crictl", "ps", "-a", "-o", "json"))] if n.plan.pods(n.node) else ()
+
+    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+        """This node's pods in kube-system. Without its name, those that kubeadm has labelled."""
+        name = told_by_runtime(results[0], COMPONENTS)
+        return [_system_pods(n, f"{OF_NODE}{quote(name)}" if name else "labelSelector=tier=control-plane")]
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """Only the host knows the name."""
+        return [_system_pods(n, f"{OF_NODE}$NODE")] if self.asks(n) else ()
+
+    def afterwards(self) -> Check:
+        """All other pods are listed only once."""
+        return _OtherPods()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Control-plane pods block. Other unhealthy pods are only a warning: they may have been unhealthy before."""
-        text, instead = self.first(plan, answers)
-        if not text:
-            yield self.blocks("", f"cannot list the pods: {instead}", CHECK_API_SERVERS)
-            return
-        try:
-            pods = kubernetes.pods(text)
-        except untrusted.ParseError as error:
-            yield self.blocks("", str(error), CHECK_API_SERVERS)
-            return
-        here = [n for n in plan.api_hosts if n.name not in bound.absent and plan.pods(n)]
-        runtimes = {node.name: results[1] for node, results in heard(answers, here)}
-        yield from self._control_plane(plan, {n: _kube_node(n, runtimes.get(n.name), pods) for n in here}, pods)
-        unwell = [f"{p.namespace}/{p.name} ({p.waiting or p.phase})" for p in pods if _unwell(p)]
-        if unwell:
-            more = f" and {len(unwell) - 5} more" if len(unwell) > 5 else ""
-            saw = f"pods outside the control plane are unhealthy: {listed(unwell[:5])}{more}"
-            do = (
-                "check whether these pods were unhealthy before the restore, too; if not, look at their events and logs"
-            )
-            yield self.warns("", saw, do)
-        elif not here:
-            yield self.ok("", f"none of {plural(len(pods), 'pod')} is unhealthy")
-
-    def _control_plane(
-        self, plan: Plan, nodes: Mapping[Node, str], pods: Sequence[kubernetes.KubePod]
-    ) -> Iterator[Finding]:
-        """Judge the control-plane pods. ``nodes`` has the Kubernetes name of each node."""
-        mine = {p.name: p for p in pods if p.namespace == KUBE_SYSTEM}
-        for node, name in nodes.items():
-            bad = []
+        """Each host's own API server must list its pods as ready."""
+        for node, (runtime, listing) in heard(answers, plan.api_hosts):
+            try:
+                pods = kubernetes.pods(listing.out)
+            except untrusted.ParseError as error:
+                why = str(error) if listing.ok else listing.tail(1)
+                yield self.blocks(node.name, f"cannot list the pods: {why}", CHECK_API_SERVERS)
+                continue
+            name, mine, bad = _kube_node(node, runtime, pods), {p.name: p for p in pods}, []
             for component in plan.pods(node):
                 pod = mine.get(f"{component}-{name}")
                 if pod is None:
@@ -223,17 +218,46 @@ class Pods(_FromApi, id="Pods"):
                 yield self.ok(node.name, "the control-plane pods on this host are ready")
 
 
+OF_NODE = "fieldSelector=spec.nodeName="
+UNWELL = shell("unwell_pods", "verify.UNWELL")
+
+
+def _system_pods(n: Target, selector: str) -> Command:
+    path = f"/api/v1/namespaces/{KUBE_SYSTEM}/pods?{selector}"
+    return replace(kubectl(n, "get", "--raw", path, timeout=LISTING), large=True)
+
+
+class _OtherPods(Check, id="Pods"):
+    """The other pods only warn: they may have been unhealthy before."""
+
+    severity = Severity.WARNS
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """One host counts them."""
+        first = next((node.name for node in n.plan.api_hosts if node.name not in n.bound.absent), "")
+        return [script(UNWELL, *kubectl_words(n, LISTING), timeout=LISTING)] if n.name == first else ()
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Name the first unhealthy pods."""
+        for _, (result,) in heard(answers, plan.api_hosts):
+            *unwell, last = [line.removeprefix("unwell ") for line in result.out.splitlines()] or [""]
+            match last.split():
+                case ["counted", "0", total]:
+                    yield self.ok("", f"none of {total} pods is unhealthy")
+                case ["counted", count, total]:
+                    saw = f"{count} of {total} pods are unhealthy, such as {listed(unwell)}"
+                    do = "check whether they were unhealthy before the restore; if not, look at their events and logs"
+                    yield self.warns("", saw, do)
+                case _:
+                    saw = f"cannot list the pods outside the control plane: {result.tail(1)}"
+                    yield self.warns("", saw, "look at them yourself: kubectl get pods -A")
+
+
 def _kube_node(node: Node, runtime: Result | None, pods: Sequence[kubernetes.KubePod]) -> str:
     """Return the node's name in its static pods: from the runtime, else by address, else the member's name."""
     if runtime and (name := told_by_runtime(runtime, COMPONENTS)):
         return name
     return next((p.node for p in pods if p.node and is_at(node, p.host_ips)), node.name)
-
-
-def _unwell(pod: kubernetes.KubePod) -> bool:
-    if pod.namespace == KUBE_SYSTEM and pod.name.startswith(tuple(f"{c}-" for c in COMPONENTS)):
-        return False
-    return pod.waiting == "CrashLoopBackOff" or (pod.phase in ("Pending", "Unknown") and not pod.deleting)
 
 
 THERE = shell("object_exists", "verify.THERE")

@@ -31,6 +31,7 @@ from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.preflight.unlisted_api_servers import ApiServersListed
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.preflight.webhooks import Webhooks
+from runbook.checks.preflight.workers import Workers
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.static_pods.etcd_flags import EtcdFlags
 from runbook.checks.static_pods.kubelets import KubeletActive, KubeletObeys, OwnerExists, Runtime
@@ -109,7 +110,7 @@ PREFLIGHT = CheckList(
 )
 """Before anything is changed."""
 
-PREPARED = CheckList("prepared", (ListenersAfterUpload(), RuntimeAfterUpload(), KeptServer()))
+PREPARED = CheckList("prepared", (ListenersAfterUpload(), RuntimeAfterUpload(), KeptServer(), Workers()))
 """After all preparations, before anything is stopped."""
 
 VERIFY = CheckList(
@@ -129,5 +130,7 @@ VERIFY = CheckList(
 )
 """On the restored cluster."""
 
-RETURN = CheckList("return", (Reachable(), Members(), Peers(), ApiServersListed(), Encryption(), DiskSpace(), Quota()))
+RETURN = CheckList(
+    "return", (Reachable(), Members(), Peers(), ApiServersListed(), Encryption(), DiskSpace(), Quota(), Workers())
+)
 """Before a rollback that restores."""

@@ -112,7 +112,10 @@ def _checks(checks: CheckList, plan: Plan, bound: RunInputs, targets: Sequence[T
     found = []
     for check in checks:
         if check.applies(plan):
-            on_hosts = {n.name: (*check.asks(n), *check.may_follow(n)) for n in targets}
+            last = check.afterwards()
+            on_hosts = {
+                n.name: (*check.asks(n), *check.may_follow(n), *(last.asks(n) if last else ())) for n in targets
+            }
             asks = {"": tuple(check.local(plan, bound)), **on_hosts}
             found.append(CheckPart(check, {host: commands for host, commands in asks.items() if commands}))
     return tuple(found)

@@ -10,6 +10,7 @@ from runbook.base.text import duration
 from runbook.base.waits import WAITS
 from runbook.guidance.findings import grouped, well
 from runbook.model.check import CheckStep
+from runbook.model.plan import Worker
 from runbook.model.states import StepState
 from runbook.model.step import Effect, Phase
 from runbook.runs.run_state import ADOPTED
@@ -51,6 +52,9 @@ def of_step(row: Row, line: Line, label: str, title: str, *, with_absent: bool) 
     seconds = between(row.began, row.ended) if row.began and row.ended else 0.0
     took, after = (f" {word} {duration(seconds)}" if seconds >= 0.05 else "" for word in ("in", "after"))
     where = f" on {', '.join(saw) if with_absent or row.step.phase is Phase.REPAIR else 'every host'}"
+    left = [n.name for n in row.targets if isinstance(n.place, Worker) and n.name not in saw]
+    if left and not with_absent:
+        where += f" except {', '.join(left)}"
     if "joining" in line:  # a single node catches up on the step
         label, title, where = f"{label} on {line['joining']} alone:", row.step.name(), ""
     done = [host for host, v in saw.items() if v == "yes"]
@@ -62,7 +66,7 @@ def of_step(row: Row, line: Line, label: str, title: str, *, with_absent: bool) 
         StepState.PENDING: f"{label} checking again before the start: {title}",
         StepState.DONE: f"{label} done{where}{took}{row.late()}"
         if saw
-        else f"{label} nothing to do: the plan has no host for this step",
+        else f"{label} {'left as work by hand' if left else 'nothing to do: the plan has no host for this step'}",
         StepState.SKIPPED: f"{label} already done{where}: {title}"
         if saw
         else f"{label} skipped, because the plan has no host for it: {title}",

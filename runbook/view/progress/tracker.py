@@ -277,6 +277,9 @@ class Tracker:
             if host in self.past.absent and not joining:
                 row.marks[host] = mark if mark is Mark.DONE else Mark.ABSENT
                 continue
+            if row.state == StepState.DONE and host not in saw and host in self.past.header.get("workers", ()):
+                row.marks[host] = Mark.ABSENT
+                continue
             verdict = journalled_view(saw.get(host, ""))[0]
             row.marks[host] = EVERYWHERE.get(row.state, SAW.get(verdict, mark))
 

@@ -43,7 +43,7 @@ def not_ready(items: list[Any]) -> None:
 
 
 def pods(edit: Callable[[list[Any]], object]) -> Change:
-    return where("/api/v1/pods", says(pods_json(edit)), on="")
+    return where(lambda words: "/pods?" in words[-1], says(pods_json(edit)), on="")
 
 
 def member(edit: Callable[[dict[str, Any]], object]) -> Change:

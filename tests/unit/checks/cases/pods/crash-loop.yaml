@@ -1,7 +1,7 @@
 hosts:
   all:
     answers:
-      kubectl get --raw /api/v1/pods:
+      kubectl get --raw /api/v1/namespaces/kube-system/pods?fieldSelector=spec.nodeName=m1:
         json:
           items/0/status/conditions/1/status: 'False'
           items/0/status/containerStatuses/0/state/running: null

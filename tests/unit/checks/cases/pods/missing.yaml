@@ -1,7 +1,7 @@
 hosts:
   all:
     answers:
-      kubectl get --raw /api/v1/pods:
+      kubectl get --raw /api/v1/namespaces/kube-system/pods?fieldSelector=spec.nodeName=m2:
         json:
           items/4: null
 finds:

@@ -1,12 +1,9 @@
 hosts:
   all:
     answers:
-      kubectl get --raw /api/v1/pods:
-        json:
-          items/12:
-            metadata: {namespace: default, name: web-1}
-            spec: {nodeName: m1}
-            status: {phase: Pending}
+      verify.UNWELL: |
+        unwell default/web-1 (Pending)
+        counted 1 8000
 finds:
 - host: plan
   severity: warns

@@ -1,0 +1,5 @@
+# Arguments: seconds, then a read-only command, which runs after that time.
+
+sleep "$1"
+shift
+exec "$@"

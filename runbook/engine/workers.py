@@ -1,0 +1,73 @@
+"""Workers that did not work before the run: they hold nothing up, and their steps are work by hand."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from runbook.checks.preflight.connectivity import Reachable
+from runbook.checks.preflight.workers import Workers
+from runbook.model.events import Event
+from runbook.model.finding import LATER, Finding, Severity
+from runbook.model.plan import Plan
+from runbook.model.workers import NOT_READY, UNFIT, WORKING, WorkersBefore
+from runbook.runs.journal import Journal, Line
+from runbook.runs.run_state import RunState
+
+
+def before(past: RunState) -> WorkersBefore:
+    """Return what the checks saw of the workers before the outage of the newest generation."""
+    planned = set(past.header.get("workers", ()))
+    generations = [WorkersBefore(at=past.lines[0]["at"] if past.lines else "")]
+    lacking: list[str] = []  # a rollback checks only the login again
+    for line in past.lines:
+        if line["event"] == Event.STATE and "back_to" in line:
+            generations.append(WorkersBefore(tuple(lacking), at=line["at"]))
+        elif line["event"] == Event.STATE and "abandoned" in line and generations[1:]:
+            generations.pop()
+        elif line["event"] == Event.FINDING:
+            known, data = generations[-1], _data(line)
+            # Journals of 0.3.0 do not mark a worker without a login.
+            no_login = line.get("check") == Reachable.id() and line.get("host") in planned
+            if no_login or UNFIT.items() <= data.items():
+                generations[-1] = replace(known, unfit=(*known.unfit, line.get("host", "")))
+                if not no_login:
+                    lacking.append(line.get("host", ""))
+            elif line.get("check") == Workers.id() and WORKING in data:
+                generations[-1] = replace(known, working=_names(data[WORKING]), not_ready=_names(data.get(NOT_READY)))
+    return generations[-1]
+
+
+def _data(line: Line) -> dict[str, object]:
+    data = line.get("data")
+    return data if isinstance(data, dict) else {}
+
+
+def _names(value: object) -> tuple[str, ...]:
+    return tuple(map(str, value)) if isinstance(value, list) else ()
+
+
+def give_up(journal: Journal, host: str) -> None:
+    """Journal that the responder does without a worker that was lost during the run."""
+    saw = "this worker was left out with --without"
+    fields = {"check": Workers.id(), "severity": Severity.WARNS, "saw": saw, "do": "", "data": UNFIT}
+    journal.append(Event.FINDING, fields, host=host)
+
+
+def by_hand(plan: Plan, host: str, why: str) -> Finding:
+    """Return the finding that leaves a worker's step to a person."""
+    first = ""
+    if plan.fresh_hosts and plan.rebuild.moves:
+        first = f"set the server in /etc/kubernetes/kubelet.conf to https://{plan.rebuild.endpoint}, and "
+    do = f"the kubelet was not restarted: once the worker is back, {first}type `systemctl restart kubelet` there"
+    return Workers().warns(host, f"the kubelet was not restarted: {why}", do, LATER)
+
+
+def left_by_hand(past: RunState) -> set[str]:
+    """Return the workers whose step was left to a person, unless a later command has succeeded there."""
+    left = set()
+    for line in past.lines:
+        if line["event"] == Event.FINDING and line.get("check") == Workers.id() and _data(line) == LATER:
+            left.add(line.get("host", ""))
+        elif line["event"] == Event.END and line.get("code") == 0:
+            left.discard(line.get("host", ""))
+    return left

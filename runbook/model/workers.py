@@ -1,0 +1,26 @@
+"""What a run knows about the workers before it changes anything. It answers only for those that worked then."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+UNFIT: Mapping[str, Any] = {"unfit": True}
+"""The ``data`` of a finding about a worker that does not work before the run."""
+WORKING, NOT_READY = "working", "not_ready"
+"""Keys in a finding's ``data``, each with names of Nodes."""
+
+
+@dataclass(frozen=True)
+class WorkersBefore:
+    """The workers before a restore or a rollback. If no API server answered, the lists of Nodes are empty."""
+
+    unfit: tuple[str, ...] = ()
+    """The plan's workers that did not answer, or failed a check."""
+    working: tuple[str, ...] = ()
+    """The Nodes that were Ready. Those outside the plan were also seen to renew their Lease."""
+    not_ready: tuple[str, ...] = ()
+    """The Nodes that were not Ready."""
+    at: str = ""
+    """When the restore or rollback began, in RFC 3339 and UTC."""

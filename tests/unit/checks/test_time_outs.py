@@ -1,0 +1,40 @@
+"""No check passes if one of its questions ran out of time."""
+
+import pytest
+
+from runbook.checks.runner import inspect
+from runbook.model.check import CheckList
+from runbook.model.step import Result, Target
+from tests.support.check_cases import command_names
+from tests.support.check_lists import all_checks
+from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, bad, findings, plain
+
+TARGETS = [Target(PLAN, BOUND, node) for node in PLAN.nodes]
+WAITED = Result(1, err="context deadline exceeded")
+
+
+@pytest.mark.parametrize("check", [c for c in all_checks("preflight") if c.applies(PLAN)], ids=lambda c: c.id())
+def test_each_question_of_each_check(check):
+    for slow in map(command_names, check.asks(TARGETS[0])):
+        hosts = FakeHosts(PLAN, [lambda _, c, r, slow=slow: Result(124) if command_names(c) & slow else r])
+        assert any(
+            f.severity != "ok" for f in inspect(CheckList("", (check,)), PLAN, BOUND, hosts, TARGETS, FakeClock())
+        )
+
+
+def late(change):
+    return [f for f in findings(change) if f.data.get("late")]
+
+
+def test_slow_api_servers_beside_a_quorum_are_one_warning():
+    assert len(late(lambda _, c, r: WAITED if "kubectl" in plain(c) else r)) == 1
+
+
+def test_a_dead_cluster_is_not_called_slow():
+    assert not late(lambda _, c, r: WAITED if c.needs_quorum or "kubectl" in plain(c) else r)
+
+
+def test_an_answer_at_the_second_attempt_counts():
+    answers = [Result(124)]
+    assert not bad(findings(lambda _, c, r: answers.pop() if answers and "uname" in plain(c) else r))
+    assert not answers

@@ -1,0 +1,72 @@
+"""Which workers a restore answers for, and what the checks of a large cluster do."""
+
+import subprocess
+from dataclasses import replace
+
+import pytest
+
+from runbook.checks.preflight import etcd_tools, workers
+from runbook.checks.verify import workloads
+from runbook.model.finding import LATER
+from runbook.model.step import Result
+from runbook.model.workers import UNFIT, WORKING, WorkersBefore
+from tests.support.healthy_cluster import BOUND, PLAN, FakeHosts, bad, findings, leases_json, nodes_json, says, where
+
+UNLISTED = replace(PLAN, workers=())
+BEGAN = "2030-01-02T00:00:00+00:00"
+SILENT = where(workers.HEARTBEATS, says(leases_json(w1=5)), on="")
+
+
+def not_ready(since):
+    def edit(items):
+        items[3]["status"]["conditions"] = [{"type": "Ready", "status": "False", "lastTransitionTime": since}]
+
+    return where("/api/v1/nodes", says(nodes_json(edit=edit)), on="")
+
+
+@pytest.mark.parametrize(
+    ("plan", "before", "after", "severity"),
+    [
+        (PLAN, {}, SILENT, "blocks"),
+        (PLAN, {"unfit": ("w1.internal",), "working": ("w1",)}, SILENT, "warns"),
+        (PLAN, {"not_ready": ("w1",)}, SILENT, "warns"),
+        (PLAN, {}, not_ready("2030-01-01T00:00:00Z"), "warns"),
+        (PLAN, {}, not_ready("2030-01-02T00:01:00Z"), "blocks"),
+        (PLAN, {"working": ("w1",)}, not_ready("2030-01-01T00:00:00Z"), "blocks"),
+        (UNLISTED, {}, SILENT, "warns"),
+        (UNLISTED, {"working": ("w1",)}, SILENT, "blocks"),
+    ],
+)
+def test_only_a_worker_that_worked_must_come_back(plan, before, after, severity):
+    bound = replace(BOUND, workers=WorkersBefore(**before, at=BEGAN))
+    (found,) = bad(findings(after, group="verify", plan=plan, bound=bound))
+    assert (found.check, found.severity, "w1" in found.saw) == ("NodesReady", severity, True)
+    assert (found.data == LATER) == (severity == "warns")
+
+
+@pytest.mark.parametrize(("changes", "working"), [([], ["w1"]), ([where(workers.PAUSE, says(leases_json()), "")], [])])
+def test_a_node_outside_the_plan_works_if_it_renews_its_lease(changes, working):
+    (found,) = [f for f in findings(*changes, group="return", plan=UNLISTED) if f.check == "Workers"]
+    assert found.data[WORKING] == working
+
+
+@pytest.mark.parametrize("answer", [Result(None, err="connection reset"), Result(0, "flock\n")])
+def test_a_worker_that_drops_or_lacks_a_tool_only_warns(answer):
+    (found,) = bad(findings(where(etcd_tools.MISSING, lambda *_: answer, on="w1.internal")))
+    assert (found.host, found.severity, found.data) == ("w1.internal", "warns", UNFIT)
+
+
+def test_all_pods_are_listed_once_while_the_nodes_are_awaited():
+    hosts = FakeHosts(UNLISTED, [SILENT])
+    findings(group="verify", plan=UNLISTED, hosts=hosts)
+    sent = [c.words() for asks in hosts.asked for commands in asks.values() for c in commands]
+    assert sum(workloads.UNWELL in words for words in sent) == 1
+    assert {words[-1].rpartition("=")[2] for words in sent if "/pods" in words[-1]} == {"m1", "m2", "m3"}
+
+
+def test_of_8000_pods_only_a_few_lines_travel(tmp_path):
+    states = ["Running", "Completed", "Pending", "CrashLoopBackOff"] * 2000
+    (tmp_path / "table").write_text("".join(f"shop p{n} 0/1 {state} 3 (2m ago) 5d\n" for n, state in enumerate(states)))
+    words = ["sh", "-c", workloads.UNWELL, "runbook", "sh", "-c", "cat table"]
+    lines = subprocess.check_output(words, cwd=tmp_path, text=True).splitlines()
+    assert (len(lines), lines[0], lines[-1]) == (6, "unwell shop/p2 (Pending)", "counted 4000 8000")

@@ -1,0 +1,61 @@
+"""No worker waits for another, and one that was gone before the run is work by hand."""
+
+from dataclasses import replace
+
+import pytest
+
+from runbook.engine import executor, workers
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Worker
+from runbook.model.workers import UNFIT
+from runbook.procedures.replay import replay
+from tests.fake.sessions import Life, plan
+
+
+@pytest.fixture
+def life(monkeypatch):
+    made = Life(replace(plan(1), workers=(Worker("w1"), Worker("w2"))))
+
+    def reachable(checks, _plan, _bound, _hosts, targets, *_, needs_workers=False):
+        dead = [n.name for n in targets if not made.world.hosts[n.name].reachable]
+        if needs_workers:
+            return [Finding("StillReachable", name, Severity.BLOCKS, "no answer") for name in dead]
+        return [Finding("Tools", name, Severity.WARNS, "no answer", data=UNFIT) for name in dead]
+
+    monkeypatch.setattr(executor, "inspect", reachable)
+    return made
+
+
+def restarts(life):
+    return [life.world.hosts[name].kubelet_restarts for name in ("w1", "w2")]
+
+
+def test_a_dead_worker_holds_up_neither_restore_nor_rollback_nor_finish(life):
+    assert life.session("forward", silent=["w2"]) == "complete"
+    assert restarts(life) == [1, 0]
+    assert workers.left_by_hand(replay(life.lines)) == {"w2"}
+    assert life.session("backward", silent=["w2"]) == "rolled-back"
+    assert restarts(life) == [2, 0]
+    assert life.session("finish", silent=["w2"]) == "rolled-back"
+    assert replay(life.lines).closed
+
+
+def test_a_worker_that_died_before_the_rollback_is_work_by_hand(life):
+    assert life.session("forward") == "complete"
+    assert life.session("backward", silent=["w1"]) == "rolled-back"
+    assert restarts(life) == [1, 2]
+
+
+def test_a_worker_that_is_back_is_restarted(life):
+    life.session("forward", silent=["w2"])
+    assert life.session("backward") == "rolled-back"
+    assert restarts(life) == [2, 1]
+    assert not workers.left_by_hand(replay(life.lines))
+
+
+def test_a_worker_that_dies_during_the_run_counts_until_it_is_left_out(life):
+    life.until("SwapData")
+    for _ in range(2):
+        life.session("forward", silent=["w1"])
+        assert (life.state, restarts(life)) == ("unverified", [0, 1])
+    assert life.session("forward", silent=["w1"], without=["w1"]) == "complete"
