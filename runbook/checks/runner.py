@@ -101,6 +101,12 @@ def _pending(findings: Sequence[Finding], elapsed: float) -> list[Finding]:
     return [f for f in findings if _blocked([f]) or elapsed < f.patience]
 
 
+def _unnoticed(late: Sequence[str], findings: Sequence[Finding]) -> list[str]:
+    """Return those of the late hosts about which a check neither warns nor blocks."""
+    told = {f.host for f in findings if f.severity is not Severity.OK}
+    return [] if _blocked(findings) else [host for host in late if host not in told]
+
+
 def _spared(found: Finding) -> Finding:
     """Turn a worker's blocking finding into a warning: the control plane is restored without it."""
     if found.severity is not Severity.BLOCKS:
@@ -179,7 +185,8 @@ class _Pass:
             return broken.get(c.id()) or self._judge(c, {**asked.of(c), LOCAL: here[c.id()].after(took)})
 
         found = {c.id(): judged(c) for c in checks}
-        blocking = [c for c in checks if (_blocked(found[c.id()]) or asked.late(c)) and not c.within(self.plan)]
+        blocking = [c for c in checks if _blocked(found[c.id()]) or _unnoticed(asked.late(c), found[c.id()])]
+        blocking = [c for c in blocking if not c.within(self.plan)]
         if asked.again(blocking):
             found |= {c.id(): judged(c) for c in blocking}
         for c in checks:
@@ -194,11 +201,7 @@ class _Pass:
         self, checks: Sequence[Check], asked: _Asked, found: Mapping[str, list[Finding]]
     ) -> dict[str, list[Finding]]:
         """Return other findings for the checks that lack an answer and do not block. One warning names them all."""
-        late = {}
-        for c in (c for c in checks if not _blocked(found[c.id()])):
-            told = {f.host for f in found[c.id()] if f.severity is not Severity.OK}
-            if hosts := [host for host in asked.late(c) if host not in told]:
-                late[c] = hosts
+        late = {c: hosts for c in checks if (hosts := _unnoticed(asked.late(c), found[c.id()]))}
         changed = {
             c.id(): [f for f in found[c.id()] if f.severity is not Severity.OK or f.data or f.host not in ("", *hosts)]
             for c, hosts in late.items()

@@ -233,6 +233,9 @@ def test_a_worker_that_was_gone_is_work_by_hand(fresh_lab: Callable[..., Lab], t
     desk = Desk(fresh_lab(nodes=1, workers=2), tmp_path)
     alive, dead = (h for h in desk.lab.hosts if h.worker)
     desk.write_plan(workers=[alive.ip, dead.ip] if planned else [alive.ip])
+    for number in range(0 if planned else 19):  # never Ready, and more than one page
+        node = json.dumps({"kind": "Node", "apiVersion": "v1", "metadata": {"name": f"x{number}"}})
+        desk.etcdctl("m1", "put", f"/registry/minions/x{number}", node)
     desk.take_snapshot()
     desk.lab.crash(dead.name)
     for words in (("run", desk.plan, "--yes"), ("rollback", "--discard-writes")):

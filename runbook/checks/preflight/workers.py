@@ -8,10 +8,10 @@ from dataclasses import replace
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
 from runbook.checks.commands import is_api_host, script
-from runbook.checks.preflight.members import LISTING, nodes_listing
+from runbook.checks.preflight.members import LISTING
 from runbook.checks.preflight.node_names import kube_name, worker_of
 from runbook.checks.scripts import shell
-from runbook.cluster import clients, kubernetes
+from runbook.cluster import clients, kubernetes, node_listing
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
@@ -32,7 +32,7 @@ class Workers(Check, id="Workers"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The Nodes."""
-        return [nodes_listing(n)] if is_api_host(n) and n.plan.verify.nodes_ready else ()
+        return [node_listing.ask(n, LISTING, early=True)] if is_api_host(n) and n.plan.verify.nodes_ready else ()
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Watch one heartbeat if there are workers without a login: a dead Node stays Ready for a while."""
@@ -61,7 +61,7 @@ class Workers(Check, id="Workers"):
 
 def _workers(plan: Plan, listing: Result) -> list[kubernetes.KubeNode]:
     try:
-        nodes = kubernetes.nodes(listing.out) if listing.ok else ()
+        nodes = node_listing.nodes(listing.out) if listing.ok else ()
     except ParseError:
         return []
     planned = {kube_name(node, nodes) for node in plan.nodes}

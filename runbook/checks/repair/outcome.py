@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
@@ -11,7 +10,7 @@ from runbook.checks.commands import ask
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.preflight.node_names import kube_name
 from runbook.checks.repair.quorum import TRIAGE
-from runbook.cluster import clients, kubernetes, tools
+from runbook.cluster import clients, node_listing, tools
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
@@ -45,7 +44,7 @@ class Repaired(Check, id="Repaired"):
         status = own_status(n) if n.node.is_member else ask("true")
         if not _has_clients(n):
             return [status]
-        nodes = replace(clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=30, early=True), large=True)
+        nodes = node_listing.ask(n, 30, early=True)
         ready = clients.kubectl(n, "get", "--raw", "/readyz", early=True)
         if not n.plan.pods(n.node):
             return [status, ready, unit.idle(*map(n.plan.runs_as.unit_of, CLIENTS)), nodes]
@@ -101,7 +100,7 @@ def _amiss(plan: Plan, node: Node, ready: Result, containers: Result, nodes: Res
         return
     try:
         running = {c.name for c in crictl.containers(containers.out) if c.running and c.namespace == "kube-system"}
-        known = kubernetes.nodes(nodes.out) if plan.verify.nodes_ready else ()
+        known = node_listing.nodes(nodes.out) if plan.verify.nodes_ready else ()
     except ParseError as error:
         yield str(error)
         return

@@ -15,7 +15,7 @@ from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtim
 from runbook.checks.preflight.snapshot_content import names as some
 from runbook.checks.preflight.workers import HEARTBEATS
 from runbook.checks.scripts import shell
-from runbook.cluster import etcd, kubernetes
+from runbook.cluster import etcd, kubernetes, node_listing
 from runbook.cluster.clients import kubectl, kubectl_words
 from runbook.cluster.tools import with_crictl
 from runbook.model.check import Answers, Check, heard
@@ -52,7 +52,6 @@ LISTING = 30.0
 """Seconds to list all nodes or pods of a large cluster."""
 
 
-NODES = "/api/v1/nodes"
 OUTSIDE = "outside"
 """In a finding's data: the address of each control plane that the restore has left out, by the name of its Node."""
 GRACE = 20.0
@@ -74,8 +73,10 @@ class NodesReady(OnCluster, id="NodesReady"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The API's nodes and their Leases, and the members' figures of the restored snapshot."""
-        paths = (NODES, HEARTBEATS) if is_api_host(n) else ()
-        lists = [replace(kubectl(n, "get", "--raw", path, timeout=LISTING), large=True) for path in paths]
+        lists = []
+        if is_api_host(n):
+            leases = replace(kubectl(n, "get", "--raw", HEARTBEATS, timeout=LISTING), large=True)
+            lists = [node_listing.ask(n, LISTING), leases]
         figures = Command(("cat", "--", f"{n.generation_dir}/snapshot.json"), QUICK, changes=False)
         return [*lists, figures] if is_member(n) else lists
 
@@ -143,11 +144,11 @@ class NodesReady(OnCluster, id="NodesReady"):
         written = kubernetes.leases(found[1])
         if restored is None:  # a Lease may be as old as the snapshot
             silent = "its last heartbeat may be older than the restore"
-            return {n: n.why if not n.ready else silent for n in kubernetes.nodes(found[0])}, ""
+            return {n: n.why if not n.ready else silent for n in node_listing.nodes(found[0])}, ""
         silent = "no heartbeat since the restore"
         return {
             n: n.why if not n.ready else "" if written.get(n.name, 0) > restored else silent
-            for n in kubernetes.nodes(found[0])
+            for n in node_listing.nodes(found[0])
         }, ""
 
 

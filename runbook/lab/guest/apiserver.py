@@ -123,7 +123,7 @@ class ApiServer:
         if request.method == "GET":
             if target.name:
                 return 200, self.get(target, as_table)
-            return 200, self.list(target, Selector.of(target, request), as_table)
+            return 200, _page(self.list(target, Selector.of(target, request), as_table), request)
         if request.method == "DELETE" and target.name:
             return 200, self.delete(target)
         if request.method in ("PUT", "POST"):
@@ -233,6 +233,15 @@ class ApiServer:
                 return False
             time.sleep(0.2)
         return True
+
+
+def _page(whole: Json, request: Request) -> Json:
+    """Return the part of a NodeList that `limit` and `continue` ask for. Other lists come whole."""
+    start, limit = (int(request.options.get(name) or 0) for name in ("continue", "limit"))
+    if whole["kind"] != "NodeList" or not limit:
+        return whole
+    more = {"continue": str(start + limit)} if whole["items"][start + limit :] else {}
+    return {**whole, "metadata": whole["metadata"] | more, "items": whole["items"][start : start + limit]}
 
 
 def _uid() -> str:

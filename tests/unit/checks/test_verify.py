@@ -80,7 +80,7 @@ def test_a_silent_host_is_told_once() -> None:
 def test_absent_nodes_are_not_missed() -> None:
     bound = replace(BOUND, absent=("m2",))
     changes = (
-        where("/api/v1/nodes", says(nodes_json(edit=not_ready)), on=""),
+        where("/api/v1/nodes?limit=20", says(nodes_json(edit=not_ready)), on=""),
         pods(lambda items: items.pop(4)),
         where("status", says(status_json(PLAN, ["m1", "m3"])), on=""),
         where(etcd.HASHES, says(hash_json(PLAN, (7, 7), absent=["m2"])), on=""),
@@ -127,7 +127,7 @@ def test_pods_are_those_of_the_member_s_host(names: tuple[str, str, str], change
 
 def test_an_absent_member_s_node_is_known_by_its_address() -> None:
     plan = renamed("etcd-1", "etcd-2", "etcd-3")
-    changes = [where("/api/v1/nodes", says(nodes_json(edit=not_ready)), on="")]
+    changes = [where("/api/v1/nodes?limit=20", says(nodes_json(edit=not_ready)), on="")]
     hosts = FakeHosts(plan, changes, silent=["etcd-2"])
     found = findings(group="verify", plan=plan, bound=replace(BOUND, absent=("etcd-2",)), hosts=hosts)
     assert [f for f in bad(found) if f.check == "NodesReady"] == []
@@ -138,7 +138,7 @@ def test_an_absent_node_s_log_does_not_explain_why_another_is_not_ready() -> Non
         not_ready(items)
         not_ready(items[2:])
 
-    changes = [where("/api/v1/nodes", says(nodes_json(edit=worker_too)), on="")]
+    changes = [where("/api/v1/nodes?limit=20", says(nodes_json(edit=worker_too)), on="")]
     hosts = FakeHosts(PLAN, changes, silent=["m2"])
     found = findings(group="verify", bound=replace(BOUND, absent=("m2",)), hosts=hosts)
     (late,) = [f for f in bad(found) if f.check == "NodesReady"]
@@ -154,12 +154,12 @@ def test_a_no_is_asked_again_until_it_is_a_yes() -> None:
         count += 1
         return Result(0, nodes_json(edit=not_ready)) if count <= 3 else result
 
-    assert told(where("/api/v1/nodes", answer, on="")) == []
+    assert told(where("/api/v1/nodes?limit=20", answer, on="")) == []
     assert count > 3
 
 
 def test_a_no_is_not_asked_for_ever() -> None:
-    hosts = FakeHosts(PLAN, [where("/api/v1/nodes", says("", 1, "no"), on="")])
+    hosts = FakeHosts(PLAN, [where("/api/v1/nodes?limit=20", says("", 1, "no"), on="")])
     assert bad(findings(group="verify", hosts=hosts))
     assert 3 <= len(hosts.asked) <= 6
 

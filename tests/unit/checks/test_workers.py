@@ -21,7 +21,7 @@ def not_ready(since):
     def edit(items):
         items[3]["status"]["conditions"] = [{"type": "Ready", "status": "False", "lastTransitionTime": since}]
 
-    return where("/api/v1/nodes", says(nodes_json(edit=edit)), on="")
+    return where("/api/v1/nodes?limit=20", says(nodes_json(edit=edit)), on="")
 
 
 @pytest.mark.parametrize(

@@ -5,4 +5,4 @@ hosts:
         code: 1
         err: 'Unable to connect to the server: net/http: request canceled (Client.Timeout exceeded while awaiting headers)'
 finds: []
-also: [kubelet-obeys]
+also: [step-commands, kubelet-obeys]

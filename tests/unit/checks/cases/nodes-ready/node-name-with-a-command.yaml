@@ -1,7 +1,7 @@
 hosts:
   all:
     answers:
-      kubectl get --raw /api/v1/nodes:
+      kubectl get --raw /api/v1/nodes?limit=20:
         json:
           items/3/metadata/name: w1; reboot
           items/3/metadata/labels: {node-role.kubernetes.io/control-plane: ''}

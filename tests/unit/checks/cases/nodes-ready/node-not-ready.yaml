@@ -1,7 +1,7 @@
 hosts:
   all:
     answers:
-      kubectl get --raw /api/v1/nodes:
+      kubectl get --raw /api/v1/nodes?limit=20:
         json:
           items/1/status/conditions/1/status: Unknown
           items/1/status/conditions/1/reason: NodeStatusUnknown
