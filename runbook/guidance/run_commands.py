@@ -175,7 +175,7 @@ def _forward(past: RunState, run: str) -> tuple[NextStep, ...]:
         )
         if not (past.fresh_hosts or (past.repairs and repairs.needs(past, silent))):
             other = (*other, *without(past, f"runbook resume {run}", silent))
-    elif past.current == past.step_that(Effect.STARTS_CONTROLLERS) and past.steps[past.current] in (
+    elif past.current == past.step_that(Effect.STARTS_CONTROLLERS) and past.steps.get(past.current) in (
         StepState.BLOCKED,
         StepState.FAILED,
     ):
