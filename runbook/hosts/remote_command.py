@@ -128,7 +128,7 @@ def refusal(link: Link, ended: Ended, seconds: float = 0.0) -> Result:
     text = f"cannot start a shell on the host, so nothing was run (exit code {ended.code}): {ended.said}"
     if address.elevates and "sudo" in ended.said:
         cause = Cause.SUDO_REFUSED
-        allow = sudo_remedy(address.user, ended.said)
+        allow = sudo_remedy(address.user or "USER", ended.said)
         text = f"sudo refused, so nothing was run: {ended.said}; {allow}, or log in as root"
     return Result(ended.code or NO_SHELL, err=text, seconds=seconds, trouble=Trouble(text, cause))
 
