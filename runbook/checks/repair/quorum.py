@@ -11,9 +11,9 @@ from runbook.checks.commands import script
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import all_statuses, members_listing, own_status, statuses
 from runbook.checks.repair.walk import CHOOSE_A_TIME, INTERRUPTS, Walk, last_api_server
-from runbook.cluster import clients, etcd, membership
+from runbook.cluster import clients, etcd, membership, repair_files
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.cluster.identity import BY_KUBEADM, setup_of
+from runbook.cluster.identity import BY_WORKLOADS, setup_of
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
@@ -35,20 +35,42 @@ class _View:
     everyone: tuple[etcd.EndpointStatus, ...]
     unconfigured: bool
     api_ready: bool
+    has_workloads: bool
+    may_have_log: bool
 
     @classmethod
     def of(cls, results: Sequence[Result]) -> _View:
-        own, _, listing, everyone, config, api = (*results, *[Result(1)] * 5)[:6]
+        own, _, log, listing, everyone, config, workloads, api = (*results, *[Result(None)] * 7)[:8]
         try:
             members = etcd.member_list(listing.out).members if listing.ok else ()
         except untrusted.ParseError:
             members = ()
-        unconfigured = config.ok and not config.out.strip()
-        return cls(next(iter(statuses(own)), None), members, statuses(everyone), unconfigured, api.ok)
+        return cls(
+            own=next(iter(statuses(own)), None),
+            members=members,
+            everyone=statuses(everyone),
+            unconfigured=config.ok and not config.out.strip(),
+            api_ready=api.ok,
+            has_workloads=bool(workloads.out.strip()),
+            may_have_log=log.unknown or bool(log.out.strip()),
+        )
 
     @property
     def serves(self) -> bool:
         return bool(self.own and self.own.leader and not self.own.is_learner)
+
+
+def _may_be_the_real_one(dropped: _View, ours: _View) -> bool:
+    """Return True if a host's data may be the real cluster's, while ours has workloads but no kubeadm-config.
+
+    A client may have written those into a cluster that has started empty. That has one member, and was never restored.
+    """
+    if not ours.own or (dropped.serves and not dropped.unconfigured):
+        return True
+    if dropped.own and dropped.own.leader != ours.own.leader and dropped.own.revision > ours.own.revision:
+        return True
+    was_restored = ours.own.revision > ours.own.raft_index + 1  # otherwise, each revision has an entry in the log
+    return dropped.may_have_log and len(ours.members) == 1 and not was_restored
 
 
 class Quorum(Check, id="Quorum"):
@@ -60,8 +82,8 @@ class Quorum(Check, id="Quorum"):
     advice = "Change the plan as the message says, or type `runbook triage`."
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The status of the host's own member, which needs no quorum, and the API server's prefix."""
-        return [own_status(n), read_config(n)] if n.node.is_member else ()
+        """The status of the host's own member, which needs no quorum, the API server's prefix, and the log."""
+        return [own_status(n), read_config(n), repair_files.list_log(n)] if n.node.is_member else ()
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Only a member that serves is asked for more, and with patience: a slow peer must not count as dead."""
@@ -76,8 +98,9 @@ class Quorum(Check, id="Quorum"):
 
     def _of_cluster(self, n: Target, prefix: str) -> Sequence[Command]:
         config = clients.etcdctl(n, *setup_of(n.plan).question(prefix), timeout=30, early=True)
+        workloads = clients.etcdctl(n, *BY_WORKLOADS.question(prefix), timeout=30, early=True)
         api = [clients.kubectl(n, "get", "--raw", "/readyz")] if n.plan.is_stacked else []
-        return [longer(members_listing(n)), longer(all_statuses(n)), config, *api]
+        return [longer(members_listing(n)), longer(all_statuses(n)), config, workloads, *api]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the first witness. A plan that needs none only gets its warnings."""
@@ -147,8 +170,15 @@ class Quorum(Check, id="Quorum"):
                 f"the cluster on {witness} has no {sign}, so it may have started empty; the repair "
                 f"would put its data in the place of that on {listed(dropped)}"
             )
-            own = "; if that cluster is the right one, create a Deployment in it" * (setup_of(plan) is not BY_KUBEADM)
-            yield self.blocks(witness, saw, TRIAGE + own)
+            ours = views[witness]
+            if not ours.has_workloads:
+                yield self.blocks(
+                    witness, saw, f"{TRIAGE}; if that cluster is the right one, create a Deployment in it"
+                )
+            elif any(_may_be_the_real_one(views[name], ours) for name in dropped if name in views):
+                yield self.blocks(witness, saw, TRIAGE)
+            else:
+                yield self.warns(witness, saw, "it has workloads, so go on if kubeadm has not made this cluster")
         for name in dropped:
             view = views.get(name)
             if view and view.own and view.own.cluster_id != cluster:

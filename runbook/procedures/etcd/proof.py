@@ -65,11 +65,17 @@ def _all_hashes(n: Target) -> Command:
     return _at_restored_revision(n, scripts.SNAPSHOT_REVISION, "endpoint", "hashkv", "-w", "json", everyone=True)
 
 
+def planned_members(n: Target) -> Probe:
+    """This host's member is in the restored cluster. Unlike the hashes, that can be asked after a compaction too."""
+    members = etcdctl(n, "member", "list", "-w", "json", timeout=ANSWER)
+    return probe("the restored cluster has the planned members", members, total(member_view.members, n), slow=True)
+
+
 def same_data_everywhere(n: Target, *, brief: bool = False) -> Probe:
     """The cross-member proof from this host's view; ``brief``: only what may have changed since the full proof."""
     ask = partial(etcdctl, n, timeout=ANSWER)
-    members, status = ask("member", "list", "-w", "json"), ask("endpoint", "status", "-w", "json", everyone=True)
-    proof = probe("the restored cluster has the planned members", members, total(member_view.members, n), slow=True)
+    status = ask("endpoint", "status", "-w", "json", everyone=True)
+    proof = planned_members(n)
     if not brief:
         # Before the members' status, which also reports alarms, but not how to fix them.
         proof &= probe("no alarms", ask("alarm", "list", "-w", "json"), total(member_view.alarms, n), slow=True)

@@ -19,13 +19,12 @@ def status(*ids: int, cluster: int = 1, leader: int = 1, errors: tuple[str, ...]
     return Result(0, json.dumps([{"Endpoint": "cp", "Status": one} for one in each]))
 
 
-def serving(size: int, *errors: str) -> dict[str, tuple[Result, ...]]:
+def serving(size: int, *errors: str, config: str = "key", workloads: str = "key") -> dict[str, tuple[Result, ...]]:
     ids = range(1, size + 1)
     members = [{"ID": n, "name": f"m{n}", "peerURLs": [f"https://10.0.1.{n + 9}:2380"]} for n in ids]
     listing = Result(0, json.dumps({"header": {"cluster_id": 1, "member_id": 1}, "members": members}))
-    return {
-        f"m{n}": (status(n, errors=errors), Result(1), listing, status(*ids), Result(0, "key"), Result(0)) for n in ids
-    }
+    shared = (Result(1), Result(0, "0.wal"), listing, status(*ids), Result(0, config), Result(0, workloads), Result(0))
+    return {f"m{n}": (status(n, errors=errors), *shared) for n in ids}
 
 
 @pytest.mark.parametrize(
@@ -55,3 +54,20 @@ def test_kubeadms_config_map_is_looked_for_below_the_api_servers_prefix(monkeypa
     replacing = plan("replace: m2")
     asked = quorum.Quorum().follow(Target(replacing, RunInputs(run="r"), replacing.nodes[0]), (status(1), Result(0)))
     assert any("/own/configmaps/kube-system/kubeadm-config" in command.argv for command in asked)
+
+
+@pytest.mark.parametrize(
+    ("entry", "members", "workloads", "log", "severity"),
+    [
+        ("replace: m2", 3, "key", "0.wal", Severity.WARNS),
+        ("replace: m2", 3, "", "0.wal", Severity.BLOCKS),
+        ("add: m2", 1, "key", "", Severity.WARNS),
+        ("add: m2", 1, "key", "0.wal", Severity.BLOCKS),
+    ],
+)
+def test_workloads_count_without_kubeadm_unless_a_disk_may_have_the_real_cluster(
+    entry, members, workloads, log, severity
+) -> None:
+    answers = serving(members, config="", workloads=workloads) | {"m2": (Result(1), Result(1), Result(0, log))}
+    found = quorum.Quorum().judge(plan(entry, len(answers)), RunInputs(run="r"), answers)
+    assert [one.severity for one in found if one.host == "m1"] == [severity]

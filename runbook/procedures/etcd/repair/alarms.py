@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.cluster import clients
-from runbook.cluster.commands import script
+from runbook.cluster.commands import in_run, script
 from runbook.model import repair_order
 from runbook.model.repair import CORRUPT, NOSPACE
 from runbook.model.step import Action, Command, Probe, Scope, Target
 from runbook.procedures.etcd.repair import etcd, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
+
+
+def _urls(n: Target, at: int) -> str:
+    return ",".join(node.client_urls[0] for node in repair_order.members_before(n.plan, at) if node in n.present)
 
 
 class Compact(RepairStep, id="Compact"):
@@ -37,8 +41,7 @@ class Defragment(RepairStep, id="Defragment"):
     doing = "runbook was defragmenting the members"
 
     def do(self, n: Target) -> Sequence[Action]:
-        members = [node for node in repair_order.members_before(n.plan, self.at) if node in n.present]
-        urls, wait = ",".join(node.client_urls[0] for node in members), n.plan.timeouts.restore
+        urls, wait = _urls(n, self.at), n.plan.timeouts.restore
         return [script(scripts.DEFRAGMENT, urls, *clients.etcdctl_words(n, wait), timeout=wait), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
@@ -46,17 +49,19 @@ class Defragment(RepairStep, id="Defragment"):
 
 
 class DisarmNoSpace(RepairStep, id="DisarmNoSpace"):
-    """Disarm the alarm, and prove that etcd takes a write."""
+    """Disarm the alarm, and prove that etcd takes a write. After a failure, compact and defragment again if needed."""
 
     label, changes_short, on = "Disarm NOSPACE", "etcd takes writes again", Scope.WITNESS
     after = "the alarm NOSPACE was disarmed, through this host"
     doing = "runbook was disarming the alarm"
 
-    def ready(self, n: Target) -> Probe:
+    def still_safe(self, n: Target) -> Probe:
         return etcd.no_alarm(n, CORRUPT)  # etcdctl disarms all alarms at once
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [script(scripts.DISARM, *etcd.etcdctl(n), timeout=4 * etcd.ANSWER), self.mark(n)]
+        wait, failed = n.plan.timeouts.restore, in_run(n, "disarming-failed")
+        words = (scripts.COMPACT, scripts.DEFRAGMENT, failed, _urls(n, self.at), n.node.client_urls[0])
+        return [script(scripts.DISARM, *words, *clients.etcdctl_words(n, wait), timeout=wait), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n) & etcd.no_alarm(n, NOSPACE)
@@ -69,7 +74,7 @@ class DisarmCorrupt(RepairStep, id="DisarmCorrupt"):
     after = "etcd has no CORRUPT alarm, as seen through this host"
     doing = "runbook was disarming the alarm"
 
-    def ready(self, n: Target) -> Probe:
+    def still_safe(self, n: Target) -> Probe:
         return etcd.same_hashes(n).within(n.plan.timeouts.quorum)
 
     def do(self, n: Target) -> Sequence[Action]:

@@ -6,15 +6,17 @@ from collections.abc import Sequence
 from typing import ClassVar
 
 from runbook.model import repair_order
-from runbook.model.repair import Repair
-from runbook.model.step import Command, Phase, Probe, Scope, Step, Target
+from runbook.model.repair import THROUGH_A_MEMBER, Repair
+from runbook.model.step import NOTHING, Command, Phase, Probe, Scope, Step, Target
 from runbook.procedures.etcd import host
+from runbook.procedures.etcd.repair import etcd, same_cluster
 
 
 class RepairStep(Step, base=True):
     """One step of the repair with the index ``at``. In the texts of a subclass, ``{it}`` is what the step concerns."""
 
     phase, on = Phase.REPAIR, Scope.NAMED
+    asks_everywhere = True
     after = "this host was asked to go on with the repair of {it}"
     label: ClassVar[str]
     """The step's title."""
@@ -35,8 +37,23 @@ class RepairStep(Step, base=True):
     def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
         """Return the step's nodes, or the witness."""
         if self.on is Scope.WITNESS:
-            return tuple(n for n in nodes if n.name == repair_order.witness_of(n.plan, self.at, n.bound.absent))
+            return tuple(n for n in nodes if n.name == self.witness(n))
         return tuple(n for n in nodes if n.name in self.nodes)
+
+    def witness(self, n: Target) -> str:
+        """Return the node through whose member the step's repair talks to etcd."""
+        return repair_order.witness_of(n.plan, self.at, n.bound.absent)
+
+    def still_safe(self, n: Target) -> Probe:
+        """Return what must hold on the step's own host. Unlike ``ready``, it is asked before every attempt."""
+        return NOTHING
+
+    def elsewhere(self, n: Target) -> Probe:
+        """Look again: the witness must have the cluster that was checked, and the step must still be safe."""
+        own = self.still_safe(n) if self.hosts([n], ()) else NOTHING
+        if self.repair.verb in THROUGH_A_MEMBER and n.name == self.witness(n):
+            return same_cluster.as_noted(n).within(etcd.ANSWER) & own
+        return own
 
     def marker(self, n: Target) -> str:
         """Return the file that says that this step is done, for a step that leaves no other sign."""

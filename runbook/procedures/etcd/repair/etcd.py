@@ -10,9 +10,12 @@ from runbook.cluster.commands import script
 from runbook.model.plan import Node
 from runbook.model.repair import Repair
 from runbook.model.step import Command, Probe, Result, Target, probe
+from runbook.supervisors.mixed import in_turn
 
 ANSWER = 15.0
 """Seconds for one request."""
+STATUS, MOST_MEMBERS = 5.0, 9
+"""Seconds for one member's status. etcdctl asks the members in turn."""
 
 
 def etcdctl(n: Target, timeout: float = ANSWER) -> tuple[str, ...]:
@@ -62,6 +65,57 @@ def members_are(n: Target, nodes: Sequence[Node]) -> Probe:
         return membership.difference(etcd.member_list(text).members, nodes)
 
     return _ask(n, f"the members are {listed(node.name for node in nodes)}", ("member", "list"), judge)
+
+
+def _listed(n: Target, through: str, *status: str) -> Command:
+    """Return the question for a node's member list, and then for the status of the host's own member, or of all."""
+    endpoint = f"--endpoints={n.plan.node(through).client_urls[0]}"
+    listing = Command((*clients.etcdctl_words(n, ANSWER), endpoint, "member", "list", "-w", "json"), ANSWER)
+    words = (*etcdctl(n, STATUS), "endpoint", "status", *status, "-w", "json")
+    return in_turn(listing, Command(words, MOST_MEMBERS * STATUS))
+
+
+def keeps_quorum(n: Target, repair: Repair, *, votes: bool) -> Probe:
+    """Most voters serve, once the repair's member ``votes``, or once it is gone.
+
+    etcd checks that itself only for a removal, and only with ``strict-reconfig-check``.
+    """
+
+    def judge(result: Result) -> str:
+        listing, _, statuses = result.out.strip().partition("\n")
+        if not statuses:  # the exit code is no sign: one dead member is enough for an error
+            return f"etcd does not answer: {result.tail(1)}"
+        seen = etcd.member_list(listing)
+        own = membership.matching(seen.members, n.plan, repair.target)
+        voters = [m for m in seen.members if (votes if m in own else not m.is_learner)]
+        serving = {s.member_id for s in etcd.endpoint_status(statuses) if s.leader and s.cluster_id == seen.cluster_id}
+        down = [membership.called(m) for m in voters if m.id not in serving]
+        if 2 * len(down) < len(voters):
+            return ""
+        change = f"with the vote of {repair.target}" if votes else f"without {repair.target}"
+        return f"etcd would have no quorum {change}, because these do not serve: {listed(down)}"
+
+    return probe("etcd keeps its quorum", _listed(n, n.name, "--cluster"), judge, slow=True)
+
+
+def has_joined(n: Target, witness: str) -> Probe:
+    """The host's own etcd is in the witness's member list, and knows a leader. A learner gives no list itself.
+
+    An etcd that has started a cluster of its own has a leader too, and may have the same cluster ID.
+    """
+
+    def judge(result: Result) -> str:
+        if not result.ok:
+            return f"etcd on {n.name} or {witness} does not answer: {result.tail(1)}"
+        listing, _, status = result.out.strip().partition("\n")
+        seen = etcd.member_list(listing)
+        wanted = {(seen.cluster_id, m.id) for m in membership.matching(seen.members, n.plan, n.name)}
+        joined = [own for own in etcd.endpoint_status(status) if (own.cluster_id, own.member_id) in wanted]
+        if not joined:
+            return f"etcd on {n.name} has a cluster of its own: {witness} does not list this member"
+        return "" if joined[0].leader else "etcd has no leader"
+
+    return probe(f"etcd is in the member list of {witness}", _listed(n, witness), judge, slow=True)
 
 
 def has_leader(n: Target) -> Probe:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from runbook.cluster import ports
 from runbook.model.step import NOTHING, Action, Probe, Target
+from runbook.procedures.etcd.repair import etcd
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.supervisors import fence
 
@@ -46,6 +47,9 @@ class LiftFence(RepairStep, id="LiftFence"):
 
     def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
         return tuple(n for n in super().hosts(nodes, workers) if n.node.is_api_host)
+
+    def still_safe(self, n: Target) -> Probe:
+        return etcd.has_joined(n, self.witness(n)).within(n.plan.timeouts.quorum)
 
     def do(self, n: Target) -> Sequence[Action]:
         return [fence.lift(n)]

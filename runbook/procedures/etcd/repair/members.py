@@ -1,8 +1,7 @@
 """The steps that remove a member and add one.
 
-A member is removed before its etcd is stopped. etcd refuses a removal that would cost the quorum, so that decision is
-taken at the moment of the change, however long the run was halted before. A newcomer joins as a learner, for the same
-reason.
+A member is removed before its etcd is stopped. The voters that serve are counted just before each removal and each
+promotion, however long the run was halted before. A newcomer joins as a learner, which cannot cost the quorum.
 """
 
 from __future__ import annotations
@@ -16,13 +15,12 @@ from runbook.model.repair import Verb
 from runbook.model.services import CLIENTS
 from runbook.model.step import Action, Command, Probe, Scope, Target, probe
 from runbook.procedures.etcd import cluster
-from runbook.procedures.etcd.repair import etcd, host, issuing, scripts
+from runbook.procedures.etcd.repair import etcd, host, issuing, same_cluster, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
+from runbook.procedures.etcd.repair.same_cluster import SNAPSHOT
 from runbook.supervisors import fence
 from runbook.supervisors.kubeadm import kubelet_access
 from runbook.supervisors.registry import editor, supervisor
-
-SNAPSHOT = "before-repair.db"
 
 
 def _is_no_member(step: RepairStep, n: Target) -> Command:
@@ -31,8 +29,7 @@ def _is_no_member(step: RepairStep, n: Target) -> Command:
     A host that is to join must then reach the cluster. One that only leaves may have no valid certificate.
     """
     wait = 0 if step.repair.verb is Verb.REMOVE else n.plan.timeouts.quorum
-    witness = repair_order.witness_of(n.plan, step.at, n.bound.absent)
-    return etcd.on_member(n, scripts.IS_NO_MEMBER, step.repair, wait, witness, str(ports.client_port(n)))
+    return etcd.on_member(n, scripts.IS_NO_MEMBER, step.repair, wait, step.witness(n), str(ports.client_port(n)))
 
 
 class TakeSnapshot(RepairStep, id="TakeSnapshot"):
@@ -82,9 +79,12 @@ class RemoveMember(RepairStep, id="RemoveMember"):
     stays = "{it} was removed from etcd, and its old data cannot join again"
     doing = "runbook was removing a member"
 
-    def do(self, n: Target) -> Sequence[Action]:
+    def still_safe(self, n: Target) -> Probe:
         wait = n.plan.timeouts.quorum + (n.plan.timeouts.api_server if self.repair.then_start else 0)
-        return [etcd.on_member(n, scripts.REMOVE_MEMBER, self.repair, wait)]
+        return etcd.keeps_quorum(n, self.repair, votes=False).within(wait)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [etcd.on_member(n, scripts.REMOVE_MEMBER, self.repair, n.plan.timeouts.quorum)]
 
     def done(self, n: Target) -> Probe:
         return etcd.listed_as(n, self.repair, "is no member", "no member").within(etcd.ANSWER)
@@ -176,7 +176,7 @@ class AddLearner(RepairStep, id="AddLearner"):
     after_undo = "no learner of this repair is left in etcd's member list"
     doing = "runbook was adding a learner"
 
-    def ready(self, n: Target) -> Probe:
+    def still_safe(self, n: Target) -> Probe:
         others = [node for node in repair_order.members_before(n.plan, self.at + 1) if node.name not in self.nodes]
         return etcd.members_are(n, others).within(etcd.ANSWER)
 
@@ -215,8 +215,8 @@ class StartLearner(RepairStep, id="StartLearner"):
         ]
 
     def done(self, n: Target) -> Probe:
-        up = supervisor(n).running("etcd") & ports.listens(n, ports.client_port(n)) & etcd.has_leader(n)
-        return up.within(n.plan.timeouts.quorum)
+        up = supervisor(n).running("etcd") & ports.listens(n, ports.client_port(n))
+        return (up & etcd.has_joined(n, self.witness(n))).within(n.plan.timeouts.quorum)
 
     def clue(self, n: Target) -> Probe:
         return supervisor(n).log_tail("etcd")
@@ -233,6 +233,9 @@ class Promote(RepairStep, id="Promote"):
     stays = "{it} may be a voter with new data, and its old data is set aside"
     doing = "runbook was promoting the learner"
 
+    def still_safe(self, n: Target) -> Probe:
+        return etcd.keeps_quorum(n, self.repair, votes=True).within(n.plan.timeouts.quorum)
+
     def do(self, n: Target) -> Sequence[Action]:
         return [etcd.on_member(n, scripts.PROMOTE, self.repair, n.plan.timeouts.quorum)]
 
@@ -248,10 +251,14 @@ class StartClients(RepairStep, id="StartClients"):
     after = "the member was added with new data, and the control plane was started; its old data is set aside"
     doing = "runbook was starting the API server"
 
+    def still_safe(self, n: Target) -> Probe:
+        return etcd.has_joined(n, self.witness(n)).within(n.plan.timeouts.quorum)
+
     def do(self, n: Target) -> Sequence[Action]:
         return [
             supervisor(n).start(*CLIENTS, lift=True),
             fence.lift(n),
+            same_cluster.note(n),
             *editor(n).forget_retired(),
             issuing.register(n),
             kubelet_access.grant(n),

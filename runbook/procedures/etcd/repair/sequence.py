@@ -13,7 +13,17 @@ from runbook.model.procedure import Procedure
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Repair, Verb
 from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Target, Upload
 from runbook.procedures.etcd import data, host
-from runbook.procedures.etcd.repair import alarms, check_lists, etcd, fencing, issuing, members, renewal, services
+from runbook.procedures.etcd.repair import (
+    alarms,
+    check_lists,
+    etcd,
+    fencing,
+    issuing,
+    members,
+    renewal,
+    same_cluster,
+    services,
+)
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.steps.prepare import CheckEverything, LockHosts
 from runbook.procedures.etcd.steps.verify import VerifyCluster
@@ -43,7 +53,9 @@ class StagePlan(Step, id="StagePlan"):
         return self.short
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [*host.stage_tools(n), Upload(in_run(n, "plan.yaml"), n.plan.text_sha256, content=n.plan.text)]
+        notes = n.node.is_member and repair_order.witnesses(n.plan) and n.name not in _doubted(n)
+        note = [same_cluster.note(n)] if notes else []
+        return [*host.stage_tools(n), *note, Upload(in_run(n, "plan.yaml"), n.plan.text_sha256, content=n.plan.text)]
 
     def done(self, n: Target) -> Probe:
         return host.same_file(n, "plan.yaml", n.plan.text_sha256)
@@ -87,9 +99,16 @@ def _is_member(n: Target) -> bool:
     return n.node in repair_order.members_before(n.plan, len(n.plan.repair))
 
 
+def _doubted(n: Target) -> set[str]:
+    """Return the newcomers, whose present data says nothing of the cluster, unless the repair begins through one."""
+    return set(repair_order.newcomers(n.plan.repair)) - set(repair_order.witnesses(n.plan, n.bound.absent)[:1])
+
+
 def _serves(n: Target) -> Probe:
-    """Before `finish` removes old data and the snapshot, etcd must have a leader as each witness sees it."""
-    return etcd.has_leader(n).within(5) if n.name in repair_order.witnesses(n.plan, n.bound.absent) else NOTHING
+    """Before `finish` removes old data and the snapshot, each witness must serve the cluster that was repaired."""
+    if n.name not in repair_order.witnesses(n.plan, n.bound.absent):
+        return NOTHING
+    return (etcd.has_leader(n) & same_cluster.as_noted(n) & same_cluster.covers_snapshot(n)).within(5)
 
 
 def _steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.model.services import COMPONENTS
-from runbook.model.step import Action, Command, Probe, Target
+from runbook.model.step import NOTHING, Action, Command, Probe, Target
 from runbook.procedures.etcd.repair import host
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.supervisors.registry import editor, editors, supervisor
@@ -48,6 +48,9 @@ class StartServices(RepairStep, id="StartServices"):
     after_undo = "the services that the repair has started keep running"
     doing = "runbook was starting what is stopped"
 
+    def still_safe(self, n: Target) -> Probe:
+        return editor(n).etcd_mended() if n.node.is_member else NOTHING
+
     def do(self, n: Target) -> Sequence[Action]:
         starts = [one for each in editors(n) for one in (*each.start_runtime(), each.wake(*COMPONENTS))]
         return [host.with_data(n, one) if n.node.is_member else one for one in (*starts, self.mark(n))]
@@ -87,6 +90,9 @@ def _alone(n: Target) -> str:
 
 class StartKubelet(StartServices, id="StartKubelet"):
     """Start the container runtime and the kubelet, which a restore needs on every host."""
+
+    def still_safe(self, n: Target) -> Probe:
+        return editor(n).etcd_mended(_alone(n))
 
     def do(self, n: Target) -> Sequence[Action]:
         return [*editor(n).start_runtime(), editor(n).wake(), self.mark(n)]

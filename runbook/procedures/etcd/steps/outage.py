@@ -9,7 +9,7 @@ from runbook.cluster import ports
 from runbook.model.services import API_SERVER, COMPONENTS, CONTROLLERS, ETCD
 from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Target
 from runbook.procedures.etcd import cluster, data, host, new_directory
-from runbook.procedures.etcd.proof import bump_enough, same_data_everywhere
+from runbook.procedures.etcd.proof import bump_enough, planned_members, same_data_everywhere
 from runbook.supervisors import fence
 from runbook.supervisors.registry import editor, supervisor
 
@@ -218,6 +218,7 @@ class StartApiServers(Step, id="StartApiServers"):
     undo_short = "restore the old data (discards new writes)"
     phase, service = Phase.OUTAGE, API_SERVER
     effects: ClassVar[tuple[Effect, ...]] = (Effect.EXPOSES_DATA, Effect.ENDS_OUTAGE)
+    asks_everywhere = True  # a member may have lost its data during a halt
     lasts = ("done",)
     after = "etcd and the API server were started with the {new} data; the controllers are stopped"
     after_alone = "the API server was started; the controllers are stopped"
@@ -228,6 +229,8 @@ class StartApiServers(Step, id="StartApiServers"):
         return _proven(n)
 
     def elsewhere(self, n: Target) -> Probe:
+        if n.runs(ETCD) and n.runs(API_SERVER):
+            return planned_members(n).within(n.plan.timeouts.quorum)
         return _proven(n)
 
     def do(self, n: Target) -> Sequence[Action]:

@@ -11,15 +11,19 @@ def _script(name: str, functions: str = "") -> Script:
 
 
 _MEMBERS, _MOVE_LOG = load(__file__, "members"), load(__file__, "move_log")
+_IDENTITY = load(__file__, "identity")
 
 ADD_LEARNER = _script("ADD_LEARNER", _MEMBERS)
 AWAIT_API = _script("AWAIT_API")
 BRING_BACK = _script("BRING_BACK", _MOVE_LOG)
 COMPACT = _script("COMPACT")
+COMPARE_CLUSTER = _script("COMPARE_CLUSTER", _IDENTITY)
 DEFRAGMENT = _script("DEFRAGMENT")
 DISARM = _script("DISARM")
 DROP_LEARNER = _script("DROP_LEARNER", _MEMBERS)
 IS_NO_MEMBER = _script("IS_NO_MEMBER", _MEMBERS)
+KEPT_STATUS = _script("KEPT_STATUS")
+NOTE_CLUSTER = _script("NOTE_CLUSTER", _IDENTITY)
 NOTE_READY = _script("NOTE_READY")
 PROMOTE = _script("PROMOTE", _MEMBERS)
 REMOVE_MEMBER = _script("REMOVE_MEMBER", _MEMBERS)

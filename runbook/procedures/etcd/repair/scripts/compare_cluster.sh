@@ -1,0 +1,13 @@
+# Arguments: the file of note_cluster.sh, the repair's snapshot, then etcdctl with its flags. Prints the member's identity
+# now, and as noted. A run of 0.3.0 has no note: its snapshot must then have the UID, or this ends with 4. Read-only.
+# shellcheck disable=SC2154 # identity.sh sets `identity` and `key`
+
+note=$1 snapshot=$2
+shift 2
+identify "$@" || exit 1
+printf '%s\n' "$identity"
+[ ! -e "$note" ] || exec cat -- "$note"
+[ -e "$snapshot" ] || exit 0
+case $identity in *'"kvs"'*) ;; *) ! grep -qaF /namespaces/kube-system -- "$snapshot" || exit 4 ;; esac
+uid=$("$@" get "$key" --consistency=s | LC_ALL=C grep -aoE '[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}' | head -n 1)
+grep -qaF -e "$uid" -- "$snapshot" || exit 4

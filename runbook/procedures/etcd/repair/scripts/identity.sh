@@ -1,0 +1,12 @@
+# Defines `identify ETCDCTL…`, which sets `key` to that of the namespace kube-system, and `identity` to etcd's answer for
+# it. No quorum is needed. Only with another --etcd-prefix are all keys listed. Read-only.
+
+set -u
+identify() {
+  key=/registry/namespaces/kube-system
+  identity=$("$@" get "$key" --consistency=s -w json) || return 1
+  case $identity in *'"kvs"'*) return 0 ;; esac
+  other=$("$@" get / --prefix --keys-only --consistency=s | grep -a -m 1 '/namespaces/kube-system$') || return 0
+  key=$other
+  identity=$("$@" get "$key" --consistency=s -w json)
+}
