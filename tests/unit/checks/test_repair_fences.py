@@ -1,0 +1,51 @@
+"""Which hosts may be fenced, and what is said of an address that stays."""
+
+from __future__ import annotations
+
+import pytest
+
+from runbook.checks.repair.fences import FencedAddress, FenceSafe
+from runbook.model.step import Result, RunInputs
+from tests.support.repair_plans import plan
+from tests.unit.checks.test_repair_quorum import status
+from tests.unit.procedures.test_looking_again import listing
+
+YES, NO, FAILS = Result(0, "found"), Result(0), Result(1)
+WIPED, STOPPED = ((FAILS, FAILS, log, NO, FAILS) for log in (NO, YES))
+MUTE, MUTE_BUT_READY = ((FAILS, FAILS, YES, YES, api) for api in (FAILS, YES))
+
+
+def member(own: int, *, of=(1, 2, 3), down=(), config=YES, workloads=YES, leader=1) -> tuple[Result, ...]:
+    everyone = status(*(n for n in of if n not in down), leader=leader)
+    return status(own, leader=leader), FAILS, YES, YES, YES, Result(0, listing(*of)), everyone, config, workloads
+
+
+EMPTY = member(1, of=[1], config=NO, workloads=NO)
+CASES = {
+    "empty, alone in the plan": ("m1", [EMPTY], "ok"),
+    "two wiped, one expired": ("m1 m2", [EMPTY, WIPED, MUTE], "ok"),
+    "empty, with a client's Deployment": ("m1", [member(1, of=[1], config=NO), WIPED, STOPPED], "warns"),
+    "one of three": ("m1", [member(1), member(2), member(3)], "warns"),
+    "two of three": ("m1 m2", [member(1), member(2), member(3)], "blocks"),
+    "two of three, without kubeadm": ("m1 m2", [member(n, config=NO) for n in (1, 2, 3)], "blocks"),
+    "one of the last two": ("m1", [member(1, down=[3]), member(2, down=[3]), STOPPED], "blocks"),
+    "the only member": ("m1", [member(1, of=[1])], "blocks"),
+    "the only member, beside an old disk": ("m1", [member(1, of=[1]), STOPPED], "blocks"),
+    "restored alone": ("m1", [member(1, of=[1]), member(2, down=[1]), member(3, down=[1])], "warns"),
+    "the survivor": ("m3", [EMPTY, WIPED, member(3, leader=0)], "blocks"),
+    "the stopped survivor": ("m3", [EMPTY, WIPED, STOPPED], "blocks"),
+    "a wrong certificate in the plan": ("m1 m2", [MUTE_BUT_READY] * 3, "blocks"),
+}
+
+
+@pytest.mark.parametrize(("fenced", "hosts", "severity"), CASES.values(), ids=CASES)
+def test_only_wrong_data_is_fenced(fenced: str, hosts: list, severity: str) -> None:
+    planned = plan("; ".join(f"fence: {name}" for name in fenced.split()), len(hosts))
+    found = FenceSafe().judge(planned, RunInputs(), {f"m{n}": host for n, host in enumerate(hosts, 1)})
+    assert {one.host: one.severity for one in found} == dict.fromkeys(fenced.split(), severity)
+
+
+def test_an_address_that_stays_is_named_with_its_command() -> None:
+    (found,) = FencedAddress().judge(plan("fence: m1"), RunInputs(), {"m1": (NO, Result(0, "10.0.1.99/32 eth0\n"))})
+    assert found.severity == "warns"
+    assert "ip address del 10.0.1.99/32 dev eth0" in found.do

@@ -1,0 +1,116 @@
+"""What a step without an undo, and `finish`, ask just before they act."""
+
+from __future__ import annotations
+
+import base64
+import json
+
+import pytest
+
+from runbook.model.repair import Verb
+from runbook.model.step import Effect, Phase, Probe, Result, RunInputs, Step, Target
+from runbook.procedures.etcd.repair import etcd, same_cluster
+from runbook.procedures.registry import RESTORE, for_plan
+from tests.fake.sessions import plan as restore_plan
+from tests.support.repair_plans import plan
+from tests.unit.checks.test_repair_quorum import status
+
+PLANS = (
+    "fence: m3; restart: m1; renewCertificates: m1; clearAlarm: NOSPACE; replace: m3; remove: m2; add: m2",
+    "prepareRestore: m1",
+)
+REPLACING = plan("replace: m3")
+M1, _, M3 = (Target(REPLACING, RunInputs(), node) for node in REPLACING.nodes)
+
+
+def looks_again(step: Step, planned) -> bool:
+    """The engine asks `elsewhere` before every attempt, and `ready` only before the first."""
+    return step.asks_everywhere and any(
+        step.elsewhere(Target(planned, RunInputs(), n)).questions for n in planned.nodes
+    )
+
+
+def test_every_step_of_a_repair_without_an_undo_looks_again() -> None:
+    plans = [plan(entries) for entries in PLANS]
+    assert {repair.verb for one in plans for repair in one.repair} == set(Verb)
+    steps = [(step, one) for one in plans for step in for_plan(one).steps if step.phase is Phase.REPAIR]
+    final = {step.id(): looks_again(step, one) for step, one in steps if not step.undo_short}
+    assert {"RemoveMember-5", "Promote-5", "Compact-4", "Retire-6"} <= set(final)
+    assert [name for name, looks in final.items() if not looks] == []
+
+
+def test_a_restore_looks_again_before_clients_see_its_data() -> None:
+    assert looks_again(RESTORE.step(RESTORE.effects[Effect.EXPOSES_DATA]), restore_plan())
+
+
+def test_the_api_server_of_a_replaced_host_does_not_wait_for_the_snapshot() -> None:
+    order = [step.id() for step in for_plan(REPLACING).steps]
+    assert order.index("StopClients-1") < order.index("TakeSnapshot-1") < order.index("RemoveMember-1")
+
+
+def passes(probe: Probe, *lines: str, code: int = 0) -> bool:
+    (question,) = probe.questions
+    return not question.judge(Result(code, "\n".join(lines)))
+
+
+def listing(*ids: int, learner: int = 0) -> str:
+    members = [
+        {"ID": n, "name": f"m{n}", "peerURLs": [f"https://10.0.1.{n + 9}:2380"], "isLearner": n == learner} for n in ids
+    ]
+    return json.dumps({"header": {"cluster_id": 1, "member_id": 1}, "members": members})
+
+
+@pytest.mark.parametrize(
+    ("members", "serving", "votes", "safe"),
+    [
+        (listing(1, 2, 3), (1, 2), False, True),
+        (listing(1, 2, 3), (1, 3), False, False),
+        (listing(1, 2, 3, 4, learner=4), (1, 3, 4), False, False),
+        (listing(1, 2, 3, 4, 5), (1, 2, 4), False, True),
+        (listing(1, 3, learner=3), (1, 3), True, True),
+        (listing(1, 3, learner=3), (1,), True, False),
+    ],
+)
+def test_the_voters_that_serve_are_counted(members: str, serving: tuple[int, ...], votes: bool, safe: bool) -> None:
+    assert (
+        passes(etcd.keeps_quorum(M1, REPLACING.repair[0], votes=votes), members, status(*serving).out, code=1) == safe
+    )
+
+
+@pytest.mark.parametrize(
+    ("own", "joined"), [(status(3), True), (status(9, leader=9), False), (status(3, cluster=2), False)]
+)
+def test_a_newcomer_must_be_in_the_list_of_the_witness(own: Result, joined: bool) -> None:
+    assert passes(etcd.has_joined(M3, "m1"), listing(1, 2, 3, learner=3), own.out) == joined
+
+
+def answer(value: str, revision: int = 100, version: int = 1) -> str:
+    pair = {"value": base64.b64encode(value.encode()).decode(), "create_revision": 5, "version": version}
+    return json.dumps({"header": {"revision": revision}} | ({"kvs": [pair]} if value else {}))
+
+
+OURS, OTHER = (json.dumps({"metadata": {"uid": f"{n * 8}-0000-4000-8000-000000000000"}}) for n in "ab")
+
+
+@pytest.mark.parametrize(
+    ("now", "noted", "same"),
+    [
+        (answer(OURS, 200), answer(OURS), True),
+        (answer(OURS, 99), answer(OURS), False),
+        (answer(OTHER, 200, 2), answer(OURS), False),
+        (answer("", 200), answer(OURS), False),
+        (answer("k8s:enc:a"), answer("k8s:enc:a"), True),
+        (answer("k8s:enc:b", 200), answer("k8s:enc:a"), False),
+        (answer("k8s:enc:b", 200, 2), answer("k8s:enc:a"), True),
+        (answer(OURS), "", True),
+    ],
+    ids=["later", "older", "another", "empty", "encrypted", "another encrypted", "new key", "no note"],
+)
+def test_the_cluster_is_known_by_its_uid_and_its_revision(now: str, noted: str, same: bool) -> None:
+    assert passes(same_cluster.as_noted(M1), now, noted) == same
+
+
+@pytest.mark.parametrize(("kept", "covered"), [(0, True), (7, False)])
+def test_finish_needs_the_revision_of_the_snapshot(kept: int, covered: bool) -> None:
+    snapshot = json.dumps({"hash": 1, "revision": kept, "totalKey": 1, "totalSize": 1})
+    assert passes(same_cluster.covers_snapshot(M1), status(1).out, snapshot) == covered
