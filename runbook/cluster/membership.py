@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from runbook.base.text import listed
 from runbook.cluster import etcd
@@ -27,6 +27,16 @@ def matching(members: Sequence[etcd.Member], plan: Plan, target: str) -> list[et
 def called(member: etcd.Member) -> str:
     """Return a member's name, or else its ID."""
     return member.name or f"{member.id:x}"
+
+
+def serving_with(own: etcd.EndpointStatus | None, everyone: Iterable[etcd.EndpointStatus]) -> set[int]:
+    """Return the IDs of the members that follow the same leader as this one.
+
+    A first node that has started empty has the old IDs of the cluster and of its member, but leads only itself.
+    """
+    if not (own and own.leader):
+        return set()
+    return {one.member_id for one in everyone if (one.cluster_id, one.leader) == (own.cluster_id, own.leader)}
 
 
 def difference(members: Sequence[etcd.Member], nodes: Sequence[Node]) -> str:

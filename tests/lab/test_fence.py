@@ -42,10 +42,10 @@ def holds_address(desk: Responder) -> bool:
 
 
 @pytest.fixture
-def desk(lab, tmp_path: Path) -> Responder:
+def desk(fresh_lab, tmp_path: Path) -> Responder:
     """m1 serves an empty cluster. Its stand-in for kube-vip leaves the address behind, as a killed one does."""
-    desk = furnished(Responder(lab, tmp_path))
-    lab.exec("m1", ["tee", f"{MANIFESTS}/vip.yaml"], KUBE_VIP.encode(), check=True)
+    desk = furnished(Responder(fresh_lab(), tmp_path))
+    desk.lab.exec("m1", ["tee", f"{MANIFESTS}/vip.yaml"], KUBE_VIP.encode(), check=True)
     on(desk, "m1", f"ip address replace {ADDRESS}/32 dev $(ip -o address show to 10.0.1.10 | cut -d ' ' -f 2)")
     do(desk, "stop m1")
     on(desk, "m1", "rm -rf /var/lib/etcd/member; systemctl start kubelet")

@@ -136,7 +136,7 @@ class FenceSafe(Check, id="FenceSafe"):
     def _serving(self, plan: Plan, name: str, copy: _Copy, others: Mapping[str, _Copy]) -> Finding:
         stopped = {one.id for target in _targets(plan) for one in membership.matching(copy.members, plan, target)}
         voters = {member.id for member in copy.members if not member.is_learner}
-        left = (voters - stopped) & {status.member_id for status in copy.everyone if status.leader}
+        left = (voters - stopped) & membership.serving_with(copy.own, copy.everyone)
         if 2 * len(left) > len(voters):
             return self.warns(
                 name, f"etcd here is one of {len(voters)} voters, and {len(left)} keep serving", LIFTED_BY

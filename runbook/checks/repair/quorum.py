@@ -144,7 +144,7 @@ class Quorum(Check, id="Quorum"):
         ours = views[witness]
         cluster = ours.own.cluster_id if ours.own else 0
         seen = (s for view in views.values() for s in (*view.everyone, *([view.own] if view.own else [])))
-        walk = Walk(plan, list(ours.members), {s.member_id for s in seen if s.leader and s.cluster_id == cluster})
+        walk = Walk(plan, list(ours.members), membership.serving_with(ours.own, seen))
         found = [(self.blocks if one.blocks else self.warns)("", one.saw, one.do) for one in walk.through()]
         found += [*self._other_data(plan, views, witness, cluster), *self._blamed(plan, ours)]
         yield from found or [self.ok("", f"{len(walk.serving)} of {len(walk.members)} members serve afterwards")]

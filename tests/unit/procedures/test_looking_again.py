@@ -114,3 +114,8 @@ def test_the_cluster_is_known_by_its_uid_and_its_revision(now: str, noted: str, 
 def test_finish_needs_the_revision_of_the_snapshot(kept: int, covered: bool) -> None:
     snapshot = json.dumps({"hash": 1, "revision": kept, "totalKey": 1, "totalSize": 1})
     assert passes(same_cluster.covers_snapshot(M1), status(1).out, snapshot) == covered
+
+
+def test_a_member_that_leads_an_empty_cluster_with_the_old_ids_does_not_serve() -> None:
+    everyone = json.loads(status(1, 3).out) + json.loads(status(2, leader=2).out)
+    assert not passes(etcd.keeps_quorum(M1, REPLACING.repair[0], votes=False), listing(1, 2, 3), json.dumps(everyone))

@@ -88,7 +88,9 @@ def keeps_quorum(n: Target, repair: Repair, *, votes: bool) -> Probe:
         seen = etcd.member_list(listing)
         own = membership.matching(seen.members, n.plan, repair.target)
         voters = [m for m in seen.members if (votes if m in own else not m.is_learner)]
-        serving = {s.member_id for s in etcd.endpoint_status(statuses) if s.leader and s.cluster_id == seen.cluster_id}
+        everyone = etcd.endpoint_status(statuses)
+        here = {member.id for member in membership.matching(seen.members, n.plan, n.name)}
+        serving = membership.serving_with(next((one for one in everyone if one.member_id in here), None), everyone)
         down = [membership.called(m) for m in voters if m.id not in serving]
         if 2 * len(down) < len(voters):
             return ""
