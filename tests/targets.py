@@ -46,10 +46,6 @@ SECOND: Named = {
     "lab/test_checks_lab_around": ("a_providers_host",),
     "lab/test_repair": ("a_member_is_replaced_while",),
     # The others.
-    "broken/test_accidents": (ALL,),
-    "broken/test_damaged_logs": (ALL,),
-    "broken/test_lost_disks": (ALL,),
-    "broken/test_lost_members": (ALL,),
     "compat/test_one_killed_run": ("a_killed_run_of_the_last_release",),
     "lab/test_checks_lab": ("all_are_silent", "one_fault_a_host", "a_living_member", "encrypted"),
     "lab/test_drill": ("the_api_reads_all",),
@@ -65,7 +61,7 @@ SECOND: Named = {
     "lab/test_snapshot_schedule": ("by_hand_from_etcd",),
     "lab/test_source": (ALL,),
     "lab/test_ssh_configurations": (ALL,),
-    "lab/test_ssh_transports": ("host_keys_stay", "a_command_survives", "data_that_was_not", "revoked_keys"),
+    "lab/test_ssh_transports": (ALL,),
     "lab/test_wal_etcd": ("every_acknowledged_write_is_in_the_snapshot_and_the_revision_is_exact[3.5",),
     "unit/snapshots/test_etcd_files": (ALL,),
 }
@@ -75,6 +71,10 @@ The files start in this order: a long story that started last would leave a core
 """
 
 SAMPLED: Named = {
+    "broken/test_accidents": (ALL,),
+    "broken/test_damaged_logs": (ALL,),
+    "broken/test_lost_disks": (ALL,),
+    "broken/test_lost_members": (ALL,),
     "lab/test_schedule_alerts": (ALL,),
     "stores/test_vanishing": ("who_", "the_server_vanishes"),
     "unit/engine/test_absent_nodes": ("half_way_and_", "the_engine_dies_while"),
@@ -175,7 +175,7 @@ def _lab_files(config: pytest.Config) -> list[str]:
     target = config.getoption("target")
     if config.option.markexpr != "lab" or target not in (TEST, MORE, SLICE):
         return []
-    return [*FIRST] if target == TEST else [*slices.files(slices.number()), *SECOND, *SAMPLED]
+    return [*FIRST] if target == TEST else [*slices.files(slices.number()), *SAMPLED, *SECOND]
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

@@ -109,11 +109,13 @@ def shared_lab() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def lab(shared_lab: Lab) -> Iterator[Lab]:
+def lab(shared_lab: Lab, request: pytest.FixtureRequest) -> Iterator[Lab]:
     """The file's lab, healthy before the test and made whole after it."""
     make_whole(shared_lab)
+    failures = request.session.testsfailed
     yield shared_lab
-    make_whole(shared_lab)
+    if request.session.testsfailed == failures:  # otherwise it may wait for minutes, only to fail once more
+        make_whole(shared_lab)
 
 
 @pytest.fixture
