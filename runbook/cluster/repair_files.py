@@ -13,6 +13,8 @@ from runbook.model.repair import JOINING, Repair
 from runbook.model.step import Command, Target
 
 RESET = "`kubeadm reset`, which also deletes etcd's data on that host: copy it first"
+HISTORY = "history.db"
+"""The copy of a database that ``keepHistory`` puts into the run's directory."""
 CERTIFICATES = load(__file__, "renewable")
 
 

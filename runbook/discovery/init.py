@@ -139,6 +139,8 @@ class Request:
     verb: str = "init"
     start_kubelet: bool = False
     """Set by triage, which alone knows that the cluster is down. `init` has no option for it."""
+    after_a_restore: bool = False
+    """Set by triage if another of its restores may run first, and raise the revision."""
     fresh_hosts: bool = False
     node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
 
@@ -215,6 +217,9 @@ def plan_from(asked: Request, seen: Sequence[HostSurvey], found: Source) -> Made
     draft = judge(seen, found, _resolved(seen), logins, stored, asked.tools, again, restores=asked.kind == "restore")
     draft.workers = worker_logins.configured(draft.workers, seen, asked.hosts)
     draft.start_kubelet = asked.start_kubelet
+    if asked.after_a_restore:
+        draft.note("bump", f"{draft.bump} is doubled, so that this plan also works after another restore")
+        draft.bump *= 2
     if asked.kind == "restore":
         _mind_snapshot(draft, found, seen)
     return (_read_back if asked.kind == "restore" else _backup)(draft, seen, asked)

@@ -44,6 +44,8 @@ class Repair:
     """Nodes whose etcd refuses to start while the target's answers with other data."""
     files_only: bool = False
     """Whether ``renewCertificates`` starts and restarts nothing."""
+    keep_history: str = ""
+    """The node whose database is copied first, so that a recent deletion can still be undone after a compaction."""
 
     def __str__(self) -> str:
         match self.verb:
@@ -72,6 +74,7 @@ def of_header(header: Mapping[str, Any]) -> tuple[Repair, ...]:
             one["target"],
             then_start=tuple(one["then_start"]),
             files_only=bool(one.get("files_only")),
+            keep_history=str(one.get("keep_history", "")),
         )
         for one in header.get("repair", ())
     )

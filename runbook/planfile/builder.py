@@ -70,6 +70,7 @@ FIELDS = {
     "configFile": "config_file",
     "compactTo": "compact_to",
     "thenStart": "then_start",
+    "keepHistory": "keep_history",
     "filesOnly": "files_only",
     "urlFrom": "url_from",
     "headersFrom": "headers_from",

@@ -22,6 +22,7 @@ OPTIONS = {
     "configFile": (Verb.RESTART, Verb.RENEW, Verb.ADD, *LEAVING, Verb.PREPARE),
     "compactTo": (Verb.CLEAR_ALARM,),
     "thenStart": LEAVING,
+    "keepHistory": (Verb.RESTART, Verb.RENEW, Verb.ADD, Verb.PREPARE),
     "filesOnly": (Verb.RENEW,),
 }
 """The further keys of an entry, with the repairs that take them."""
@@ -69,6 +70,8 @@ def _entry(view: View, at: Where, names: Sequence[str]) -> Iterator[Complaint]:
         if verb not in WITHOUT_MEMBER:
             allowed = ", ".join(WITHOUT_MEMBER)
             yield (*at, str(verb)), f"found {shown(entry[verb])}, which has no member; allowed there: {allowed}"
+    if "keepHistory" in entry:
+        named.append(((*at, "keepHistory"), entry["keepHistory"]))
     yield from _in_layout(view, at, verb)
     for where, name in (*named, *view.texts((*at, "thenStart"))):
         if names and name not in names:

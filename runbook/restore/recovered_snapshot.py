@@ -19,7 +19,7 @@ from runbook.snapshots import scratch
 from runbook.snapshots.followed.restoring import StoredLog
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_open, inspect_source
 from runbook.snapshots.format.reader import beside
-from runbook.snapshots.recovery import sources
+from runbook.snapshots.recovery import kept_history, sources
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import CopiedDisk, HostDisk, host_disks
 
@@ -48,8 +48,12 @@ def built(
             beside(lambda: inspect_source(base))
         enter_lab(plan)
         nodes = [Target(plan, RunInputs(), node) for node in plan.members]
+
+        def build(disks: Sequence[HostDisk]) -> RecoveryReport:
+            return _on_snapshot(base, disks, how, out) if base else sources.from_members(disks, how, out)
+
         with host_disks(nodes, member_dir=how.member_dir) as disks:
-            account = _on_snapshot(base, disks, how, out) if base else sources.from_members(disks, how, out)
+            account = kept_history.reaching_back(build, nodes, disks, how, out)
     told = json.dumps({**asdict(account), "base": base.name if base else ""})
     made = replace(plan.snapshot, path=path, account=told, fingerprints=base.fingerprints if base else ())
     return replace(plan, snapshot=replace(made, bundle=base.bundle if base else None))

@@ -15,7 +15,7 @@ from runbook.base.errors import NextStep
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.guidance import measured_outage
-from runbook.triage.deletions import described, to_undo
+from runbook.triage.deletions import described, keeper, to_undo, window_closes
 from runbook.triage.diagnosis import Diagnosis, clock_of, diagnose, held_back
 from runbook.triage.facts import EMPTIED, Cluster, Data, Deletion, Member, names
 
@@ -162,7 +162,7 @@ def _alarm(c: Cluster) -> Way:
         return Way(Kind.ALARM, False, "the members have different data; clearing the alarm would hide that")
     if not c.quorum or not c.viable:
         return Way(Kind.ALARM, False, "that needs a quorum of members with intact data")
-    loses = "no object, but the old revisions: afterwards, going back in time needs a snapshot"
+    loses = "no object, but the old revisions: after `runbook finish`, going back in time needs a snapshot"
     outage = "writes fail until the last step; each member pauses while it defragments"
     why = f"etcd refuses writes because of the alarm {' and '.join(c.alarms)}"
     return Way(Kind.ALARM, True, why, "it needs valid certificates", loses, outage)
@@ -337,10 +337,6 @@ def with_option(url: str, option: str) -> str:
     return f"{url}{'&' if '?' in url else '?'}{option}"
 
 
-def _window_closes(c: Cluster) -> bool:
-    return bool(c.deletions) and c.compacted < c.deletions[-1].revision
-
-
 def _base(c: Cluster, deletion: Deletion) -> str:
     """Return the source that reaches the moment before a deletion; "" if none is known."""
     taken = c.snapshot.revision
@@ -348,7 +344,8 @@ def _base(c: Cluster, deletion: Deletion) -> str:
         return c.salvage.url if c.compacted < deletion.revision else ""
     if taken and c.logged - 1 <= taken < deletion.revision:
         return c.snapshot.url  # the next compaction does not close this window
-    if c.survivor and not c.disputed and c.compacted < deletion.revision:
+    first = c.compacted if c.saved_since is None else min(c.compacted, c.saved_since)
+    if c.survivor and not c.disputed and first < deletion.revision:
         return c.survivor
     return "" if taken else c.snapshot.url
 
@@ -419,8 +416,18 @@ def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
         if not c.salvage and data.revision > newest:
             said = f"{data.directory} on {data.member} has a higher revision than the members' data, {data.revision}"
             yield "set-aside-newer", f"{said}; to use it instead, restore {data.url}"
-    if _window_closes(c):
-        yield "window-closes", "after the next compaction, within minutes, undoing the deletion needs a snapshot"
+    if window_closes(c):
+        said = "after the next compaction, within minutes, undoing the deletion needs a snapshot"
+        if not keeper(c):
+            said += "; no host has both verified data and room for a copy of it, so a restart or renewal keeps none"
+        elif not _nothing(c).open:
+            said += ", or what a repair or restore from here keeps on the hosts; `runbook finish` removes that"
+        yield "window-closes", said
+    elif c.saved_since is not None and c.saved_since < c.deletions[-1].revision:
+        yield (
+            "window-closes",
+            "etcd has compacted, but a repair has kept what undoes the deletion until `runbook finish`",
+        )
     undone = to_undo(c.deletions)
     if earlier := [one for one in c.deletions if one.revision < undone[0].revision]:
         said = listed(f"{one.target} at {one.time or f'revision {one.revision}'}" for one in earlier[-5:])

@@ -12,7 +12,7 @@ from runbook.cluster.identity import KUBEADM_CONFIG
 from runbook.snapshots.format.object_names import RESTLESS
 from runbook.snapshots.recovery.history import DELETIONS, Event
 from runbook.snapshots.recovery.moment import NAMESPACES, rfc3339
-from runbook.triage.facts import Deletion
+from runbook.triage.facts import Cluster, Data, Deletion
 
 BURST = 15
 """Seconds between two deletions of one accident. The log's clock is the Leases, of which a node renews one in ten."""
@@ -64,6 +64,17 @@ def to_undo(found: Sequence[Deletion]) -> Sequence[Deletion]:
     end = next((at for at, one in enumerate(found, 1) if one.is_fault), len(found))
     apart = [at for at, pair in enumerate(itertools.pairwise(found[:end]), 1) if not _together(*pair)]
     return found[max(apart, default=0) : end]
+
+
+def window_closes(c: Cluster) -> bool:
+    """Return True if the next compaction drops the revisions before a deletion."""
+    return any(deletion.revision > c.compacted for deletion in c.deletions)
+
+
+def keeper(c: Cluster) -> str:
+    """Return the member whose database a repair should copy first; "" if none needs to, or none can."""
+    able = [m for m in c.members if m.data is Data.INTACT and m.room_for_copy and not (m.bare or m.blamed)]
+    return max(able, key=lambda m: m.revision).name if able and window_closes(c) else ""
 
 
 def described(burst: Sequence[Deletion]) -> str:

@@ -23,6 +23,7 @@ from runbook.model.host_lock import described
 from runbook.model.plan import Plan
 from runbook.model.step import SECOND_CHANCE, Command, RunInputs, Target
 from runbook.model.transport import Claim, Hosts
+from runbook.snapshots.recovery import kept_history
 from runbook.snapshots.recovery.disks import Disk, host_disks, in_parallel
 from runbook.triage import hashes, host_state, member_data, membership, other_data
 from runbook.triage.facts import ETCD, Cluster, Data, Listed, Member
@@ -82,6 +83,8 @@ def examine(
             tell("the members' hashes")
             cluster = _with_etcds_view(_with_etcds_hashes(cluster, hosts, nodes, hosts_of), views)
             tell("data that was set aside")
+            if any(deletion.revision <= cluster.compacted for deletion in cluster.deletions):
+                cluster = replace(cluster, saved_since=kept_history.first_revision(nodes, disks, cluster.logged))
             found = {name: a["set aside"] for name, a in answers.items()}
             return other_data.search(cluster, nodes, disks, found, since)
 

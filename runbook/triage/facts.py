@@ -100,6 +100,8 @@ class Member:
     has_room: bool = False
     """Whether its disk is known to have free space and free inodes."""
     room_to_defragment: bool = True
+    room_for_copy: bool = True
+    """Whether the workspace has room for a copy of its database."""
     unit: str = ""
     """The name of etcd's unit; "" for a static pod."""
     client_units: bool = False
@@ -257,6 +259,8 @@ class Cluster:
     """The snapshot with a member's log applied to it, if no database is left."""
     voters_at_start: int = 0
     """The fewest voters that a member with usable data counts after a start; 0 if that is unknown for one of them."""
+    saved_since: int | None = None
+    """The first revision in the databases that repairs have saved. Only asked if etcd has compacted a deletion."""
     stacked: bool = True
     """Whether it is kubeadm's stacked etcd. Otherwise each API server uses all members."""
     clients: tuple[Member, ...] = ()

@@ -53,6 +53,7 @@ def first_questions(n: Target, seen: HostSurvey) -> dict[str, Command]:
         "certificates": script(certificates.READ, *files),
         "kubelet certificate": script(KUBELET_CERTIFICATE + certificates.READ, kubelet),
         "free": ask("df", "-k", "--output=avail", *disks),
+        "workspace": ask("df", "-k", "--output=avail", posixpath.dirname(paths.workspace)),
         "inodes": ask("df", "--output=ipcent", *disks),
         **_services(n),
         **_health(n, seen, questions.QUICK),
@@ -155,6 +156,7 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
         full=full,
         has_room=bool(free) and not full and "100%" not in answers["inodes"].out,
         room_to_defragment=not (own and free) or (free[0] - WAL_FILE_KIB) * 1024 > own[0].db_size,
+        room_for_copy=_has_room_for_copy(seen, node, answers["workspace"]),
         no_manifest=tuple(_unconfigured(n, seen, own_unit)),
         unit=n.plan.runs_as.etcd_unit * node.is_member,
         client_units=API in _units(n),
@@ -168,6 +170,12 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
         config_file=seen.member.config_file if seen.member else "",
     )
     return _with_certificates(replace(m, exits=tuple(_exits(n, m, first, answers))), answers, asked)
+
+
+def _has_room_for_copy(seen: HostSurvey, node: Node, free: Result) -> bool:
+    """Return True if a copy of the database leaves room for two log files, in case etcd uses the same disk."""
+    database, kib = seen.disk.get(f"{node.paths.data_dir}/member/snap/db"), re.search(r"\b\d{1,20}\b", free.out)
+    return bool(database and kib and (int(kib[0]) - 2 * WAL_FILE_KIB) * 1024 > database.size)
 
 
 def _not_renewable(answer: Result) -> tuple[str, ...]:

@@ -23,7 +23,7 @@ from runbook.runs.directory import state_dir
 from runbook.triage.by_hand import by_hand
 from runbook.triage.decision import Way
 from runbook.triage.facts import Cluster, Member
-from runbook.triage.repairs import REPAIRS
+from runbook.triage.repairs import REPAIRS, keeping_history
 
 Digest = Callable[[Path], str]
 """Returns the digest that `preview` prints for a plan file."""
@@ -48,7 +48,7 @@ class Writer:
         """Write these repairs, make them the way's plan, and add the step that runs it."""
         if not repairs:
             return way
-        now = datetime.now(UTC)
+        repairs, now = keeping_history(self.cluster, repairs), datetime.now(UTC)
         try:
             file = self.out / f"{name}.yaml" if self.out else _own_directory() / f"{name}-{now:%Y%m%dt%H%M%S}z.yaml"
             file = free_name(file) if os.path.lexists(file) else file

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from runbook.base.text import listed
@@ -12,6 +12,7 @@ from runbook.cluster.repair_files import RESET
 from runbook.model.repair import JOINING, NOSPACE, Repair, Verb
 from runbook.supervisors.systemd.unit import hold_of
 from runbook.triage.decision import Kind, to_investigate, to_read, to_renew, to_replace, to_restart
+from runbook.triage.deletions import keeper
 from runbook.triage.diagnosis import held_back
 from runbook.triage.facts import ETCD, KUBELET, RUNTIME, Cluster, Data, Member, names
 
@@ -154,6 +155,16 @@ def before_restore(c: Cluster, *, starts_kubelets: bool) -> Work:
             f"start the {name} on {m.name}" for name in (RUNTIME, KUBELET) if name in services & {*m.stopped}
         ]
     return work
+
+
+def keeping_history(c: Cluster, repairs: Sequence[Repair]) -> Sequence[Repair]:
+    """Return the repairs so that they first save what undoes a recent deletion: an API server that runs compacts.
+
+    A fence starts nothing, and the other entries begin with a snapshot anyway.
+    """
+    first, *others = repairs
+    starts = first.verb in (Verb.RESTART, Verb.RENEW, Verb.ADD, Verb.PREPARE)
+    return [replace(first, keep_history=keeper(c)), *others] if starts else repairs
 
 
 def after_investigation(c: Cluster) -> Work:

@@ -18,7 +18,7 @@ from runbook.discovery.observations import HostSurvey
 from runbook.discovery.output_file import free_name, write
 from runbook.model.plan import BY_TRIAGE
 from runbook.triage.by_hand import by_hand
-from runbook.triage.decision import Way
+from runbook.triage.decision import Kind, Way
 from runbook.triage.facts import KUBELET, Cluster, Data, names
 from runbook.triage.repair_plans import Writer
 from runbook.triage.repairs import before_restore, let_start
@@ -63,6 +63,7 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     idle = any(KUBELET in m.stopped and not m.bare for m in (*cluster.members, *cluster.clients))
     starts = bool(out) and not cluster.quorum and idle and not any(m.unit for m in cluster.members)
     init = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file, start_kubelet=starts)
+    init = replace(init, after_a_restore=way.id is Kind.POINT and not (cluster.quorum and cluster.viable))
     there = list(kept.values())
     source = cluster.snapshot if way.source == cluster.snapshot.url else Source(way.source)
     made = plan_from(init, there, replace(source, hints=(BY_TRIAGE, *source.hints)))

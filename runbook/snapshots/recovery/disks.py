@@ -368,7 +368,7 @@ class HostDisk(Disk):
         """A linearizable read needs quorum. Unlike `endpoint health`, it also works during an alarm."""
         if self._set_aside:
             return False
-        self._no_quorum = not self._ask(etcdctl(self._target, "get", "health", "--keys-only", timeout=4, early=True)).ok
+        self._no_quorum = not self.ask(etcdctl(self._target, "get", "health", "--keys-only", timeout=4, early=True)).ok
         return not self._no_quorum
 
     def download(self, path: str, out: IO[bytes]) -> None:
@@ -414,15 +414,16 @@ class HostDisk(Disk):
                     out.write(blob)
         return False
 
-    def _ask(self, command: Command) -> Result:
+    def ask(self, command: Command) -> Result:
+        """Put a read-only question to the host."""
         return remote_command.ask(self._link, [command])[0]
 
     def _database(self) -> Database:
-        return remote_database(self._ask, f"{self._snap}/{self._file}")
+        return remote_database(self.ask, f"{self._snap}/{self._file}")
 
     def _wal_files(self) -> list[str]:
         command = remote_reader.command(remote_reader.LIST, self._logs)
-        return list(remote_reader.sizes(self._ask(command), self._logs))
+        return list(remote_reader.sizes(self.ask(command), self._logs))
 
     def _wal(self, name: str) -> Generator[bytes, None, None]:
         return self._blocks(f"{self._logs}/{name}")

@@ -3,6 +3,7 @@
 # `do` has lines of "ACTION HOST…": a function of damage.py, or a case of damage.sh. `also` are ways that must be open.
 # `person` is what the test does where triage asks for something that is no command. `names` must be in the reason.
 # `choice` is a way that the person takes after the recommended one, with the commands of the same triage.
+# `meanwhile` happens between the two.
 #
 # The documents know only one restore, "a new cluster from the old data". Among its sources, the answer is the one that
 # loses least: a member's data with its log, then a snapshot.
@@ -48,7 +49,9 @@ clusters:
   only-kubeadms-backup-left: {nodes: 1, do: [stop m1, upgrade-backup m1, wipe m1], answer: survivor, names: kubeadm-backup-etcd, source: old-data}
   two-namespaces-deleted-at-once: {nodes: 1, do: [delete_two_namespaces m1], answer: nothing, choice: point-in-time, names: payments, source: burst}
   kubeadm-config-deleted: {nodes: 1, do: [delete_config_maps m1], snapshot: true, answer: point-in-time, names: kubeadm-config, source: restore}
-  namespace-deleted-and-quota-exceeded: {nodes: 1, do: [delete_namespace m1, space_alarm m1], answer: clear-alarm, choice: point-in-time, source: restore}
+  namespace-deleted-and-quota-exceeded: {nodes: 1, do: [delete_namespace m1, space_alarm m1], answer: clear-alarm, meanwhile: [compact m1], choice: point-in-time, source: restore}
+  namespace-deleted-and-stopped: {nodes: 1, do: [delete_namespace m1, stop m1], answer: restart, meanwhile: [compact m1], choice: point-in-time, source: temporary}
+  namespace-deleted-and-two-disks-wiped: {do: [delete_namespace m1, stop m1 m2, wipe m1 m2], answer: survivor, choice: point-in-time, source: old-data}
   force-new-cluster-left: {do: [stop m1, force-new-cluster m1], answer: restart, source: temporary}
   leader-has-a-wrong-value: {do: [diverge m3], answer: replace-member, names: m3 has, source: corrupt}
   healthy-member-refused-by-a-wrong-one: {do: [snapshot_often m1, diverge m3, refused m1], answer: replace-member, names: m3 has, source: corrupt}

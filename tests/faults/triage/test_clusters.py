@@ -21,7 +21,8 @@ def test_the_answer_is_right_and_its_commands_work(name: str, up: Up) -> None:
     desk = up(nodes=row.get("nodes", 3))
     do(desk, *row["do"])
 
-    found = desk.triage(*(("--snapshot", desk.snapshot) if row.get("snapshot") else ()), "-o", "my plans")
+    snapshot = ("--snapshot", desk.snapshot) if row.get("snapshot") else ()
+    found = desk.triage(*snapshot, "-o", "my plans")
 
     assert found["recommended"] == row["answer"]
     assert row.get("names", "") in found["ways"][row.get("choice", row["answer"])]["why"]
@@ -29,6 +30,8 @@ def test_the_answer_is_right_and_its_commands_work(name: str, up: Up) -> None:
     do(desk, *row.get("person", ()))
     desk.follow(found["ways"][row["answer"]])
     if "choice" in row:
+        do(desk, *row.get("meanwhile", ()))
+        assert row["answer"] == "survivor" or desk.triage(*snapshot)["ways"][row["choice"]]["source"]
         desk.follow(found["ways"][row["choice"]])
     desk.assert_whole(row.get("era", "old" if row["answer"] == "snapshot" else "kept"))
     eventually("nothing is left to do", lambda: desk.triage()["recommended"] == "nothing", within=30, every=10)

@@ -25,6 +25,7 @@ from runbook.procedures.etcd.repair import (
     services,
 )
 from runbook.procedures.etcd.repair.base import RepairStep
+from runbook.procedures.etcd.repair.history import KeepHistory
 from runbook.procedures.etcd.steps.prepare import CheckEverything, LockHosts
 from runbook.procedures.etcd.steps.verify import VerifyCluster
 from runbook.supervisors.registry import editor
@@ -116,6 +117,7 @@ def _steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:
     saved = issued = False
     for verb, group in groupby(enumerate(repairs), lambda entry: entry[1].verb):
         entries = list(group)
+        yield from (KeepHistory(at, one, [one.keep_history]) for at, one in entries if one.keep_history)
         if verb in (*LEAVING, *JOINING) and not issued:
             issued = True
             for at in repair_order.newcomers(repairs).values():

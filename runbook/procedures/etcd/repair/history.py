@@ -1,0 +1,28 @@
+"""The step that keeps a recent deletion reversible while a repair lets the API server compact."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.cluster.commands import in_run, script
+from runbook.cluster.repair_files import HISTORY
+from runbook.model.step import Action, Command, Probe, Target, probe
+from runbook.procedures.etcd.repair import etcd, scripts
+from runbook.procedures.etcd.repair.base import RepairStep
+
+
+class KeepHistory(RepairStep, id="KeepHistory"):
+    """Copy a member's database, with its old revisions, into the run's directory. That needs no quorum."""
+
+    label, changes_short = "Keep the old revisions of {it}", "a file in run's directory"
+    after = f"a copy of the database is in the run's directory, as {HISTORY}"
+    after_undo = after
+    doing = "runbook was copying the database"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        database, wait = f"{n.node.paths.data_dir}/member/snap/db", n.plan.timeouts.restore
+        return [script(scripts.KEEP_HISTORY, in_run(n, HISTORY), database, *etcd.etcdctl(n, wait), timeout=wait)]
+
+    def done(self, n: Target) -> Probe:
+        ask = Command(("test", "-s", in_run(n, HISTORY)), n.plan.timeouts.command)
+        return probe("a copy of the database exists", ask, lambda r: "" if r.ok else "there is no copy")

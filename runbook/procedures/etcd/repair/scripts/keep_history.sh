@@ -1,0 +1,21 @@
+# Arguments: the copy's path, the member's database, then etcdctl. A plain copy needs no quorum and no certificate. It is
+# consistent if nothing was committed meanwhile: each commit changes one of the first two pages, which have at most
+# 64 KiB each. An etcd that keeps committing is asked for a snapshot instead.
+
+set -eu
+umask 077
+file=$1 db=$2
+shift 2
+trap 'rm -f -- "$file.new" "$file.new.part"' EXIT
+first_pages() { head -c 131072 -- "$1" | sha256sum; }
+copied() {
+  cat -- "$db" > "$file.new" || exit 1
+  [ "$(first_pages "$db")" = "$(first_pages "$file.new")" ] || { rm -f -- "$file.new"; false; }
+}
+copied || "$@" snapshot save "$file.new" || copied || copied || copied || {
+  echo "etcd keeps writing to $db, and gives no snapshot; to do without the copy, run a plan without keepHistory" >&2
+  exit 1
+}
+sync -d -- "$file.new"
+mv -T -- "$file.new" "$file"
+sync -d -- "${file%/*}"
