@@ -40,6 +40,8 @@ class Source:
     """Warnings for the responder."""
     hints: tuple[str, ...] = ()
     """Comments on it in the plan."""
+    marked_empty: bool = False
+    """Whether its sidecar says that it is of an empty cluster."""
 
 
 @dataclass

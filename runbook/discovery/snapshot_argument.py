@@ -16,6 +16,7 @@ from urllib.parse import quote, unquote
 
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.checks.commands import ssh_command
+from runbook.cluster.identity import EMPTY, NOT_KUBERNETES
 from runbook.cluster.member_database import Written, written
 from runbook.discovery.draft import Source
 from runbook.discovery.observations import HostSurvey
@@ -266,4 +267,5 @@ def _looked(url: str) -> Source:
     )
     # the latest snapshot changes, so the plan must not pin its checksum
     sha256 = found.sha256 if reference.name else ""
-    return Source(url, sha256, found.sidecar.revision, hints=tuple(hints))
+    empty = found.sidecar.suspect in (EMPTY, NOT_KUBERNETES)
+    return Source(url, sha256, found.sidecar.revision, hints=tuple(hints), marked_empty=empty)

@@ -15,6 +15,7 @@ from runbook.base.errors import NextStep
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.guidance import measured_outage
+from runbook.triage import fencing
 from runbook.triage.deletions import described, keeper, to_undo, window_closes
 from runbook.triage.diagnosis import Diagnosis, clock_of, diagnose, held_back
 from runbook.triage.facts import EMPTIED, Cluster, Data, Deletion, Member, names
@@ -28,6 +29,7 @@ class Kind(StrEnum):
     """The ways out."""
 
     NOTHING = "nothing"
+    FENCE = "fence"
     RESTART = "restart"
     RENEW = "renew-certificates"
     ALARM = "clear-alarm"
@@ -36,6 +38,9 @@ class Kind(StrEnum):
     POINT = "point-in-time"
     SNAPSHOT = "snapshot"
     INVESTIGATE = "investigate"
+
+
+RESTORES = (Kind.SURVIVOR, Kind.POINT, Kind.SNAPSHOT)
 
 
 @dataclass(frozen=True)
@@ -71,26 +76,46 @@ class Way:
 
 def decide(cluster: Cluster) -> list[Way]:
     """Return all ways: the recommended one, the other open ones, then the closed ones."""
-    judges = (_nothing, _renew, _alarm, _restart, _replace, _investigate, _survivor, _point, _snapshot)
+    judges = (_nothing, _fence, _renew, _alarm, _restart, _replace, _investigate, _survivor, _point, _snapshot)
     ways = {way.id: way for way in (judge(cluster) for judge in judges)}
-    if not any(way.open and not _is_a_choice(cluster, way) for way in ways.values()):
+    if cluster.runs_elsewhere:
+        why = f"etcd runs on {listed(one.host for one in cluster.runs_elsewhere)}: a restore would leave two clusters"
+        ways |= {kind: Way(kind, False, why) for kind in RESTORES}
+    if not any(way.open and _cures(cluster, way) for way in ways.values()):
         why = "the cluster is not healthy, and the evidence supports no repair and no restore"
         ways[Kind.INVESTIGATE] = Way(Kind.INVESTIGATE, True, why, "", "nothing", "until the cause is found")
     first, *others = sorted((ways[kind] for kind in _order(cluster, ways[Kind.POINT])), key=lambda way: not way.open)
     return [replace(first, why_not=""), *others]
 
 
-def _is_a_choice(c: Cluster, way: Way) -> bool:
-    """Return True if the way takes a cluster back in time although no fault requires that. Only a person may."""
+def with_fence_first(ways: Sequence[Way]) -> list[Way]:
+    """Return the ways with an open fence ahead of them, for a first way that cannot stop the empty cluster at once."""
+    first, *others = ways
+    if not (fence := next((way for way in others if way.id is Kind.FENCE and way.open), None)):
+        return list(ways)
+    others.remove(fence)
+    return [replace(fence, why_not=""), replace(first, why_not="the empty cluster must stop first"), *others]
+
+
+def _cures(c: Cluster, way: Way) -> bool:
+    """Return False for a way that only gains time, or that gives up writes without proof that a fault requires it."""
     if way.id is Kind.POINT:
-        return not c.lacks_object
-    return way.id is Kind.SNAPSHOT and c.quorum and c.viable
+        return c.lacks_object
+    if way.id is Kind.SNAPSHOT:
+        return not (c.quorum and c.viable) and not _unread(c)
+    return way.id is not Kind.FENCE
+
+
+def _unread(c: Cluster) -> str:
+    """Return which disks may have newer data than a snapshot, as a sentence; "" if all were judged."""
+    unread = [m for m in c.members if m.data is Data.UNKNOWN]
+    return f"the data of {names(unread)} was not verified, and may be newer than any snapshot" if unread else ""
 
 
 def _order(c: Cluster, point: Way) -> list[Kind]:
     # Every other way needs valid certificates, and an alarm makes the controllers crash.
     order = [Kind.RENEW, Kind.ALARM]
-    if c.disputed:
+    if c.disputed or c.runs_elsewhere:
         order.append(Kind.INVESTIGATE)
     # etcd adds a member only while all others are connected. A host that is silent may come back.
     if c.broken and all(m.serves or m.broken or m in held_back(c) for m in c.members):
@@ -102,7 +127,7 @@ def _order(c: Cluster, point: Way) -> list[Kind]:
         order.append(Kind.SNAPSHOT)
     order += [Kind.SURVIVOR, Kind.NOTHING]
     order += [Kind.POINT, Kind.SNAPSHOT] if c.quorum and c.viable else [Kind.SNAPSHOT, Kind.POINT]
-    return list(dict.fromkeys(order))
+    return list(dict.fromkeys([*order, Kind.FENCE]))
 
 
 def _unfit(c: Cluster) -> list[Diagnosis]:
@@ -133,6 +158,16 @@ def _nothing(c: Cluster) -> Way:
     why = "etcd has quorum and no alarm, and the control plane works on every host that answered"
     loses = "what was deleted stays deleted" if c.deletions else "nothing"
     return Way(Kind.NOTHING, True, why, "the recommended way comes first", loses, "none")
+
+
+def _fence(c: Cluster) -> Way:
+    if not (serving := fencing.serving_empty(c)):
+        return Way(Kind.FENCE, False, "no host serves an empty cluster")
+    if not (where := fencing.real_data(c)):
+        return Way(Kind.FENCE, False, "nothing that was read shows where the real data is")
+    why = f"an empty cluster on {names(serving)} takes writes that will be lost; the real data is {where}"
+    outage = "none for the real cluster" if c.quorum else "no API server answers until the real cluster is back"
+    return Way(Kind.FENCE, True, why, "the recommended way stops that cluster too", "nothing", outage)
 
 
 def to_renew(c: Cluster) -> list[Member]:
@@ -184,6 +219,8 @@ def _awaited(c: Cluster) -> str:
 
 
 def _restart(c: Cluster) -> Way:
+    if c.runs_elsewhere:
+        return Way(Kind.RESTART, False, "members that run were not named, so it is unknown what the cluster needs")
     if unread := to_read(c):
         why = f"a restore is needed, but {names(unread)} could not be read, and may have the newest data"
         return Way(Kind.RESTART, True, why, "the recommended way comes first", "nothing", "until the restore")
@@ -209,7 +246,7 @@ def to_investigate(c: Cluster) -> list[Diagnosis]:
 
 
 def _investigate(c: Cluster) -> Way:
-    evidence = [found.says for found in to_investigate(c)]
+    evidence = [one.says for one in c.runs_elsewhere] + [found.says for found in to_investigate(c)]
     if c.disputed:
         hashes = listed(f"{m.name} has {m.hash}" for m in c.members if m.hash is not None)
         evidence.insert(0, f"the members' hashes differ at revision {c.compared}, and no majority agrees: {hashes}")
@@ -281,7 +318,7 @@ def _proof(c: Cluster, staying: list[Member]) -> str:
 def _idle(m: Member) -> str:
     if m.serves:
         return f"{m.name} is a learner: it has no vote, and refuses its API server's requests"
-    return f"etcd does not serve on {m.name}"
+    return f"{m.name} is fenced" if m.fenced else f"etcd does not serve on {m.name}"
 
 
 def _unusable(m: Member) -> str:
@@ -373,7 +410,7 @@ def _point(c: Cluster) -> Way:
 def _snapshot(c: Cluster) -> Way:
     has_data = c.survivor or c.salvage or (c.viable and c.quorum)
     if has_data and not c.snapshot.url:
-        return Way(Kind.SNAPSHOT, False, "no --snapshot was given, and a member still has data")
+        return Way(Kind.SNAPSHOT, False, "no usable --snapshot was given, and a member still has data")
     why = "a snapshot was given" if has_data else "no disk that was read has a database that can be trusted"
     if c.replay:
         why += f"; {c.replay.what}"
@@ -384,17 +421,26 @@ def _snapshot(c: Cluster) -> Way:
     newest = max(newest, c.salvage.revision if c.salvage else 0)
     if c.snapshot.revision and newest >= c.snapshot.revision:
         loses += f": it has revision {c.snapshot.revision}, and the members have {newest}"
-    later, losses = "it is the last resort", _after(c.snapshot.revision or 0)
+    later, losses = _unread(c) or "it is the last resort", _after(c.snapshot.revision or 0)
     return _restore(c, Way(Kind.SNAPSHOT, True, why, later, loses, source=c.snapshot.url, losses=losses))
 
 
 def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
     """Yield ID and text of what matters on every way."""
-    if empty := [m for m in c.members if m.data is Data.EMPTY]:
+    if empty := [m for m in c.members if m.data is Data.EMPTY and not m.fenced]:
         danger = "kubelets that reach its API server may delete their pods: take it out of the load balancer now"
         if not c.stacked:
             danger = "every API server may read from it, and kubelets then delete their pods: stop that etcd now"
+        if _fence(c).open:
+            danger = "kubelets that read from it may delete their pods: take the recommended way now, which stops it"
         yield "empty-cluster", f"a new, empty cluster has started on {names(empty)}, and can look healthy; {danger}"
+    if c.empty_snapshot:
+        yield "snapshot-empty", f"{c.empty_snapshot} is of an empty cluster, so no way uses it: name an older snapshot"
+    for one in (one for one in c.unnamed if one not in c.runs_elsewhere):
+        advice = "name it too" if one.shares_cluster else "the named hosts are not in its cluster"
+        yield "member-not-named", f"{one.says}: {advice}"
+    for m in (*c.members, *c.clients):
+        yield from ((one.id, f"{one.says}: {one.remedy}") for one in m.hindrances)
     if c.unconfigured:
         yield "no-kubeadm-config", f"the cluster has no {c.setup.name}: make sure that its data is yours"
     for m in (m for m in c.clients if m.silent):

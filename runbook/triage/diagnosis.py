@@ -50,8 +50,11 @@ class Diagnosis:
 def diagnose(c: Cluster) -> list[Diagnosis]:
     """Return what is wrong on each host, without what only follows from a fault elsewhere."""
     down = c.down
-    found = (_host(m) or (_member(c, m) if m in down else _outlasts_data(m)) or _forced(m) for m in c.members)
-    of_clients = (_host(m) or _client(c, m) for m in c.failing_clients if c.quorum and c.viable)
+    found = (
+        _host(m) or _hindered(c, m) or (_member(c, m) if m in down else _outlasts_data(m)) or _forced(m)
+        for m in c.members
+    )
+    of_clients = (_host(m) or _hindered(c, m) or _client(c, m) for m in c.failing_clients if c.quorum and c.viable)
     return [diagnosis for diagnosis in (*found, *of_clients) if diagnosis]
 
 
@@ -63,7 +66,7 @@ def held_back(c: Cluster) -> list[Member]:
     wrong = (m for m in c.members if m.fault in ("hash-differs", "database-damaged"))
     if not any(m.answers for m in wrong):
         return []
-    stopped = (m for m in c.voting if m.data is Data.INTACT and not (m.serves or m.blamed or _host(m)))
+    stopped = (m for m in c.voting if m.data is Data.INTACT and not (m.serves or m.blamed or m.fenced or _host(m)))
     causes = ((m, ended.cause if (ended := m.exit_of(ETCD)) else None) for m in stopped)
     return [m for m, cause in causes if cause is Cause.INCONSISTENT or (not cause and ETCD in m.stopped)]
 
@@ -102,6 +105,15 @@ def _host(m: Member) -> Diagnosis | None:
     return None
 
 
+def _hindered(c: Cluster, m: Member) -> Diagnosis | None:
+    """Return the hindrances of a host that a run would have to change. On any other, they are only a risk."""
+    needs_a_run = m.broken or m.expired or m.forces_new_cluster or m in (*c.down, *c.failing_clients) or not c.viable
+    if not (m.hindrances and needs_a_run):
+        return None
+    says, remedy = "; ".join(one.says for one in m.hindrances), "; ".join(one.remedy for one in m.hindrances)
+    return Diagnosis(m, m.hindrances[0].id, says, remedy, of_host=True)
+
+
 def _outlasts_data(m: Member) -> Diagnosis | None:
     """Return why etcd would fail on a broken member with new data too.
 
@@ -124,6 +136,9 @@ def _forced(m: Member) -> Diagnosis | None:
 def _member(c: Cluster, m: Member) -> Diagnosis | None:
     if m.silent:
         return Diagnosis(m, "host-silent", f"{m.name} could not be read, and may still have its data")
+    if m.fenced:  # with a quorum, it is replaced
+        remedy = f"if {m.name} has the right data, undo the fence with `runbook rollback`, or restore that data"
+        return None if c.quorum else Diagnosis(m, "fenced", f"{m.name} is fenced, so nothing starts there", remedy)
     if m in held_back(c):
         return None
     if m.full:

@@ -25,7 +25,16 @@ from runbook.model.step import SECOND_CHANCE, Command, RunInputs, Target
 from runbook.model.transport import Claim, Hosts
 from runbook.snapshots.recovery import kept_history
 from runbook.snapshots.recovery.disks import Disk, host_disks, in_parallel
-from runbook.triage import hashes, host_state, member_data, membership, other_data
+from runbook.triage import (
+    given_snapshot,
+    hashes,
+    hindrances,
+    host_state,
+    member_data,
+    membership,
+    other_data,
+    unnamed_hosts,
+)
 from runbook.triage.facts import ETCD, Cluster, Data, Listed, Member
 from runbook.triage.host_state import Answers
 
@@ -82,6 +91,11 @@ def examine(
             cluster = membership.completed(cluster, plan, draft, seen, _member_list(views))
             tell("the members' hashes")
             cluster = _with_etcds_view(_with_etcds_hashes(cluster, hosts, nodes, hosts_of), views)
+            cluster = hindrances.with_other_cas(cluster, {name: a["certificates"] for name, a in answers.items()})
+            tell("the snapshot, and members on other hosts")
+            content = given_snapshot.content(cluster, disks)
+            cluster = unnamed_hosts.added(cluster, unnamed_hosts.find(hosts, nodes, hosts_of, content), seen)
+            cluster = given_snapshot.judged(cluster, content)
             tell("data that was set aside")
             if any(deletion.revision <= cluster.compacted for deletion in cluster.deletions):
                 cluster = replace(cluster, saved_since=kept_history.first_revision(nodes, disks, cluster.logged))

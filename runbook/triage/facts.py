@@ -19,6 +19,8 @@ KUBELET, RUNTIME, ETCD, API = "kubelet", "container runtime", services.ETCD, ser
 PODS = services.COMPONENTS
 
 
+NOT_NAMED = "not given with --host"
+"""Why a member's data is unknown."""
 EMPTIED = "emptied"
 """The fault of a member without data, whose disk has only an empty database file."""
 
@@ -37,6 +39,26 @@ class Data(StrEnum):
     EMPTY = "empty-cluster"
     FOREIGN = "other-cluster"
     REMOVED = "removed"
+
+
+@dataclass(frozen=True)
+class Hindrance:
+    """A fault in a host's files that a person must correct before a run can start or replace its member."""
+
+    id: str
+    says: str
+    remedy: str
+
+
+@dataclass(frozen=True)
+class Unnamed:
+    """An etcd that runs on a host that was not named. ``peer_hosts`` are the other such hosts in its member list."""
+
+    host: str
+    says: str
+    shares_cluster: bool
+    """False if the named hosts only have a copy of its cluster."""
+    peer_hosts: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -100,6 +122,9 @@ class Member:
     has_room: bool = False
     """Whether its disk is known to have free space and free inodes."""
     room_to_defragment: bool = True
+    fenced: bool = False
+    """Whether a repair has stopped its services for good, until it is replaced or restored."""
+    hindrances: tuple[Hindrance, ...] = ()
     room_for_copy: bool = True
     """Whether the workspace has room for a copy of its database."""
     unit: str = ""
@@ -259,12 +284,20 @@ class Cluster:
     """The snapshot with a member's log applied to it, if no database is left."""
     voters_at_start: int = 0
     """The fewest voters that a member with usable data counts after a start; 0 if that is unknown for one of them."""
+    unnamed: tuple[Unnamed, ...] = ()
+    empty_snapshot: str = ""
+    """The URL of the named snapshot if it is of an empty cluster. ``snapshot`` then does not have it."""
     saved_since: int | None = None
     """The first revision in the databases that repairs have saved. Only asked if etcd has compacted a deletion."""
     stacked: bool = True
     """Whether it is kubeadm's stacked etcd. Otherwise each API server uses all members."""
     clients: tuple[Member, ...] = ()
     """The hosts with an API server and no member. Only what concerns a host and its services is known of them."""
+
+    @property
+    def runs_elsewhere(self) -> list[Unnamed]:
+        """The unnamed members that run while no named one serves. Without them, the cluster cannot be judged."""
+        return [] if self.quorum else [one for one in self.unnamed if one.shares_cluster]
 
     @property
     def lacks_object(self) -> bool:

@@ -16,7 +16,7 @@ from runbook.checks.commands import ask, script
 from runbook.checks.preflight import certificates
 from runbook.checks.preflight.members import statuses
 from runbook.checks.repair.hosts import RENEWAL_LACKS
-from runbook.cluster import clients, repair_files
+from runbook.cluster import clients, kubeadm_certificates, repair_files
 from runbook.cluster.certificates import certificate
 from runbook.discovery import questions
 from runbook.discovery.observations import HostSurvey, host_of, target
@@ -26,7 +26,7 @@ from runbook.supervisors.static_pods import crictl
 from runbook.supervisors.static_pods.blank_host import IS_BLANK, places
 from runbook.supervisors.systemd import unit
 from runbook.supervisors.systemd.unit import Unit
-from runbook.triage import exits
+from runbook.triage import exits, hindrances
 from runbook.triage.facts import API, ETCD, KUBELET, PODS, RUNTIME, Member
 
 Answers = Mapping[str, Result]
@@ -116,13 +116,9 @@ def etcdctl(n: Target, seen: HostSurvey, *words: str, timeout: float = questions
 
 
 def _certificates(node: Node) -> list[str]:
-    pki = certificates.pki(node)
-    return [
-        node.paths.etcd_ca,
-        *(f"{certificates.beside(node)}/{name}.crt" for name in ("server", "peer", "healthcheck-client")),
-        *(f"{pki}/{name}.crt" for name in ("ca", "apiserver", "apiserver-etcd-client", "apiserver-kubelet-client")),
-        *(f"{posixpath.dirname(pki)}/{name}.conf" for name in ("admin", "controller-manager", "scheduler")),
-    ]
+    return list(
+        dict.fromkeys([node.paths.etcd_ca, *kubeadm_certificates.paths(*repair_files.certificate_places(node))])
+    )
 
 
 def _named_certificates(seen: HostSurvey, configs: str) -> list[str]:
@@ -156,6 +152,8 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
         full=full,
         has_room=bool(free) and not full and "100%" not in answers["inodes"].out,
         room_to_defragment=not (own and free) or (free[0] - WAL_FILE_KIB) * 1024 > own[0].db_size,
+        fenced=seen.looked.config.fenced,
+        hindrances=tuple(hindrances.manifest_copies(n.name, seen)) if n.plan.pods(node) else (),
         room_for_copy=_has_room_for_copy(seen, node, answers["workspace"]),
         no_manifest=tuple(_unconfigured(n, seen, own_unit)),
         unit=n.plan.runs_as.etcd_unit * node.is_member,
@@ -169,7 +167,7 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
         blank="blank" in answers and answers["blank"].ok and answers["kubeadm"].ok,
         config_file=seen.member.config_file if seen.member else "",
     )
-    return _with_certificates(replace(m, exits=tuple(_exits(n, m, first, answers))), answers, asked)
+    return _with_certificates(replace(m, exits=() if m.fenced else tuple(_exits(n, m, first, answers))), answers, asked)
 
 
 def _has_room_for_copy(seen: HostSurvey, node: Node, free: Result) -> bool:

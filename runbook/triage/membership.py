@@ -10,7 +10,7 @@ from runbook.discovery.observations import HostSurvey, host_of
 from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan, default_client_urls, usual_peer_url
 from runbook.planfile.locations import etcd_url
-from runbook.triage.facts import Cluster, Data, Listed, Member
+from runbook.triage.facts import NOT_NAMED, Cluster, Data, Listed, Member
 
 
 def heard(plan: Plan, draft: Draft, seen: Sequence[HostSurvey]) -> dict[Node, HostSurvey]:
@@ -72,7 +72,7 @@ def completed(
         why = (
             (given.silent or f"the host answers, but has no {plan.runs_as.etcd_unit or 'etcd.yaml'}")
             if given
-            else "not given with --host"
+            else NOT_NAMED
         )
         members.append(_listed(Member(node, why=why, absent=True), entry, seen, cluster, certain))
     return replace(cluster, members=tuple(members), roster=roster, voters=voters or len(members))
@@ -99,7 +99,7 @@ def _unheard(
             placed = {node.host for node in (*nodes, *plan.api_only)}
             nodes += [s.place for s in seen if s.silent and s.place.host not in placed]
     reasons = {s.place.host: s.silent for s in seen}
-    return (Member(node, why=reasons.get(node.host) or "not given with --host") for node in nodes)
+    return (Member(node, why=reasons.get(node.host) or NOT_NAMED) for node in nodes)
 
 
 def _entry(m: Member, roster: Sequence[Listed]) -> Listed | None:

@@ -121,7 +121,7 @@ def _replay(cluster: Cluster, disks: Sequence[HostDisk]) -> Salvage | None:
     logs.sort(key=lambda disk: disk.candidate().log_end, reverse=True)
     try:
         with contextlib.ExitStack() as held:
-            if base := _opened(snapshot, disks, held):
+            if base := open_snapshot(snapshot, disks, held):
                 name, revision = _replayed(base, snapshot.url, logs)
             else:
                 name, revision = _estimated(logs[0], snapshot.revision or 0)
@@ -134,7 +134,7 @@ def _replay(cluster: Cluster, disks: Sequence[HostDisk]) -> Salvage | None:
     return Salvage(with_option(snapshot.url, f"until={revision}"), revision, what, loses)
 
 
-def _opened(snapshot: Source, disks: Sequence[HostDisk], held: contextlib.ExitStack) -> IO[bytes] | None:
+def open_snapshot(snapshot: Source, disks: Sequence[HostDisk], held: contextlib.ExitStack) -> IO[bytes] | None:
     """Open the snapshot; None if it cannot be read yet, for example because only the plan will name its key."""
     parts = urlsplit(snapshot.url)
     if is_reference(snapshot.url):

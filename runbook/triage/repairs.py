@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import posixpath
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -11,10 +10,12 @@ from runbook.cluster.identity import BY_KUBEADM
 from runbook.cluster.repair_files import RESET
 from runbook.model.repair import JOINING, NOSPACE, Repair, Verb
 from runbook.supervisors.systemd.unit import hold_of
-from runbook.triage.decision import Kind, to_investigate, to_read, to_renew, to_replace, to_restart
+from runbook.triage import fencing
+from runbook.triage.decision import RESTORES, Kind, Way, to_investigate, to_read, to_renew, to_replace, to_restart
 from runbook.triage.deletions import keeper
 from runbook.triage.diagnosis import held_back
 from runbook.triage.facts import ETCD, KUBELET, RUNTIME, Cluster, Data, Member, names
+from runbook.triage.hindrances import MANIFEST_COPY
 
 NO_LOGIN = "the repair needs a healthy member: fix the login on one, and name it with --host"
 JOIN = "`kubeadm join --control-plane`"
@@ -44,6 +45,7 @@ def _obstacles(m: Member, *, joins: bool = False) -> Iterator[str]:
     if m.silent:
         advice = "check its power, its network and the login, and name it with --host"
         yield f"bring {m.name} ({m.node.host}) back: {advice}"
+    yield from (one.remedy for one in m.hindrances)
     if m.full and not m.node.is_member:
         yield f"free space on the disk of {m.name}"
     elif m.full:
@@ -66,6 +68,13 @@ def _to_start_as_it_is(m: Member) -> Iterator[str]:
         yield f"remove force-new-cluster from {m.config_file or m.settings_file} on {m.name}"
 
 
+def _fence(c: Cluster) -> Work:
+    hosts = fencing.to_fence(c)
+    if copies := [one.remedy for m in hosts for one in m.hindrances if one.id == MANIFEST_COPY]:
+        return Work(by_hand=copies)
+    return Work([Repair(Verb.FENCE, m.name) for m in hosts])
+
+
 def _restart(c: Cluster) -> Work:
     """If a quorum first needs a person's work, nothing is started: the run could not be verified."""
     if unread := to_read(c):
@@ -81,7 +90,7 @@ def _restart(c: Cluster) -> Work:
 def _renew(c: Cluster) -> Work:
     work = Work()
     for m in to_renew(c):
-        if authorities := [path for path in m.expired if posixpath.basename(path) == "ca.crt"]:
+        if authorities := [path for path in m.expired if path.endswith("ca.crt")]:
             work.by_hand.append(f"rotate {listed(authorities)} on {m.name}, and restart etcd there: no CA is renewed")
         elif m.not_renewable or c.setup is not BY_KUBEADM:
             of_kubeadm = not any(one.unit for one in c.members)
@@ -95,6 +104,7 @@ def _renew(c: Cluster) -> Work:
         else:
             apart = m.data in (Data.EMPTY, Data.FOREIGN)  # its API server would show the workers another cluster
             apart |= m.broken and bool(m.lost_keys or not c.stacked)  # without usable data, there is nothing to start
+            apart |= m.fenced or m.data is Data.MISSING  # a start could begin an empty cluster
             work.repairs.append(replace(_entry(Verb.RENEW, m), manifest_from=m.stray, files_only=apart))
     return work
 
@@ -131,7 +141,7 @@ def _replace(c: Cluster) -> Work:
     else:
         repairs = [*(_entry(Verb.REMOVE, m, waiting) for m in first), *others]
         repairs += [*(_entry(Verb.REMOVE, m) for m in leaving[len(first) :]), *(_entry(Verb.ADD, m) for m in back)]
-    renewed = [Repair(Verb.RENEW, m.name) for m in back if m.expired and c.stacked]
+    renewed = [Repair(Verb.RENEW, m.name, files_only=m.fenced) for m in back if m.expired and c.stacked]
     by_hand = [_new_host(m) if c.stacked else _new_member(m) for m in gone]
     if not c.stacked and (misled := [m for m in failed if m.data in (Data.EMPTY, Data.FOREIGN, Data.CORRUPT)]):
         by_hand.append(f"then restart each API server, one at a time: it may have cached wrong data of {names(misled)}")
@@ -155,6 +165,14 @@ def before_restore(c: Cluster, *, starts_kubelets: bool) -> Work:
             f"start the {name} on {m.name}" for name in (RUNTIME, KUBELET) if name in services & {*m.stopped}
         ]
     return work
+
+
+def stops_empty_cluster(c: Cluster, way: Way) -> bool:
+    """Return True if the way, which has its steps, can replace or restore the hosts at once."""
+    if way.id in RESTORES:
+        prepares_first = way.digest or before_restore(c, starts_kubelets=True).by_hand
+        return not prepares_first and any(step.verb == "run" for step in way.steps)
+    return way.id is Kind.REPLACE and bool(way.plan)
 
 
 def keeping_history(c: Cluster, repairs: Sequence[Repair]) -> Sequence[Repair]:
@@ -184,6 +202,7 @@ def _new_member(m: Member) -> str:
 
 
 REPAIRS: Mapping[Kind, Callable[[Cluster], Work]] = {
+    Kind.FENCE: _fence,
     Kind.RESTART: _restart,
     Kind.RENEW: _renew,
     Kind.ALARM: _clear_alarm,

@@ -12,9 +12,11 @@ from runbook.base.text import columns, listed, printable, visible
 from runbook.triage.decision import Kind, Way
 from runbook.triage.deletions import described, to_undo
 from runbook.triage.facts import EMPTIED, Cluster, Data, Member
+from runbook.triage.unnamed_hosts import to_name
 
 TITLES = {
     Kind.NOTHING: "do nothing",
+    Kind.FENCE: "stop the empty cluster",
     Kind.RESTART: "restart what is stopped",
     Kind.RENEW: "renew certificates",
     Kind.ALARM: "clear the alarm",
@@ -24,7 +26,7 @@ TITLES = {
     Kind.SNAPSHOT: "restore a snapshot",
     Kind.INVESTIGATE: "investigate",
 }
-_PUBLIC = ("name", "data", "why", "revision", "answers", "serves", "api_ready", "stopped", "expired", "full")
+_PUBLIC = ("name", "data", "why", "revision", "answers", "serves", "api_ready", "stopped", "expired", "full", "fenced")
 _EVIDENCE = ("fault", "learner", "started", "hash", "clock", "lost_addresses", "dangers", "no_manifest")
 _LABEL = 9
 
@@ -46,6 +48,7 @@ class Report:
             "alarms": c.alarms,
             "members": [_document(m) for m in c.members],
             **({"api_hosts": [_of_client(m) for m in c.clients]} if c.clients else {}),
+            "unnamed_hosts": to_name(c),
             "compared_revision": c.compared,
             "set_aside": [asdict(data) | {"url": data.url} for data in c.set_aside],
             "deletions": [asdict(deletion) for deletion in c.deletions],
@@ -122,6 +125,7 @@ def _row(m: Member) -> tuple[str, ...]:
     etcd = "serves" if m.serves else "?" if m.silent else "outside quorum" if m.answers else "no answer"
     etcd = "in another cluster" if m.answers and m.data in (Data.EMPTY, Data.FOREIGN) else etcd
     etcd = "never started" if not m.started else "learner" if m.learner and m.serves else etcd
+    etcd = "fenced" if m.fenced and not m.answers else etcd
     api = "?" if m.silent else "ready" if m.api_ready else "not ready"
     api = api if m.node.is_api_host else "-"
     if not m.node.is_member:

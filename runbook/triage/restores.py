@@ -10,7 +10,6 @@ from pathlib import Path
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed
-from runbook.checks.commands import ssh_command
 from runbook.cluster.repair_files import RESET
 from runbook.discovery.draft import Source, preview_command, run_command
 from runbook.discovery.init import Request, plan_from
@@ -19,7 +18,8 @@ from runbook.discovery.output_file import free_name, write
 from runbook.model.plan import BY_TRIAGE
 from runbook.triage.by_hand import by_hand
 from runbook.triage.decision import Kind, Way
-from runbook.triage.facts import KUBELET, Cluster, Data, names
+from runbook.triage.facts import KUBELET, Data, names
+from runbook.triage.fencing import real_data, serving_empty
 from runbook.triage.repair_plans import Writer
 from runbook.triage.repairs import before_restore, let_start
 
@@ -35,7 +35,8 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
         unusable = (f"{data.directory} on {data.member} ({data.why})" for data in cluster.set_aside if data.why)
         found += f"; data that was set aside, but is not usable: {said}" if (said := listed(unusable)) else ""
         find = by_hand(f"find the newest snapshot from before the incident, and run triage with --snapshot{found}")
-        return replace(way, steps=(find,))
+        others = by_hand("if the cluster has other control planes, first name them with --host: they may have the data")
+        return replace(way, steps=(find,) if cluster.roster or cluster.members[1:] else (others, find))
     bare = [m for m in cluster.members if m.bare]
     if held := [m for m in bare if m.unit and (m.node.is_api_host or (m.revision and not m.broken))]:
         return replace(way, steps=tuple(by_hand(f"{let_start(m)}; then run triage again") for m in held))
@@ -72,7 +73,7 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
         return replace(init, out=other).typed().removesuffix(" --force")
 
     needed = before_restore(cluster, starts_kubelets=starts)
-    steps = [*_stop_empty(cluster), *map(by_hand, needed.by_hand)]
+    steps = list(map(by_hand, needed.by_hand))
     steps += [by_hand(f"make sure that {names(silent)} can never start with the old data")] if left_out else []
     if (left_out or gone) and not cluster.stacked:
         steps.append(by_hand("remove the members that the plan leaves out from --etcd-servers of each API server"))
@@ -83,8 +84,10 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
         write(file, made.text, False, again)
     else:
         steps.append(NextStep(again(file), "writes the plan"))
-    if wiped := [m for m in cluster.members if m.data in (Data.MISSING, Data.EMPTY) and m.node.host not in gone]:
+    may_serve = (m for m in cluster.members if not m.fenced and m.node.host not in gone)
+    if wiped := [m for m in may_serve if m.data in (Data.MISSING, Data.EMPTY)]:
         danger = "a host without data may serve an empty cluster"
+        danger += "; a fence stops it at once" if serving_empty(cluster) and real_data(cluster) else ""
         api = f"the API on {names(wiped)}" if cluster.stacked else "the API"
         steps.append(by_hand(f"keep the workers away from {api} until the run stops it: {danger}"))
     way = replace(way, plan=str(file) if out else "", steps=tuple(steps))
@@ -100,12 +103,3 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     if left_out or gone:
         steps.append(by_hand("to grow the cluster again, run the repair plan that the result names, or else triage"))
     return replace(way, steps=tuple(steps))
-
-
-def _stop_empty(cluster: Cluster) -> list[NextStep]:
-    """Every API server may read from such a member. Stopping a unit changes none of the files that a restore needs."""
-    return [
-        NextStep(ssh_command(m.node, "systemctl", "stop", m.unit), f"stops the empty cluster on {m.name}; do it now")
-        for m in cluster.members
-        if m.unit and m.answers and m.data is Data.EMPTY
-    ]

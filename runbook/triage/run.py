@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import shlex
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,12 +11,14 @@ from runbook.base.errors import NextStep, Refused
 from runbook.discovery import api_hosts
 from runbook.discovery.init import Request, ask_hosts, plan_from
 from runbook.planfile import load as planfile
-from runbook.triage import membership, restores
+from runbook.triage import membership, restores, unnamed_hosts
 from runbook.triage.by_hand import investigation
-from runbook.triage.decision import Kind, Way, decide, warnings
+from runbook.triage.decision import Kind, Way, decide, warnings, with_fence_first
+from runbook.triage.deletions import to_undo
 from runbook.triage.examine import examine, refuse_locked
+from runbook.triage.facts import Cluster
 from runbook.triage.repair_plans import Digest, Writer
-from runbook.triage.repairs import REPAIRS, after_investigation
+from runbook.triage.repairs import REPAIRS, after_investigation, stops_empty_cluster
 from runbook.triage.report import Report
 
 
@@ -45,10 +48,13 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
 
     writer = Writer(cluster, made.draft, out, digest)
 
+    again = _again(asked, cluster, made.draft.ssh.user, out)
+
     def with_steps(way: Way) -> Way:
         if not way.open or way.id is Kind.NOTHING:
             return way
-        again = NextStep(asked.typed(), "afterwards: shows what is left to do")
+        if way.id is Kind.INVESTIGATE and cluster.runs_elsewhere:
+            return replace(way, steps=(again,))
         if way.id is Kind.INVESTIGATE:
             way, then = replace(way, steps=tuple(investigation(cluster))), after_investigation(cluster).repairs
             way = writer.with_run(way, then, "after-investigation", "after that: starts the pods without the back-off")
@@ -68,4 +74,24 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     notes += [("api-host-missing", text) for text in made.draft.notes("api hosts")]
     if snapshot.damage:
         notes.append(("snapshot-doubtful", snapshot.damage))
-    return Report(cluster, tuple(map(with_steps, decide(cluster))), tuple(notes))
+    ways = list(map(with_steps, decide(cluster)))
+    if not stops_empty_cluster(cluster, ways[0]):
+        ways = with_fence_first(ways)
+    notes += _extraction(cluster, ways)
+    return Report(cluster, tuple(ways), tuple(notes))
+
+
+def _again(asked: Request, cluster: Cluster, user: str, out: Path | None) -> NextStep:
+    """Return the next triage, which also names the hosts that this one has learnt of."""
+    more = [f"{user}@[{host}]" if ":" in host else f"{user}@{host}" for host in unnamed_hosts.to_name(cluster)]
+    typed = asked.to([*asked.hosts, *more]) + (f" -o {shlex.quote(str(out))}" if out else "")
+    return NextStep(typed, "reads all hosts" if cluster.runs_elsewhere else "afterwards: shows what is left to do")
+
+
+def _extraction(cluster: Cluster, ways: Sequence[Way]) -> Iterator[tuple[str, str]]:
+    """Yield the warning with the command that saves a deleted namespace, which needs no restore and no quorum."""
+    point = next(way for way in ways if way.id is Kind.POINT)
+    if point.plan and not (point.digest or cluster.lacks_object):
+        name = to_undo(cluster.deletions)[-1].namespace
+        words = ("runbook", "snapshot", "extract", point.source, "--plan", point.plan, "-n", name, "-o", f"{name}.yaml")
+        yield "extract-instead", f"to save the objects of {name} without a restore, type `{shlex.join(words)}`"

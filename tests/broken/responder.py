@@ -15,12 +15,12 @@ from typing import Any
 from runbook.checks.repair.walk import INTERRUPTS
 from tests.broken.generator import Fault
 from tests.broken.judge import Command, Loss
-from tests.faults.triage.damage import do
+from tests.faults.triage.damage import NAMESPACE, do
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import SSHD_LISTENS, eventually
 
 Json = dict[str, Any]
-ROUNDS = 10
+ROUNDS = 12
 LOCKED = 6
 SECOND_LOOK = 12.0
 """Seconds before triage is asked again about something that may only be starting: longer than the first back-off."""
@@ -38,6 +38,8 @@ class Loop:
     commands: list[Command] = field(default_factory=list)
     losses: list[Loss] = field(default_factory=list)
     story: list[str] = field(default_factory=list)
+    undo: Json | None = None
+    """The way that undoes a deletion, from the newest triage that had one. The responder knows of the accident."""
 
     def follow(self) -> str:
         """Return triage's last answer, or the reference of the error with which the loop ends."""
@@ -47,6 +49,7 @@ class Loop:
             answer = found.get("recommended") or found.get("reference", "crashed")
             ways = [way for way in found.get("ways", ()) if way["open"]]
             self.story.append(answer)
+            self.undo = next((way for way in ways if way["id"] == "point-in-time" and way["plan"]), self.undo)
             if found.get("exit_code") == LOCKED:
                 failures += not self._end_run(found["next"])
             elif self._by_hand(found, ways):
@@ -55,6 +58,10 @@ class Loop:
                 failures += not self._run(way)
             elif self._replace_hardware():
                 continue
+            elif answer == "nothing" and self.undo and not self.desk.get(found["members"][0]["name"], NAMESPACE):
+                self.story.append("chooses point-in-time")
+                way, self.undo = self.undo, None
+                failures += not self._run(way)
             elif answer == "nothing" or (idle := idle + 1) > 1:
                 return answer
             else:

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import json
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
+
+import pytest
 
 from runbook.lab.fill import etcd_of
 from runbook.lab.handle import WAL_DIR
@@ -157,3 +160,42 @@ def test_a_member_that_was_restored_by_hand_beside_old_disks_is_refused(up: Up) 
     do(desk, "start m1")
     takes_writes(desk, "m1")
     assert desk.triage(code=3)["reference"] == "members-disagree"
+
+
+def test_an_empty_cluster_stops_before_the_survivors_certificates_are_renewed(up: Up) -> None:
+    desk = up()
+    do(desk, "stop m1 m2 m3", "wipe m1 m2", "expire_etcd m3", "start_empty m1", "start m2 m3")
+    for way in ("fence", "renew-certificates", "survivor"):
+        found = desk.triage("-o", "plans")
+        assert found["recommended"] == way
+        if way != "fence":
+            assert [m["name"] for m in found["members"] if m["fenced"]] == ["m1", "m2"]
+            for host in ("m1", "m2"):
+                assert not desk.lab.exec(host, ["ss", "-Hltn", "sport = :2379 or sport = :6443"], check=True).stdout
+        desk.paste(f"runbook run {found['ways'][way]['plan']}")
+    desk.assert_whole()
+
+
+@pytest.mark.parametrize("host", ["m1", "m2"])
+def test_only_the_wiped_host_is_named(host: str, up: Up) -> None:
+    """The first node's files name no other member, but the snapshot does. The second's name only the first."""
+    desk = up()
+    do(desk, f"stop {host}", f"wipe {host}", "start_empty m1" if host == "m1" else "start m2")
+    found = desk.triage(*(("--snapshot", desk.snapshot) if host == "m1" else ()), "-o", "plans", hosts=host)
+    assert [name for name, way in found["ways"].items() if way["open"]] == ["investigate"]
+    assert sorted(found["unnamed_hosts"]) == [node.ip for node in desk.lab.nodes if node.name != host]
+    (step,) = found["ways"]["investigate"]["steps"]
+    way = json.loads(desk.paste(f"{step['command']} --output=json 2> /dev/null"))["ways"][0]
+    assert way["id"] == "replace-member"
+    desk.follow(way)
+    desk.assert_whole()
+
+
+def test_a_copy_of_the_manifest_and_another_ca_come_before_a_replacement(up: Up) -> None:
+    desk = up()
+    do(desk, "stop m1", "wipe m1")
+    mistakes = "cd /etc/kubernetes && cp manifests/etcd.yaml manifests/etcd.yaml.bak && cp pki/ca.crt pki/etcd/ca.crt"
+    desk.lab.exec("m1", ["sh", "-c", mistakes], check=True)
+    found = desk.triage()
+    assert (found["recommended"], found["ways"]["replace-member"]["open"]) == ("investigate", False)
+    assert {"manifest-copy", "other-ca"} <= {warning["id"] for warning in found["warnings"]}

@@ -1,0 +1,45 @@
+"""Faults in a host's files for which the checks refuse to start or replace its member. Pure."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from runbook.base.untrusted import ParseError
+from runbook.checks.preflight import certificates
+from runbook.cluster.certificates import with_another_ca
+from runbook.discovery.observations import HostSurvey
+from runbook.model.step import Result
+from runbook.supervisors.static_pods.manifest_files import copies
+from runbook.triage.facts import Cluster, Hindrance
+
+MANIFEST_COPY, OTHER_CA = "manifest-copy", "other-ca"
+
+
+def manifest_copies(name: str, seen: HostSurvey) -> Iterator[Hindrance]:
+    """Yield the files that the kubelet would run instead of a manifest that a run edits or removes."""
+    files, directory = seen.looked.files, seen.paths.manifests
+    for file, component in copies(files).items():
+        path = f"{directory}/{file}"
+        says = f"{path} on {name} starts {component}, whatever is done to {component}.yaml"
+        where = "out of that directory" if f"{component}.yaml" in files else f"to {directory}/{component}.yaml"
+        yield Hindrance(MANIFEST_COPY, says, f"move {path} on {name} {where}")
+
+
+def with_other_cas(c: Cluster, answers: Mapping[str, Result]) -> Cluster:
+    """Mark the members whose CA is not the cluster's. ``answers`` are those to ``certificates.READ``, by member."""
+    judges = [m.name for m in c.sound or c.members if not m.broken]
+    of_etcd = {m.name: m.node.paths.etcd_ca for m in c.members}
+    of_kubernetes = {m.name: f"{certificates.pki(m.node)}/ca.crt" for m in c.members if c.stacked}
+    found = {m.name: list(m.hindrances) for m in c.members}
+    for paths in (of_etcd, of_kubernetes):
+        texts = {}
+        for name in paths.keys() & answers.keys():
+            with contextlib.suppress(ParseError):
+                texts[name] = certificates.seen(answers[name].out).pem(paths[name])
+        for name in with_another_ca(texts, judges):
+            says = f"{paths[name]} on {name} is another CA than the other hosts have"
+            remedy = f"copy the cluster's CA to {paths[name]} on {name}, and issue that host's certificates from it"
+            found[name].append(Hindrance(OTHER_CA, says, remedy))
+    return replace(c, members=tuple(replace(m, hindrances=tuple(found[m.name])) for m in c.members))

@@ -1,0 +1,61 @@
+"""Find the members on hosts that were not named. The named hosts ask them; nobody logs in there."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from runbook.base.text import listed
+from runbook.cluster.outside_members import Known, Outsider, Search, Source, named_on_host, outsiders
+from runbook.discovery.observations import HostSurvey
+from runbook.model.step import Target
+from runbook.model.transport import Hosts
+from runbook.planfile.locations import host as host_fault
+from runbook.snapshots.format.content import Content
+from runbook.snapshots.objects.members import named_in
+from runbook.triage.facts import NOT_NAMED, Cluster, Member, Unnamed
+
+
+def find(
+    hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, HostSurvey], snapshot: Content | None
+) -> list[Outsider]:
+    """Ask the addresses that the hosts' settings, their data and the snapshot name."""
+    searches = {}
+    for n in nodes:
+        s = seen[n.name]
+        known = list(named_on_host(s.looked.config, members=s.members.members if s.members else ()))
+        known += [Known(w.name, w.peer_urls, w.client_urls, "etcd's data", Source.DATA) for w in s.written]
+        known += named_in(snapshot, n.node) if snapshot else []
+        searches[n.name] = Search(n, known, s.member)
+    asked = {name: questions for name, search in searches.items() if (questions := search.questions())}
+    answers = hosts.ask(asked) if asked else {}
+    own = {status.member_id for s in seen.values() for status in s.statuses}
+    return outsiders(nodes[0].plan, [(search, answers.get(name, ())) for name, search in searches.items()], own)
+
+
+def added(c: Cluster, found: Sequence[Outsider], seen: Sequence[HostSurvey]) -> Cluster:
+    """Add those that run. If no disk has a member list, the stopped ones count too, because they may have the data."""
+    named = {address for s in seen for address in s.called}
+    members, running = list(c.members), dict[str, Unnamed]()
+    for one in sorted(found, key=lambda one: not one.shares_cluster):
+        if named & {*one.known.hosts} or host_fault(one.host):
+            continue
+        if one.may_run:
+            says = f"{one.known.shown} {'answers' if one.answers else 'listens'}, but was {NOT_NAMED}"
+            says += f" (known from {listed(one.by)})"
+            peers = tuple(sorted(one.members - named))
+            running.setdefault(one.host, Unnamed(one.host, says, one.shares_cluster, peers))
+        is_member = one.shares_cluster and one.known.name and one.known.source is not Source.KUBERNETES
+        is_new = all(one.host != m.node.host and one.known.name != m.name for m in members)
+        if is_member and is_new and not c.roster:
+            node = replace(members[0].node, name=one.known.name, host=one.host, peer_urls=one.known.peer_urls)
+            members.append(Member(replace(node, client_urls=tuple(one.known.asked(node)[:1])), why=NOT_NAMED))
+    voters = c.voters + len(members) - len(c.members)
+    return replace(c, members=tuple(members), voters=voters, unnamed=tuple(running.values()))
+
+
+def to_name(c: Cluster) -> list[str]:
+    """Return the hosts that the next triage should read too. Those of a cluster that was only copied are left alone."""
+    hosts = [m.node.host for m in c.members if m.why == NOT_NAMED and m.started]
+    hosts += [host for one in c.unnamed if one.shares_cluster for host in (one.host, *one.peer_hosts)]
+    return [host for host in dict.fromkeys(hosts) if not host_fault(host)]

@@ -1,0 +1,88 @@
+"""What keeps triage from a way although the named hosts' disks allow it: other hosts, the snapshot, a host's files."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from runbook.cluster import outside_members
+from runbook.cluster.identity import Identity
+from runbook.discovery.draft import Source
+from runbook.discovery.observations import HostSurvey
+from runbook.model.step import Result
+from runbook.snapshots.format.content import Content
+from runbook.triage import given_snapshot, host_state, unnamed_hosts
+from runbook.triage.decision import RESTORES, Kind, decide, warnings
+from runbook.triage.facts import Hindrance
+from runbook.triage.repairs import REPAIRS, keeping_history
+from tests.unit.triage.test_decision import DELETED, cluster
+
+SNAPSHOT = Source("file:///s", revision=500)
+
+
+def beside(state, **found):
+    """Only m1 is named, and the snapshot has m2 too."""
+    c = cluster(state, snapshot=SNAPSHOT, roster=())
+    known = outside_members.Known("m2", ("https://cp2:2380",), (), "the snapshot", outside_members.Source.SNAPSHOT)
+    return unnamed_hosts.added(c, [outside_members.Outsider(known, **found)], [HostSurvey(c.members[0].node)])
+
+
+@pytest.mark.parametrize("state", ["empty", "wiped", "stopped"])
+def test_no_restore_is_open_beside_a_member_that_answers(state):
+    c = beside(state, members={"cp1", "cp2", "cp3"}, lists=("m1",))
+    assert [way.id for way in decide(c) if way.open] == [Kind.INVESTIGATE]
+    assert unnamed_hosts.to_name(c) == ["cp2", "cp3"]
+
+
+def test_a_stopped_member_that_only_the_snapshot_knows_is_read_before_a_restore():
+    c = beside("empty", is_copy=False)
+    assert decide(c)[0].id not in RESTORES
+    assert unnamed_hosts.to_name(c) == ["cp2"]
+
+
+def test_a_copy_is_restored_and_is_not_sent_to_the_originals_hosts():
+    c = beside("empty", members={"cp2", "cp3"})
+    assert (decide(c)[0].id, unnamed_hosts.to_name(c)) == (Kind.SNAPSHOT, [])
+    assert "member-not-named" in dict(warnings(c))
+
+
+@pytest.mark.parametrize(("set_up", "source"), [(True, SNAPSHOT.url), (False, "")])
+def test_a_snapshot_of_an_empty_cluster_is_no_source(set_up, source):
+    content = Content(500, 0, 8, {"leases": 4, "namespaces": 4}, identity=Identity(True, set_up))
+    c = given_snapshot.judged(cluster("wiped", snapshot=SNAPSHOT), content)
+    assert decide(c)[0].source == source
+    assert ("snapshot-empty" in dict(warnings(c))) != set_up
+
+
+@pytest.mark.parametrize(
+    ("states", "kind"),
+    [
+        ("wiped up up", Kind.INVESTIGATE),
+        ("stopped up up", Kind.INVESTIGATE),
+        ("waits wiped wiped", Kind.INVESTIGATE),
+        ("up up wiped", Kind.REPLACE),
+        ("up up up", Kind.NOTHING),
+    ],
+)
+def test_a_hindrance_comes_first_only_where_a_run_must_change_the_host(states, kind):
+    c = cluster(states)
+    first = replace(c.members[0], hindrances=(Hindrance("manifest-copy", "etcd.yaml.bak", "move it"),))
+    c = replace(c, members=(first, *c.members[1:]))
+    assert decide(c)[0].id is kind
+    assert "manifest-copy" in dict(warnings(c))
+
+
+@pytest.mark.parametrize(("code", "renewable"), [(0, True), (124, False), (-1, False)])
+def test_only_a_complete_answer_shows_that_certificates_can_be_renewed(code, renewable):
+    assert (not host_state._not_renewable(Result(code))) == renewable
+
+
+def test_the_front_proxys_certificate_is_read():
+    assert "/etc/kubernetes/pki/front-proxy-client.crt" in host_state._certificates(cluster("up").members[0].node)
+
+
+@pytest.mark.parametrize(("compacted", "keeper"), [(499, "m2"), (500, "")])
+def test_a_restart_first_copies_the_newest_database_that_has_a_deletion(compacted, keeper):
+    c = cluster("stopped no-api no-api", deletions=DELETED, compacted=compacted)
+    assert [one.keep_history for one in keeping_history(c, REPAIRS[Kind.RESTART](c).repairs)] == [keeper, "", ""]

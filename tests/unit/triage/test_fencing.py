@@ -1,0 +1,54 @@
+"""An empty cluster stops first, and a fenced host stays stopped."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from runbook.discovery.draft import Source
+from runbook.model.repair import Verb
+from runbook.triage.decision import Kind, decide, with_fence_first
+from runbook.triage.repairs import REPAIRS, stops_empty_cluster
+from tests.unit.triage.test_decision import STATES, cluster
+
+SNAPSHOT = Source("file:///s", revision=500)
+
+
+@pytest.mark.parametrize(
+    ("states", "snapshot", "fenced"),
+    [
+        ("empty wiped expired", Source(), ["m1", "m2"]),
+        ("wiped empty crashes", Source(), ["m2", "m1"]),
+        ("empty empty moved", Source(), ["m1", "m2"]),
+        ("empty reset expired", Source(), ["m1"]),
+        ("empty stopped stopped", Source(), ["m1"]),
+        ("empty bad-disk wiped", SNAPSHOT, ["m1", "m3"]),
+        ("empty silent silent", SNAPSHOT, []),
+        ("empty wiped wiped", Source(), []),
+        ("fenced-empty fenced-empty expired", Source(), []),
+        ("wiped wiped expired", Source(), []),
+    ],
+)
+def test_the_hosts_that_are_fenced_before_any_other_work(states, snapshot, fenced):
+    c = cluster(states, snapshot=snapshot)
+    assert not stops_empty_cluster(c, decide(c)[0])
+    ways = with_fence_first(decide(c))
+    assert sorted(way.id for way in ways) == sorted(Kind)
+    assert [one.target for one in REPAIRS[Kind.FENCE](c).repairs if ways[0].id is Kind.FENCE] == fenced
+
+
+def test_a_replacement_that_can_run_needs_no_fence():
+    c = cluster("empty up up")
+    assert [stops_empty_cluster(c, replace(decide(c)[0], plan=plan)) for plan in ("p.yaml", "")] == [True, False]
+
+
+@pytest.mark.parametrize("state", ["fenced", "fenced-empty"])
+@pytest.mark.parametrize("expired", [(), ("peer.crt",)])
+def test_no_repair_starts_a_fenced_host_on_its_own_data(state, expired):
+    for other in STATES:
+        c = cluster(f"{state} up {other}")
+        c = replace(c, members=(replace(c.members[0], expired=expired), *c.members[1:]))
+        for one in (one for way in decide(c) if way.open and way.id in REPAIRS for one in REPAIRS[way.id](c).repairs):
+            starts = one.target == "m1" and one.verb in (Verb.RESTART, Verb.RENEW) and not one.files_only
+            assert not (starts or "m1" in one.then_start), other
