@@ -84,6 +84,7 @@ def answers(*running: str, api: int = 0, now: int = NOW) -> dict[str, Result]:
     return {
         **dict.fromkeys(("certificates", "kubelet certificate"), Result(0, f"now {now}\n")),
         "free": Result(0, "Avail\n500000\n"),
+        "workspace": Result(0),
         "inodes": Result(0, "IUse%\n3%\n"),
         "kubelet": Result(0, "active\n"),
         "containers": Result(0, json.dumps({"containers": containers})),
