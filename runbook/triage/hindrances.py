@@ -11,16 +11,15 @@ from runbook.checks.preflight import certificates
 from runbook.cluster.certificates import with_another_ca
 from runbook.discovery.observations import HostSurvey
 from runbook.model.step import Result
-from runbook.supervisors.static_pods.manifest_files import copies
 from runbook.triage.facts import Cluster, Hindrance
 
 MANIFEST_COPY, OTHER_CA = "manifest-copy", "other-ca"
 
 
-def manifest_copies(name: str, seen: HostSurvey) -> Iterator[Hindrance]:
-    """Yield the files that the kubelet would run instead of a manifest that a run edits or removes."""
+def manifest_copies(name: str, seen: HostSurvey, copies: Mapping[str, str]) -> Iterator[Hindrance]:
+    """Describe the files that the kubelet would run instead of a manifest. ``copies`` has the component of each."""
     files, directory = seen.looked.files, seen.paths.manifests
-    for file, component in copies(files).items():
+    for file, component in copies.items():
         path = f"{directory}/{file}"
         says = f"{path} on {name} starts {component}, whatever is done to {component}.yaml"
         where = "out of that directory" if f"{component}.yaml" in files else f"to {directory}/{component}.yaml"

@@ -22,7 +22,7 @@ from runbook.discovery import questions
 from runbook.discovery.observations import HostSurvey, host_of, target
 from runbook.model.plan import Node
 from runbook.model.step import SECOND_CHANCE, Command, Result, Target
-from runbook.supervisors.static_pods import crictl
+from runbook.supervisors.static_pods import crictl, manifest_files
 from runbook.supervisors.static_pods.blank_host import IS_BLANK, places
 from runbook.supervisors.systemd import unit
 from runbook.supervisors.systemd.unit import Unit
@@ -137,6 +137,7 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
     own = statuses(answers["status"])
     free = [int(kib) for kib in re.findall(r"\b\d{1,20}\b", answers["free"].out)]
     full = any(kib < WAL_FILE_KIB for kib in free)
+    copies = manifest_files.copies(seen.looked.files) if n.plan.pods(node) else {}
     m = Member(
         node,
         revision=own[0].revision if own else 0,
@@ -153,7 +154,7 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
         has_room=bool(free) and not full and "100%" not in answers["inodes"].out,
         room_to_defragment=not (own and free) or (free[0] - WAL_FILE_KIB) * 1024 > own[0].db_size,
         fenced=seen.looked.config.fenced,
-        hindrances=tuple(hindrances.manifest_copies(n.name, seen)) if n.plan.pods(node) else (),
+        hindrances=tuple(hindrances.manifest_copies(n.name, seen, copies)),
         room_for_copy=_has_room_for_copy(seen, node, answers["workspace"]),
         no_manifest=tuple(_unconfigured(n, seen, own_unit)),
         unit=n.plan.runs_as.etcd_unit * node.is_member,

@@ -51,4 +51,5 @@ def test_no_repair_starts_a_fenced_host_on_its_own_data(state, expired):
         c = replace(c, members=(replace(c.members[0], expired=expired), *c.members[1:]))
         for one in (one for way in decide(c) if way.open and way.id in REPAIRS for one in REPAIRS[way.id](c).repairs):
             starts = one.target == "m1" and one.verb in (Verb.RESTART, Verb.RENEW) and not one.files_only
-            assert not (starts or "m1" in one.then_start), other
+            assert not starts, other
+            assert "m1" not in one.then_start, other
