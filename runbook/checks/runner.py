@@ -63,14 +63,12 @@ def inspect(
     targets: Sequence[Target],
     clock: Clock,
     tell: Callable[[str], None] = lambda _: None,
-    *,
-    needs_workers: bool = False,
 ) -> list[Finding]:
     """Return all findings of the checks for these hosts, in table order, including ok.
 
     A blocking check is repeated until it passes or its time is over. If it has any time, it is repeated at least once:
     the first pass also waits for all other checks, and for the snapshot to be read.
-    ``tell`` is called with a progress message before each round. A worker blocks only with ``needs_workers``.
+    ``tell`` is called with a progress message before each round. A worker blocks only in the final checks.
     """
     asked = [c for c in checks if c.applies(plan)]
     start = clock.monotonic()
@@ -92,7 +90,7 @@ def inspect(
         rest = new_pass().run([part for c in asked if passed and (part := c.afterwards())])
     finally:
         _awaited[0] = ""
-    spare = set() if needs_workers else {worker.name for worker in plan.workers}
+    spare = set() if bound.workers.required else {worker.name for worker in plan.workers}
     return [_spared(f) if f.host in spare else f for c in asked for f in (*found[c.id()], *rest.get(c.id(), ()))]
 
 

@@ -182,8 +182,9 @@ class Executor:
         self.record_findings(step, [f for f in self.findings if f.check in changed])
 
     def _check(self, step: CheckStep) -> list[Finding]:
-        bound, final = replace(self.bound, workers=workers.before(self.context.past)), step.phase is Phase.VERIFY
-        found = inspect(step.checks, self.plan, bound, self.hosts, self._checked(step), self.clock, needs_workers=final)
+        before = replace(workers.before(self.context.past), required=step.phase is Phase.VERIFY)
+        bound = replace(self.bound, workers=before)
+        found = inspect(step.checks, self.plan, bound, self.hosts, self._checked(step), self.clock)
         return decisive(found)
 
     def _checked(self, step: CheckStep) -> list[Target]:

@@ -24,3 +24,5 @@ class WorkersBefore:
     """The Nodes that were not Ready."""
     at: str = ""
     """When the restore or rollback began, in RFC 3339 and UTC."""
+    required: bool = False
+    """True in the final checks. Until then, no worker blocks."""

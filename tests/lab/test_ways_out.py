@@ -45,7 +45,9 @@ def test_the_survivor_has_the_newest_data(fresh_lab: Callable[..., Lab], tmp_pat
     typed = [shlex.split(step.partition("   #")[0]) for step in refused["next"]]
     assert [words[1] for words in typed] == ["preview", "triage"]
     found = json.loads(desk.runbook(*typed[1][1:], "--output", "json", cwd=tmp_path).stdout)
-    desk.runbook("run", found["ways"][0]["plan"], "--yes", cwd=tmp_path)
+    (way,) = [way for way in found["ways"] if way["id"] == "survivor"]
+    assert way["plan"], found
+    desk.runbook("run", way["plan"], "--yes", cwd=tmp_path)
     assert desk.get("m1", "era") == "lost", "what the old snapshot does not have"
 
 

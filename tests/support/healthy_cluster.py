@@ -511,11 +511,12 @@ def findings(
     fetching: Fetching | None = None,
 ) -> list[Finding]:
     """All findings of the group on hosts that answer so."""
+    bound = replace(bound, workers=replace(bound.workers, required=group == "verify"))
     fake = hosts or FakeHosts(plan, changes, silent)
     targets = [Target(plan, bound, p) for p in places(plan) if p.name not in bound.absent]
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(snapshot_content, "begin_there", fetching or Fetching())
-        return inspect(LISTS[group], plan, bound, fake, targets, FakeClock(), needs_workers=group == "verify")
+        return inspect(LISTS[group], plan, bound, fake, targets, FakeClock())
 
 
 def bad(found: Sequence[Finding]) -> list[Finding]:

@@ -16,9 +16,9 @@ from tests.fake.sessions import Life, plan
 def life(monkeypatch):
     made = Life(replace(plan(1), workers=(Worker("w1"), Worker("w2"))))
 
-    def reachable(checks, _plan, _bound, _hosts, targets, *_, needs_workers=False):
+    def reachable(checks, _plan, bound, _hosts, targets, *_):
         dead = [n.name for n in targets if not made.world.hosts[n.name].reachable]
-        if needs_workers:
+        if bound.workers.required:
             return [Finding("StillReachable", name, Severity.BLOCKS, "no answer") for name in dead]
         return [Finding("Tools", name, Severity.WARNS, "no answer", data=UNFIT) for name in dead]
 
