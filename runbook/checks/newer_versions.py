@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.checks.commands import is_member, is_node
-from runbook.checks.fresh_hosts.bundle import plane_of
-from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.host_configs import config_of, plane_of, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.cluster.tested_versions import untested
 from runbook.model.check import Answers, Check, heard

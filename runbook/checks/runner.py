@@ -235,6 +235,7 @@ class _Pass:
     def _judge(self, check: Check, answers: dict[str, tuple[Result, ...]]) -> list[Finding]:
         most = FINDINGS + len(self.plan.workers)
         try:
+            answers[LOCAL] += tuple(check.examine(self.plan, self.bound, answers, self.hosts))
             found = list(itertools.islice(check.judge(self.plan, self.bound, answers), most + 1))
         except Exception as error:  # a check that cannot judge must not pass
             return [_failed(check, error)]

@@ -56,6 +56,15 @@ def faults(*versions: Version) -> list[str]:
     return list(dict.fromkeys(why for first, last, why in BAD for v in versions if first <= v <= last))
 
 
+def refuses(server: tuple[int, int], snapshot: tuple[int, int]) -> bool:
+    """Return True if a server of this series does not start on a restored snapshot of that series.
+
+    From 3.6 on, etcd reads the versions in the database, and ends at a later one (``Validate`` in ``schema.go``, and
+    ``MustDetectDowngrade``). 3.5 reads its version from a file that the restore writes anew.
+    """
+    return (3, 6) <= server < snapshot
+
+
 def better(version: Version) -> Version:
     """Return a version of the series without any bug in :data:`BAD`, from which etcd supports the next upgrade."""
     if version >= (3, 7, 0):

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep
-from runbook.guidance import fresh_hosts, host_facts, repairs
+from runbook.guidance import admission_webhooks, fresh_hosts, host_facts, repairs
 from runbook.model.generation import OLD, RESTORED
 from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
 from runbook.model.states import StepState
@@ -191,7 +191,8 @@ def _forward(past: RunState, run: str) -> tuple[NextStep, ...]:
         does = "ends the repair" if past.repairs else "ends the run" if past.fresh_hosts else "back to the old data"
         backs = [NextStep(backs[0], f"{does}, once all hosts answer")]
         backs += without(past, backs[0].command, silent, f"{does} on the other hosts now")
-    return NextStep(f"runbook resume {run}", on), *other, *backs, *_approval(past, run)
+    first_of_all = [] if silent else admission_webhooks.suspensions(past)
+    return *first_of_all, NextStep(f"runbook resume {run}", on), *other, *backs, *_approval(past, run)
 
 
 def _approval(past: RunState, run: str) -> tuple[NextStep, ...]:

@@ -14,6 +14,7 @@ from typing import Any, ClassVar, TypeVar
 from runbook.model.finding import Finding, Severity, reference
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import NOTHING, Action, Command, Probe, Result, RunInputs, Step, Target
+from runbook.model.transport import Hosts
 
 Place = TypeVar("Place", Node, Worker, Node | Worker)
 """A node or a worker of the plan."""
@@ -108,10 +109,14 @@ class Check(ABC):
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """Return facts about the responder's machine that no command provides; they follow the results of ``local``.
 
-        The only method that may do I/O, read-only. It runs just before the hosts are queried, or in parallel if the
+        It may do I/O, read-only. It runs just before the hosts are queried, or in parallel if the
         check is ``slow``. An exception blocks, or warns if the check only warns. In ``judge``, the ``seconds`` of these
         results are the time that all hosts took to answer.
         """
+        return ()
+
+    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
+        """Like :meth:`look`, but after the hosts have answered, to read a disk only if their answers call for it."""
         return ()
 
     @abstractmethod

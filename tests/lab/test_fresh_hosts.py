@@ -12,6 +12,7 @@ import yaml
 from tests.faults.kit import begins
 from tests.lab.repairkit import LEFT, MANIFESTS
 from tests.lab.test_snapshot_save import Keeper
+from tests.unit.checks.test_admission_webhooks import FAILURE, SUSPEND, webhook
 
 pytestmark = pytest.mark.lab
 POLICY = "/etc/kubernetes/pki/audit.yaml"
@@ -34,9 +35,9 @@ def desk(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Keeper:
     return made
 
 
-def init(desk: Keeper, code: int = 0) -> dict:
+def init(desk: Keeper, code: int = 0, count: int = 3) -> dict:
     lab = desk.lab
-    hosts = [word for host in lab.nodes for word in ("--host", f"root@{host.ip}")]
+    hosts = [word for host in lab.nodes[:count] for word in ("--host", f"root@{host.ip}")]
     login = ("--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
     options = ("--snapshot", f"file://{desk.store}?latest", "-o", desk.plan, "--force", "--output=json")
     return json.loads(desk.runbook("init", "--fresh-hosts", *hosts, *login, *options, code=code).stdout)
@@ -81,3 +82,33 @@ def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(desk
     desk.blocker("BundleFits", POLICY)
     desk.blocker("NewMachines", "/var/lib/etcd/member")
     assert on(desk, FILES) == before
+
+
+def test_new_machines_do_not_take_the_addresses_of_a_cluster_whose_last_member_runs(desk: Keeper) -> None:
+    for name in ("m1", "m2"):
+        desk.lab.exec(name, ["kubeadm", "reset", "--force"], check=True)
+    desk.lab.exec("m3", ["rm", f"{MANIFESTS}/kube-apiserver.yaml"], check=True)
+    plan = init(desk, count=2)["plan"]
+    plan["spec"]["restore"]["freshHosts"]["endpoint"] = "10.0.1.10:8443"
+    desk.plan.write_text(yaml.safe_dump(plan))
+    desk.runbook("run", desk.plan, "--yes", code=3)
+    desk.blocker("Peers", "10.0.1.12")
+    desk.blocker("EndpointServed", "8443")
+
+
+def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(desk: Keeper) -> None:
+    """The lab's API server calls no webhook, so kubectl gives the real one's answer."""
+    for key, body in webhook("nodes").items():
+        desk.put(f"/registry/{key}", json.dumps(body))
+    desk.save()
+    on(desk, "kubeadm reset --force")
+    refusing = f"""#!/bin/sh\ncase $* in *'delete node'*) echo '{FAILURE}' >&2; exit 1 ;; esac\nexec "$0.real" "$@"\n"""
+    wrap = 'k=$(command -v kubectl); mv "$k" "$k.real"; cat > "$k"; chmod 755 "$k"'
+    desk.lab.exec("m1", ["sh", "-c", wrap], refusing, check=True)
+    init(desk)
+    said = desk.runbook("run", desk.plan, "--yes", code=4).stderr
+    print(said)
+    assert said.index(SUSPEND) < said.index("failed calling webhook") < said.rindex(SUSPEND)
+    assert desk.status()["next"][0] == SUSPEND
+    desk.lab.exec("m1", ["sh", "-c", 'k=$(command -v kubectl); mv "$k.real" "$k"'], check=True)
+    desk.runbook("resume")

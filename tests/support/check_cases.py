@@ -100,7 +100,8 @@ def command_names(command: Command) -> set[str]:
         name = words[2].name if isinstance(words[2], Script) else "script"
         return {name, f"{name} {words[-1]}"}
     options = words.index("get") if words[0].endswith("kubectl") else 1  # kubectl's are words of their own
-    return {" ".join([words[0], *(w for w in words[options:] if not (w.startswith("--") and "=" in w))])}
+    typed = " ".join([words[0], *(w for w in words[options:] if not (w.startswith("--") and "=" in w))])
+    return {typed, typed.partition("?labelSelector")[0]}
 
 
 def changed(value: Any, changes: Any) -> Any:

@@ -46,6 +46,7 @@ from runbook.checks.preflight import (
     snapshot_integrity,
     workers,
     workspace,
+    workspace_programs,
 )
 from runbook.checks.runner import inspect
 from runbook.checks.static_pods import kubelets, listeners, manifest_links, new_directory
@@ -286,6 +287,8 @@ def _script(n: Target, text: str) -> str:
             member_database.NAMED,
             outside_members.ASK,
             outside_members.LISTS,
+            workspace_programs.NOEXEC,
+            rollback_requirements.FAULT,
             running_jobs.LOOK,
             encryption.NAMES,
             manifest_links.REPLACED,

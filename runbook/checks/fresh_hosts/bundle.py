@@ -9,7 +9,7 @@ from dataclasses import asdict
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed, printable
-from runbook.base.untrusted import ParseError
+from runbook.checks.host_configs import plane_of
 from runbook.checks.preflight import snapshot_content
 from runbook.model.check import Answers, Check
 from runbook.model.finding import Finding
@@ -18,18 +18,10 @@ from runbook.model.plan import Plan
 from runbook.model.step import Result, RunInputs
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.objects.nodes import nodes_in
-from runbook.supervisors.kubeadm import control_plane, fit
+from runbook.supervisors.kubeadm import fit
 from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 
 AGAIN = "write the plan again with `runbook init --fresh-hosts`"
-
-
-def plane_of(plan: Plan) -> ControlPlane | None:
-    """Return what the bundle says; None if it was not fetched or is unusable, which other findings report."""
-    try:
-        return control_plane.of(bundle) if (bundle := plan.restore.snapshot.bundle) else None
-    except ParseError:
-        return None
 
 
 class BundleFits(Check, id="BundleFits"):

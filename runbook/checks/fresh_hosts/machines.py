@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.checks.commands import ask, is_node, script
-from runbook.checks.fresh_hosts.bundle import plane_of
+from runbook.checks.host_configs import plane_of
 from runbook.checks.preflight import etcd_tools
 from runbook.checks.repair import blank_hosts
 from runbook.checks.scripts import shell

@@ -9,7 +9,7 @@ from dataclasses import replace
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.commands import script
-from runbook.checks.fresh_hosts.bundle import plane_of
+from runbook.checks.host_configs import plane_of
 from runbook.checks.scripts import shell
 from runbook.cluster import certificates
 from runbook.model.check import Answers, Check, heard, places

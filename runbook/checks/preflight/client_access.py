@@ -11,7 +11,7 @@ from runbook.base import untrusted
 from runbook.checks.commands import is_api_host, is_member, script, ssh_command
 from runbook.checks.host_configs import member_configs
 from runbook.checks.preflight.certificates import OnFiles, all_seen, covers
-from runbook.checks.preflight.members import members_listing, nodes_listing, own_status, statuses
+from runbook.checks.preflight.members import control_planes_listing, members_listing, own_status, statuses
 from runbook.checks.scripts import shell
 from runbook.cluster import certificates
 from runbook.cluster.host_config import MemberConfig, is_true
@@ -162,7 +162,7 @@ class StepCommands(Check, id="StepCommands"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The exact commands of the steps; other checks share most of them."""
-        of_api = [nodes_listing(n)] if is_api_host(n) else []
+        of_api = [control_planes_listing(n)] if is_api_host(n) else []
         if not is_member(n):
             return of_api
         return [own_status(n), members_listing(n), *of_api, handshakes(n, pairs(n.node.paths))]

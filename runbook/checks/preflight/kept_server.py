@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.checks.commands import is_member
+from runbook.checks.preflight.workspace_programs import noexec, noexec_mount, remount
 from runbook.cluster.kept_server import ask_server, kept_version
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
@@ -24,16 +25,20 @@ class KeptServer(Check, id="KeptServer"):
     severity = Severity.WARNS
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The version of the kept server."""
-        return [ask_server(n)] if is_member(n) else []
+        """The version of the kept server, and the mount on which it must run."""
+        return [ask_server(n), noexec_mount(n)] if is_member(n) else []
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A missing server is only a warning: another host's log may be used, and a server may be installed later."""
         versions = {node.name: kept_version(result) for node, (result, *_) in heard(answers, plan.members)}
         kept = [name for name, version in versions.items() if version]
-        for name, version in versions.items():
-            if version:
+        for node, (_, mount) in heard(answers, plan.members):
+            name = node.name
+            if version := versions[name]:
                 yield self.ok(name, f"etcd {'.'.join(map(str, version))} is kept for a rollback")
+            elif why := noexec(node, mount):
+                saw = f"this host keeps no copy of the etcd program, because {why}"
+                yield self.warns(name, saw, f"before a rollback, {remount(node, mount)}")
             elif kept:
                 saw = "this host has no copy of the etcd program; a rollback may need it once API servers have started"
                 do = "install the `etcd` program, in the version of the cluster's etcd, on this host's PATH"

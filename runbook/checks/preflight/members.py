@@ -24,6 +24,7 @@ from runbook.model.timeouts import longer
 
 LISTING = 10.0
 """Seconds to list all nodes of a large cluster."""
+CONTROL_PLANES = "/api/v1/nodes?labelSelector=node-role.kubernetes.io/control-plane"
 DOWN = (
     "connection refused",
     "was refused",
@@ -195,6 +196,12 @@ def nodes_listing(n: Target) -> Command:
     return replace(clients.of_quorum(n, asked) if is_member(n) else asked, large=True)
 
 
+def control_planes_listing(n: Target) -> Command:
+    """Return the command that lists the control-plane Nodes. Its answer is small, however many workers there are."""
+    asked = clients.kubectl(n, "get", "--raw", CONTROL_PLANES, timeout=LISTING, early=True)
+    return replace(clients.of_quorum(n, asked) if is_member(n) else asked, large=True)
+
+
 def is_down(said: str) -> bool:
     """Return True if kubectl's error means that no server listens, or that the server has no working etcd."""
     return any(words in said for words in DOWN)
@@ -210,7 +217,7 @@ class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
         """The nodes, from each host's own API server; one answer is enough."""
         if not is_api_host(n):
             return ()
-        return [nodes_listing(n)]
+        return [control_planes_listing(n)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Match nodes by name (kubeadm gives node and member the same name) or by address."""
@@ -229,7 +236,7 @@ class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
                 saw = f"cannot list the Kubernetes nodes: {'; '.join(f'{host}: {said}' for host, said in odd.items())}"
                 yield self.warns("", saw, "check manually that every control-plane node is in the plan")
             else:
-                yield self.ok("", "no API server answers, so there is no node list to compare with the plan")
+                yield self.ok("", "no API server lists a control-plane node to compare with the plan")
             return
         names = {n.name for n in plan.api_hosts}
         hosts = {host for n in plan.api_hosts for host in (n.host, *(urlsplit(url).hostname for url in n.peer_urls))}

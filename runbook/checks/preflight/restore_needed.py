@@ -8,7 +8,7 @@ from runbook.checks.commands import is_api_host, is_member
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
-from runbook.checks.preflight.members import QUICK, members_listing, nodes_listing, own_status, statuses
+from runbook.checks.preflight.members import QUICK, control_planes_listing, members_listing, own_status, statuses
 from runbook.cluster import clients, identity
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity, Profile
@@ -34,8 +34,13 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
     def asks(self, n: Target) -> Sequence[Command]:
         """The commands of other checks, which run only once."""
         if not is_member(n):
-            return [nodes_listing(n), read_config(n)] if is_api_host(n) else ()
-        return [own_status(n), members_listing(n), *([nodes_listing(n)] if is_api_host(n) else []), read_config(n)]
+            return [control_planes_listing(n), read_config(n)] if is_api_host(n) else ()
+        return [
+            own_status(n),
+            members_listing(n),
+            *([control_planes_listing(n)] if is_api_host(n) else []),
+            read_config(n),
+        ]
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """Ask an etcd that answers which Kubernetes cluster it holds."""

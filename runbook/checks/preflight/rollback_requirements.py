@@ -1,4 +1,4 @@
-"""Check that a rollback stays possible after restored API servers start: it needs an etcd server and disk space.
+"""Check that a rollback stays possible after restored API servers start: it needs an etcd server, data and room.
 
 This rollback replays the old data with an etcd server of the same minor version, on the host with the newest WAL
 (``runbook.engine.generations``). The server is copied during preparation: from the running etcd, from its image,
@@ -8,12 +8,15 @@ or from the path in the plan.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from runbook.base.text import listed, size
 from runbook.base.untrusted import whole
 from runbook.checks.commands import is_member, script, ssh_command
 from runbook.checks.preflight.disk_space import WAL, DiskSpace, reserve, snapshot_size
+from runbook.checks.preflight.workspace_programs import move_or_remount, noexec, noexec_mount
 from runbook.checks.scripts import shell
+from runbook.cluster import tools
 from runbook.model import data_places
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
@@ -21,6 +24,9 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 
 LOOK = shell("rollback_requirements", "way_back.LOOK")
+FAULT = shell("old_data_fault", "way_back.FAULT")
+READING = 60.0
+"""Seconds for etcdutl to check the pages of a database."""
 
 
 KINDS = ("bytes", "room")
@@ -29,20 +35,26 @@ KINDS = ("bytes", "room")
 class WayBack(Check, id="WayBack"):
     """What a rollback needs after the API servers have started."""
 
-    advice = "Install an etcd server of the same version, or free disk space."
+    advice = "Install an etcd server of the same version, free disk space, or use a workspace without noexec."
     severity = Severity.WARNS
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """Possible sources of an etcd server, the size of the data, and the free space."""
+        """Possible sources of an etcd server, the size and the state of the data, and the free space."""
         if not is_member(n):
             return ()
         paths, plan_etcd = n.node.paths, n.plan.tools.etcd
-        return [script(LOOK, paths.data_dir, paths.wal_dir, paths.workspace, plan_etcd, data_places.hidden(n))]
+        fault = script(FAULT, paths.data_dir, paths.wal_dir, *tools.early(n, "etcdutl"), timeout=READING)
+        return [
+            script(LOOK, paths.data_dir, paths.wal_dir, paths.workspace, plan_etcd, data_places.hidden(n)),
+            noexec_mount(n),
+            replace(fault, parallel=True),
+        ]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only warn: the restore itself needs none of this."""
         snapshot = snapshot_size(plan, answers) or 0
-        for node, (look, *_) in heard(answers, plan.members):
+        yield from self._old_data(plan, answers)
+        for node, (look, mount, _) in heard(answers, plan.members):
             words = [line.split() for line in look.out.splitlines()]
             numbers = {kind: [[whole(w) for w in row[1:]] for row in words if row[:1] == [kind]] for kind in KINDS}
             sizes = [row[0] for row in numbers["bytes"] if len(row) == 1 and row[0] is not None]
@@ -50,6 +62,9 @@ class WayBack(Check, id="WayBack"):
             short = _short(numbers["room"], max(snapshot, database), database, sum(sizes))
             # Other checks report a runtime that does not answer, and a unit without its program.
             has_server = bool(plan.runs_as.etcd_unit) or any(row[:1] in (["server"], ["unknown"]) for row in words)
+            if why := noexec(node, mount):
+                saw = f"{why}, so a rollback is impossible once API servers have started: it runs a copy of etcd there"
+                yield self.warns(node.name, saw, move_or_remount(node, mount))
             if not has_server:
                 saw = (
                     "cannot keep a copy of the etcd program for a rollback: etcd is not running, and neither an image "
@@ -68,8 +83,16 @@ class WayBack(Check, id="WayBack"):
                 )
                 saw = f"there may not be enough disk space for a rollback after API servers have started: {short}"
                 yield self.warns(node.name, saw, do)
-            if has_server and not short:
+            if has_server and not short and not why:
                 yield self.ok(node.name, "this host has the etcd program and the disk space for a rollback")
+
+    def _old_data(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
+        """One host with readable data is enough."""
+        faults = {node.name: fault.out.strip() for node, (*_, fault) in heard(answers, plan.members)}
+        if faults and all(faults.values()):
+            each = listed(f"{name}: {fault}" for name, fault in faults.items())
+            saw = f"no host has readable old data, so a rollback is impossible once API servers have started ({each})"
+            yield self.warns("", saw, "make sure that this is the right source; old files stay until `runbook finish`")
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The size of a snapshot on this machine."""

@@ -16,8 +16,10 @@ from concurrent.futures import Future
 from runbook.base.errors import RunbookError
 from runbook.base.text import listed, plural
 from runbook.checks.commands import is_member
-from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.host_configs import config_of, plane_of, read_config
 from runbook.checks.preflight.members import own_status, statuses
+from runbook.cluster import etcd_versions
+from runbook.cluster.identity import Profile, Stage
 from runbook.hosts.address import Address
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
@@ -28,8 +30,9 @@ from runbook.snapshots.format.content import Changed, Content, NotWhole
 from runbook.snapshots.format.integrity import inspect_source
 from runbook.snapshots.format.reader import Fetched, There, begin, begin_there
 
-NOT_WHOLE, DAMAGED, UNREAD, RESTLESS = 2, 3, 4, 5
+NOT_WHOLE, DAMAGED, UNREAD, RESTLESS, LATE = 2, 3, 4, 5, 6
 """Result codes of a failed ``look``. Another check reports an incomplete file."""
+OLDER = "use an older snapshot, from before the cluster lost its data"
 MOST = 10
 """Maximum number of kinds in a message, the most frequent first."""
 
@@ -92,6 +95,8 @@ def look(plan: Plan) -> Sequence[Result]:
         return [Result(RESTLESS, err=f"{named(plan)} {error}")]
     except NotBolt as error:
         return [Result(DAMAGED, err=f"{named(plan)}: cannot read the content: the file {error}")]
+    except TimeoutError as error:
+        return [Result(LATE, err=f"{named(plan)}: {error}")]
     except (OSError, subprocess.SubprocessError) as error:
         return [Result(UNREAD, err=f"{named(plan)}: cannot read the content: {error}")]
 
@@ -141,12 +146,15 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
         """Report why the content is unknown. The connection check reports a silent host."""
         unknown = (
             "test a copy of the file with `runbook snapshot verify FILE`; what a restore would lose is unknown, and "
-            "whether the hosts have the keys of encrypted Secrets"
+            "whether the hosts have the keys of encrypted Secrets, whether the file is of this cluster and this etcd "
+            "version, and whether one of its members still runs outside the plan"
         )
         if seen.code == DAMAGED:
             yield self.blocks("", seen.err, "use another snapshot: with this one, etcd would fail or lose keys")
         elif seen.code == RESTLESS:
             yield self.blocks("", seen.err, "wait until nothing writes to the file, then try again")
+        elif seen.code == LATE:
+            yield self.blocks("", seen.err, "try again, or name a copy on a local disk in spec.snapshot.from")
         elif seen.code == UNREAD:
             yield self.warns("", seen.err, unknown)
         elif seen.unknown and plan.restore.snapshot.node in bound.absent:
@@ -177,7 +185,7 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
             f"{plural(content.keys, 'key')} ({shown(content.kinds)}), from etcd {minor or 'of an unknown version'}"
         )
         if version:
-            yield from self._versions(plan, version, answers)
+            yield from self._versions(plan, content, answers)
         theirs = {m.name for m in content.members} | {url for m in content.members for url in m.peer_urls}
         ours = {n.name for n in plan.members} | {url for n in plan.members for url in n.peer_urls}
         if theirs and not theirs & ours and not plan.fresh_hosts:
@@ -187,18 +195,35 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
         if content.keys > MOST and not content.objects:
             saw = f"{path} contains no Kubernetes objects: {summary}"
             yield self.warns("", saw, "check that the snapshot is from the main etcd of a Kubernetes cluster")
+        elif _is_empty(content):
+            saw = f"{path} is of an empty cluster, without kubeadm's ConfigMap, a Secret or a workload: {summary}"
+            yield self.warns("", saw, OLDER)
         else:
             yield self.ok("", summary)
 
-    def _versions(self, plan: Plan, version: str, answers: Answers) -> Iterator[Finding]:
-        """Warn about another minor version: etcd 3.5 and 3.6 start on each other's data, but this is untested."""
-        theirs = _minor(version)
+    def _versions(self, plan: Plan, content: Content, answers: Answers) -> Iterator[Finding]:
+        """Block on a version that the host's etcd refuses, and warn about any other minor version."""
+        theirs = max(filter(None, map(_minor, (content.storage_version, content.cluster_version))), default=None)
+        plane = plane_of(plan) if plan.fresh_hosts else None
         for node, (read, status) in heard(answers, plan.members):
-            member = config_of(plan, node, read).member
-            own = next((_minor(s.version) for s in statuses(status)), None) or _minor(member.version if member else "")
-            if own and theirs and own != theirs:
+            member = plane.member if plane else config_of(plan, node, read).member
+            running = next((_minor(s.version) for s in statuses(status)), None)
+            configured = _minor(member.version if member else "")
+            for own in dict.fromkeys(filter(None, (configured, running))):  # they differ during an upgrade
+                if not theirs or own == theirs:
+                    continue
                 saw = f"the snapshot is from etcd {theirs[0]}.{theirs[1]}, but this host runs {own[0]}.{own[1]}"
-                yield self.warns(node.name, saw, "restore with the snapshot's minor version of etcd, then upgrade etcd")
+                if etcd_versions.refuses(own, theirs):
+                    do = f"give the hosts etcd {theirs[0]}.{theirs[1]}, or use a snapshot from before etcd's upgrade"
+                    yield self.blocks(node.name, f"{saw}, which does not start on that data", do)
+                elif own == (running or configured):
+                    do = "restore with the snapshot's minor version of etcd, then upgrade etcd"
+                    yield self.warns(node.name, saw, do)
+
+
+def _is_empty(content: Content) -> bool:
+    """Return True for a cluster that was never set up, by the test that `snapshot save` makes."""
+    return Profile(content.identity, content.kinds).stage is not Stage.SET_UP
 
 
 def _minor(text: str) -> tuple[int, int] | None:
@@ -221,6 +246,8 @@ class KnownObjects(OfContent, id="KnownObjects"):
         if missing:
             lost = [f"{name}{_similar(content.near.get(key, ()))}" for name, key in missing.items()]
             do = "correct spec.verify in the plan, or restore a snapshot that contains these objects"
+            if content.objects and _is_empty(content):
+                do = f"this cluster is empty: {OLDER}"
             # With another --etcd-prefix, no key looks like an object, so nothing is certain.
             say = self.blocks if content.objects else self.warns
             yield say("", f"the snapshot does not contain: {names(lost)}", do)

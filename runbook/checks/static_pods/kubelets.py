@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
 from runbook.checks.commands import ask, has_pods, is_api_host, is_member, is_node, script, ssh_command
-from runbook.checks.preflight.members import is_down, nodes_listing
+from runbook.checks.preflight.members import control_planes_listing, is_down
 from runbook.checks.preflight.peer_network import api_address
 from runbook.checks.scripts import shell
 from runbook.cluster import tools
@@ -84,7 +84,7 @@ class KubeletObeys(Check, id="KubeletObeys"):
         """The commands of three other checks, which run only once."""
         if not (is_api_host(n) and has_pods(n)):
             return ()
-        return [ask("crictl", "ps", "-a", "-o", "json"), nodes_listing(n), api_address(n)]
+        return [ask("crictl", "ps", "-a", "-o", "json"), control_planes_listing(n), api_address(n)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A kubelet that started while its API server was down deletes no pod until it has reached that server.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from runbook.checks.newer_versions import NewerVersions
+from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
 from runbook.checks.preflight.api_servers import ApiServerManifest
 from runbook.checks.preflight.certificate_chain import Chain, SnapshotsCluster
 from runbook.checks.preflight.certificates import Certificates, SameCertificates
@@ -33,6 +34,7 @@ from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workers import Workers
 from runbook.checks.preflight.workspace import WorkspaceOwner
+from runbook.checks.preflight.workspace_programs import WorkspacePrograms
 from runbook.checks.static_pods.etcd_flags import EtcdFlags
 from runbook.checks.static_pods.kubelets import KubeletActive, KubeletObeys, OwnerExists, Runtime
 from runbook.checks.static_pods.listeners import Listeners
@@ -87,6 +89,7 @@ PREFLIGHT = CheckList(
         SnapshotWhole(),
         SnapshotContent(),
         KnownObjects(),
+        AdmissionWebhooks(),
         Encryption(),
         Token(),
         Bump(),
@@ -105,6 +108,7 @@ PREFLIGHT = CheckList(
         Ownership(),
         OwnerExists(),
         WorkspaceOwner(),
+        WorkspacePrograms(),
         Webhooks(),
     ),
 )

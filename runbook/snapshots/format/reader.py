@@ -114,7 +114,9 @@ def begin_there(there: There) -> Future[Fetched]:
                     _process("runbook.snapshots.format.remote_reader", order, WAITS.remote_snapshot, progress)
                 )
         except subprocess.TimeoutExpired:
-            raise OSError(f"fetching the snapshot took longer than {duration(WAITS.remote_snapshot)}") from None
+            raise TimeoutError(
+                f"fetching the snapshot made no progress for {duration(WAITS.remote_snapshot)}"
+            ) from None
         finally:
             with _LOCK:
                 del _UNDER_WAY[there]
@@ -128,14 +130,20 @@ def begin_there(there: There) -> Future[Fetched]:
 def coming() -> str:
     """Return the progress of the current fetch from a host as text; "" if no fetch is running."""
     with _LOCK:
-        said = {there: os.pread(file.fileno(), 64, 0).partition(b"\n")[0].split() for there, file in _COMING.items()}
-    for there, words in said.items():
+        said = {there: _progress(file.fileno()) for there, file in _COMING.items()}
+    for there, figures in said.items():
         what = f"the snapshot on {Address.from_json(there.address).name}"
-        if len(words) != 2:
+        if not figures:
             return f"{what}: waiting for the host"
-        came, size = (int(word) for word in words)
+        came, size = figures
         return f"{what}: {so_far(came, size)}{' fetched, reading' if came >= size else ''}"
     return ""
+
+
+def _progress(fd: int | None) -> tuple[int, int] | None:
+    """Return the bytes that have arrived, and the snapshot's size; None before the first ones."""
+    words = [] if fd is None else os.pread(fd, 64, 0).partition(b"\n")[0].split()
+    return (int(words[0]), int(words[1])) if len(words) == 2 else None
 
 
 @contextlib.contextmanager
@@ -175,7 +183,7 @@ def _read(path: Path, wanted: tuple[str, ...], before: tuple[int, ...]) -> Conte
     try:
         answer = _process("runbook.snapshots.format.reading_process", {"path": str(path.absolute()), "wanted": wanted})
     except subprocess.TimeoutExpired:
-        raise OSError(f"reading the snapshot took longer than {duration(LONGEST)}") from None
+        raise TimeoutError(f"reading the snapshot took longer than {duration(LONGEST)}") from None
     content = Content.from_json(answer)
     if content.touched[:WRITTEN] != before[:WRITTEN]:
         raise Changed("was changed or replaced while it was being read")
@@ -185,25 +193,43 @@ def _read(path: Path, wanted: tuple[str, ...], before: tuple[int, ...]) -> Conte
 def _process(module: str, order: Mapping[str, Any], seconds: float = LONGEST, progress: int | None = None) -> str:
     """Return the output of a reading process, or raise the error that its exit code means.
 
-    The process has ended in either case. ``progress`` is the descriptor of a file to pass to it.
+    The process has ended in either case. ``progress`` is the descriptor of a file to pass to it; the
+    ``seconds`` begin anew while that shows progress.
     """
     root = str(Path(__file__).resolve().parents[3])
     paths = os.pathsep.join(p for p in (root, os.environ.get("PYTHONPATH", "")) if p)
-    done = subprocess.run(
+    with subprocess.Popen(
         [sys.executable, "-P", "-m", module],
-        input=json.dumps({**order, "parent": os.getpid()}),
-        capture_output=True,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
         text=True,
-        timeout=seconds,
-        check=False,
         pass_fds=() if progress is None else (progress,),
         env={**(ssh_master.environment() if "address" in order else os.environ), "PYTHONPATH": paths},
-    )
-    said = done.stderr.strip().rpartition("\n")[2][:500]
+    ) as done:
+        try:
+            out, err = _awaited(done, json.dumps({**order, "parent": os.getpid()}), seconds, progress)
+        finally:
+            done.kill()
+    said = err.strip().rpartition("\n")[2][:500]
     kind = {DAMAGED: NotBolt, WRITTEN_TO: Changed, NOT_WHOLE: NotWhole}.get(done.returncode)
     if kind:
         raise kind(said)
     if done.returncode:
         died = f"the process that reads it ended unexpectedly (exit code {done.returncode})"
         raise OSError(said if said and done.returncode == 1 else died)
-    return done.stdout
+    return out
+
+
+def _awaited(child: subprocess.Popen[str], order: str | None, seconds: float, progress: int | None) -> tuple[str, str]:
+    """Return the output and the errors of a process. Raises TimeoutExpired after ``seconds`` without progress."""
+    before = None
+    while True:
+        try:
+            return child.communicate(order, seconds)
+        except subprocess.TimeoutExpired:
+            now = _progress(progress)
+            if not now or now == before:
+                raise
+            came, size = before = now
+            order, seconds = None, LONGEST if came >= size else seconds

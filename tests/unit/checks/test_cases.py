@@ -25,6 +25,7 @@ VARIES = re.compile(r"\b[0-9a-f]{12}…|(?<=bumpRevision: )\d{16}|while parsing 
 SCALE = [Severity.OK, Severity.WARNS, Severity.BLOCKS, Severity.HELD]
 ELSEWHERE = {
     "snapshot-content",
+    "admission-webhooks",
     "encryption",
     "api-servers-listed",
     "units",

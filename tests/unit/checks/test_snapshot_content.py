@@ -23,10 +23,11 @@ from runbook.model.plan import Cluster, Plan, Snapshot, Verify
 from runbook.model.step import Result
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.format.trailer import NotASnapshot
-from tests.support.broken_clusters import no_etcd
+from tests.support.broken_clusters import etcd_yaml, no_etcd
 from tests.support.check_cases import timeless
+from tests.support.cluster_data import CONFIG, empty, objects
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND, MEMBER, PLAN, Change, bad, findings, listing, says, where
+from tests.support.healthy_cluster import BOUND, MEMBER, PLAN, Change, Fetching, bad, findings, listing, says, where
 from tests.support.snapshot_file import History, keyspace, snapshot
 
 OK, WARNS, BLOCKS = Severity.OK, Severity.WARNS, Severity.BLOCKS
@@ -65,12 +66,35 @@ def test_a_snapshot_of_another_etcd(tmp_path: Path) -> None:
     "bucket", [{"cluster": {b"clusterVersion": b"3.6.0"}}, {"meta": {b"storageVersion": b"3.6.0"}}]
 )
 def test_a_snapshot_of_another_version(tmp_path: Path, bucket: dict[str, dict[bytes, bytes]]) -> None:
-    found = bad(of("SnapshotContent", plan=planned(tmp_path, [(2, POD, b"v")], **bucket)))
+    found = bad(of("SnapshotContent", plan=planned(tmp_path, [(2, CONFIG, b"v")], **bucket)))
     assert {(f.host, f.severity) for f in found} == {(h, WARNS) for h in ("m1", "m2", "m3")}
     (saw,) = {f.saw for f in found}
     golden(saw)
-    dead = bad(of("SnapshotContent", no_etcd(), plan=planned(tmp_path, [(2, POD, b"v")], **bucket)))
+    dead = bad(of("SnapshotContent", no_etcd(), plan=planned(tmp_path, [(2, CONFIG, b"v")], **bucket)))
     assert {f.saw for f in dead} == {f.saw for f in found}  # by the image then
+
+
+@pytest.mark.parametrize(
+    ("taken", "host", "severity"),
+    [("3.7", "3.6", BLOCKS), ("3.10", "3.7", BLOCKS), ("3.7", "3.5", WARNS), ("3.5", "3.7", WARNS)],
+)
+@pytest.mark.parametrize(("bucket", "key"), [("cluster", b"clusterVersion"), ("meta", b"storageVersion")])
+def test_a_snapshot_that_etcd_would_refuse_blocks(tmp_path: Path, taken, host, severity, bucket, key) -> None:
+    plan = planned(tmp_path, [(2, CONFIG, b"v")], **{bucket: {key: f"{taken}.0".encode()}})
+    found = of("SnapshotContent", no_etcd(), etcd_yaml("3.5.24-0", f"{host}.5-0"), plan=plan)
+    assert [f.severity for f in found if f.host == "m2"] == [severity]
+
+
+@pytest.mark.parametrize(
+    ("keys", "is_empty"),
+    [(empty(), True), (objects("leases", 4), True), (empty() | {CONFIG: b"{}"}, False), (objects("secrets", 1), False)],
+)
+@pytest.mark.parametrize("node", [None, "m2"])
+def test_a_snapshot_of_an_empty_cluster_is_named(tmp_path: Path, keys, is_empty, node) -> None:
+    plan = planned(tmp_path, [(number, *pair) for number, pair in enumerate(keys.items(), 2)])
+    plan = replace(plan, snapshot=replace(plan.snapshot, node=node))
+    (told,) = [f for f in findings(plan=plan, fetching=Fetching(plan.snapshot.path)) if f.check == "SnapshotContent"]
+    assert (told.severity, told.do) == ((WARNS, snapshot_content.OLDER) if is_empty else (OK, ""))
 
 
 def test_a_tree_that_is_damaged_though_the_checksum_is_right(tmp_path: Path) -> None:
@@ -348,7 +372,7 @@ def test_namespaces_are_named() -> None:
 
 
 def test_missing_revisions_are_named_and_a_raw_copy_with_them_is_refused(tmp_path: Path) -> None:
-    plan = planned(tmp_path, [(2, POD, b"v"), (3, POD, b"v"), (9, POD, b"v")])
+    plan = planned(tmp_path, [(2, CONFIG, b"v"), (3, POD, b"v"), (9, POD, b"v")])
     raw = replace(plan, snapshot=replace(plan.snapshot, allow_missing_trailer=True))
     for source, severity in ((plan, WARNS), (raw, BLOCKS)):
         (told,) = bad(of("SnapshotContent", plan=source))

@@ -124,10 +124,11 @@ def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
     ("error", "severity", "text"),
     [
         (OSError("m2 (cp2.internal:22): no answer for 15 s"), WARNS, "m2 (cp2.internal:22): no answer for 15 s"),
+        (TimeoutError("no progress"), BLOCKS, "no progress"),
         (Changed("was changed or replaced while it was being fetched"), BLOCKS, "m2 was changed or replaced while"),
         (NotBolt("has at byte 7 what is no key"), BLOCKS, "has at byte 7"),
     ],
-    ids=["lost", "changed", "damaged"],
+    ids=["lost", "late", "changed", "damaged"],
 )
 def test_what_did_not_come_over_is_told_once(error: Exception, severity: Severity, text: str) -> None:
     found = findings(plan=THERE, fetching=Fetching(fails=error))

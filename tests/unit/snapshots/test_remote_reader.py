@@ -332,6 +332,28 @@ def test_it_takes_no_longer_than_it_may(mute: There, monkeypatch: pytest.MonkeyP
         begin_there(mute).result(30)
 
 
+@pytest.mark.parametrize(
+    ("arrived", "limits"), [([1, 2, 3, 9], [5, 5, 5, 5, reader.LONGEST]), ([1, 2, 2], None), ([9, 9], None)]
+)
+def test_a_fetch_goes_on_as_long_as_data_arrives(tmp_path: Path, arrived: list[int], limits) -> None:
+    waits = []
+
+    class Child:
+        def communicate(self, _order, seconds):
+            waits.append(seconds)
+            if len(waits) > len(arrived):
+                return "content", ""
+            (tmp_path / "progress").write_text(f"{arrived[len(waits) - 1]} 9\n")
+            raise subprocess.TimeoutExpired("reader", seconds)
+
+    with (tmp_path / "progress").open("w+") as progress:
+        if limits:
+            assert (reader._awaited(Child(), "", 5, progress.fileno()), waits) == (("content", ""), limits)
+        else:
+            with pytest.raises(subprocess.TimeoutExpired):
+                reader._awaited(Child(), "", 5, progress.fileno())
+
+
 def test_the_process_ends_with_whoever_wants_to_know(mute: There) -> None:
     """Here nobody does: its parent is another than it was told. So a killed command leaves no copy behind."""
     order = json.dumps({**asdict(mute), "parent": 1})

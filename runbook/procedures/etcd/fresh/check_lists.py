@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from runbook.checks.fresh_hosts.bundle import BundleFits
+from runbook.checks.fresh_hosts.endpoint import EndpointServed
 from runbook.checks.fresh_hosts.machines import MachinePrograms, NewMachines
 from runbook.checks.fresh_hosts.old_cluster import OldClusterGone
 from runbook.checks.newer_versions import NewerVersions
+from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
 from runbook.checks.preflight.cluster_token import Token
 from runbook.checks.preflight.connectivity import Clocks, Reachable
 from runbook.checks.preflight.data_loss import WhatIsLost
@@ -17,8 +19,10 @@ from runbook.checks.preflight.peer_network import PeerPorts
 from runbook.checks.preflight.revision_bump import Bump
 from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
+from runbook.checks.preflight.workspace_programs import WorkspacePrograms
 from runbook.model.check import CheckList
 
 PREFLIGHT = CheckList(
@@ -27,6 +31,7 @@ PREFLIGHT = CheckList(
         *(Reachable(), Locks(), Clocks(), NewMachines(), MachinePrograms(), EtcdTools(), PeerPorts(), OldClusterGone()),
         *(FollowedLogEnd(), SnapshotChoice(), SnapshotWhole(), SnapshotContent(), KnownObjects(), BundleFits()),
         *(Token(), Bump(), WhatIsLost(), DiskSpace(), WorkspaceOwner(), Webhooks(), NewerVersions()),
+        *(Peers(), EndpointServed(), AdmissionWebhooks(), WorkspacePrograms()),
     ),
 )
 """Before anything is changed."""

@@ -4,9 +4,14 @@
 set -u
 end=$(( $(cut -d. -f1 /proc/uptime) + $1 ))
 shift
+give_up() { printf '%s\n' "$said" >&2; exit 1; }
 patiently() {
-  until "$@"; do
-    [ "$(cut -d. -f1 /proc/uptime)" -lt "$end" ] || exit 1
+  unanswered=
+  until said=$("$@" 2>&1); do
+    [ "$(cut -d. -f1 /proc/uptime)" -lt "$end" ] || give_up
+    # The controllers are stopped, so nothing would start a webhook's pod. It gets one more try.
+    case $said in *'failed calling webhook'*) [ -z "$unanswered" ] || give_up; unanswered=yes ;; esac
     sleep 1
   done
+  printf '%s\n' "$said"
 }

@@ -7,9 +7,11 @@ from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, 
 from runbook.checks.preflight.host_locks import Locks
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
+from runbook.checks.preflight.workspace_programs import WorkspacePrograms
 from runbook.checks.repair.blank_hosts import BlankHosts
 from runbook.checks.repair.fences import FencedAddress, FenceSafe, StaysFenced
 from runbook.checks.repair.hosts import Renewal, RepairFiles, RepairRoom, RepairSettings
+from runbook.checks.repair.newer_data import NewerData
 from runbook.checks.repair.outcome import Repaired
 from runbook.checks.repair.quorum import Quorum, SameData
 from runbook.checks.systemd.repair import RepairUnit
@@ -31,9 +33,11 @@ REPAIR = CheckList(
         StaysFenced(),
         Quorum(),
         SameData(),
+        NewerData(),
         Renewal(),
         RepairRoom(),
         WorkspaceOwner(),
+        WorkspacePrograms(),
         Webhooks(),
         NewerVersions(),
     ),

@@ -21,6 +21,11 @@ unmount() {
 refused=
 keep() {
   chmod 700 -- "$to.part"
+  if [ ! -x "$to.part" ]; then
+    rm -f -- "$to.part"
+    echo "etcd cannot run in ${to%/*}: mount that file system without noexec" >&2
+    exit 1
+  fi
   env -i "$to.part" --version < /dev/null > "$to.version.part" || :
   grep -q "^etcd Version: " "$to.version.part" || : > "$to.version.part"
   if ! fits "$to.version.part"; then

@@ -12,6 +12,11 @@ else
 fi
 for path in "$@"; do
   { [ -f "$path" ] && cp -L -- "$path" "$to.part" && chmod 700 -- "$to.part"; } || continue
+  if [ ! -x "$to.part" ]; then
+    rm -f -- "$to.part"
+    echo "etcd cannot run in ${to%/*}: mount that file system without noexec" >&2
+    exit 1
+  fi
   env -i "$to.part" --version < /dev/null > "$to.version.part"
   fits "$to.version.part" || continue
   rm -f -- "$to.version" && sync -d -- "$to.part" "$to.version.part" && mv -T -- "$to.part" "$to" &&

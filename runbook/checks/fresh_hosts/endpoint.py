@@ -1,0 +1,65 @@
+"""Check the port of the endpoint, through which the new kubelets register late in the run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from runbook.checks.commands import is_node, script
+from runbook.checks.host_configs import plane_of
+from runbook.checks.preflight.api_servers import ADDRESSES
+from runbook.cluster.outside_members import addresses_of
+from runbook.cluster.ports import CONNECT_TIMEOUT, REACH
+from runbook.model.check import Answers, Check, heard
+from runbook.model.finding import Finding
+from runbook.model.network_address import Address, host_and_port, host_key, is_own
+from runbook.model.plan import Plan
+from runbook.model.step import Command, RunInputs, Target
+from runbook.supervisors.kubeadm import new_machine
+
+
+def _endpoint(plan: Plan) -> Address:
+    return host_and_port(plan.rebuild.endpoint, 0) or ("", 0)
+
+
+class EndpointServed(Check, id="EndpointServed"):
+    """Something will serve the port of the endpoint.
+
+    That is an API server, a static pod of the bundle, or a load balancer that listens already.
+    """
+
+    advice = "Correct the port in `spec.restore.freshHosts.endpoint`, or start the load balancer."
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The endpoint's addresses, and whether it takes a connection."""
+        host, port = _endpoint(n.plan)
+        knock = replace(script(REACH, str(CONNECT_TIMEOUT), host, str(port)), parallel=True)
+        return [script(ADDRESSES, host), knock] if is_node(n) else ()
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A load balancer without a healthy backend may be silent, so silence elsewhere only warns."""
+        plane, asked = plane_of(plan), [results for _, results in heard(answers, plan.nodes)]
+        if not (plane and asked):
+            return
+        endpoint, (host, port) = plan.rebuild.endpoint, _endpoint(plan)
+        addresses = {host, *(host_key(word) for resolved, _ in asked for word in resolved.out.split())}
+        api_port = plane.listens.secure_port
+
+        def a_pod_names(*words: str) -> bool:
+            return bool(new_machine.other_pods(plan) and plane.naming(words))
+
+        is_machine = any(map(is_own, addresses)) or any(addresses & addresses_of(node) for node in plan.nodes)
+        is_ours = is_machine or a_pod_names(*addresses)
+        is_served = port == api_port or a_pod_names(str(port))
+        refuses = all("refused" in knock.out for _, knock in asked)
+        if any(knock.out.startswith("0 ") for _, knock in asked):
+            yield self.ok("", f"something listens at {endpoint} already")
+        elif is_ours and is_served:
+            yield self.ok("", f"the new machines will serve {endpoint}")
+        elif not is_served and (is_ours or (refuses and plan.rebuild.moves)):
+            saw = f"nothing will serve port {port} of the endpoint {endpoint}: the API servers listen on {api_port}"
+            do = f"write port {api_port} into spec.restore.freshHosts.endpoint, or start a load balancer at {endpoint}"
+            yield self.blocks("", saw, do)
+        else:
+            saw = f"nothing answers at the endpoint {endpoint} yet; the run halts if that is so once API servers run"
+            yield self.warns("", saw, f"make {endpoint} lead to port {api_port} of the new machines")

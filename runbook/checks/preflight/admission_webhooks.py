@@ -1,0 +1,70 @@
+"""Check for admission webhooks in the snapshot that would refuse writes to the restored cluster."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Collection, Iterator, Sequence
+from itertools import groupby
+
+from runbook.base.text import listed
+from runbook.base.untrusted import ParseError
+from runbook.checks.preflight.snapshot_content import OfContent, names
+from runbook.cluster import admission
+from runbook.model.check import Answers
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Plan
+from runbook.snapshots.format.content import Content
+from runbook.snapshots.objects.kept import kept_objects
+
+AT_ONCE = 5
+"""Webhooks in one command. Even with the longest names, the command then fits into a finding."""
+UNTIL = "set failurePolicy to Fail again once it answers"
+
+
+class AdmissionWebhooks(OfContent, id="AdmissionWebhooks"):
+    """Every admission webhook that can refuse writes has a pod.
+
+    A new machine has no route to any pod until its Node is registered. So there, each webhook on Nodes is named.
+    """
+
+    advice = "Once the API servers run, suspend the webhook with the command in the message."
+    severity = Severity.WARNS
+
+    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+        """The snapshot's endpoints say which Services had a pod. Pods of the lost control planes do not count."""
+        with_pod = set(_served(content, plan.rebuild.remove_nodes if plan.fresh_hosts else ()))
+
+        def trouble(hook: admission.Webhook) -> str:
+            if hook.service and hook.service not in with_pod:
+                return f"has no pod behind its Service {hook.service}"
+            return "may be out of reach of the new machines" if plan.fresh_hosts and hook.guards_nodes else ""
+
+        troubled = [hook for hook in _webhooks(content) if trouble(hook)]
+        for (_, why), group in groupby(troubled, lambda hook: (hook.configuration, trouble(hook))):
+            hooks = list(group)
+            yield from (self._warning(plan, hooks[at : at + AT_ONCE], why) for at in range(0, len(hooks), AT_ONCE))
+        if any(one.kind.endswith("webhookconfigurations") for one in content.encrypted) and plan.fresh_hosts:
+            saw = "the snapshot's admission webhooks are encrypted; one that does not answer may halt the run"
+            yield self.warns("", saw, "if the run halts, suspend the webhook that its message names")
+        elif not troubled:
+            yield self.ok("", "no readable webhook in the snapshot lacks a pod")
+
+    def _warning(self, plan: Plan, hooks: Sequence[admission.Webhook], why: str) -> Finding:
+        node, configuration, called = plan.api_hosts[0], hooks[0].configuration, [hook.name for hook in hooks]
+        resources = names(list(dict.fromkeys(resource for hook in hooks for resource in hook.resources)), 5)
+        saw = f"the admission webhook {listed(called)} {why}; until it answers, it refuses changes to {resources}"
+        command = admission.suspend_command(node.paths.kubeconfig, configuration, called)
+        do = f"once the API servers run, suspend it on {node.name}: {command}; {UNTIL}"
+        return self.warns("", saw, do, {"configuration": configuration, "webhooks": called})
+
+
+def _webhooks(content: Content) -> Iterator[admission.Webhook]:
+    for configuration in kept_objects(content, *admission.KINDS):
+        with contextlib.suppress(ParseError):
+            yield from admission.fail_closed(configuration)
+
+
+def _served(content: Content, lost_nodes: Collection[str]) -> Iterator[str]:
+    for endpoints in kept_objects(content, "Endpoints", "EndpointSlice"):
+        with contextlib.suppress(ParseError):
+            yield admission.served(endpoints, lost_nodes)

@@ -1,0 +1,84 @@
+"""Check that programs can run in a run's directory. Hardened hosts mount ``/var`` with noexec."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from runbook.base.text import listed, printable
+from runbook.checks.commands import is_node, script, ssh_command
+from runbook.checks.host_configs import plane_of
+from runbook.checks.scripts import shell
+from runbook.cluster import tools
+from runbook.model.check import Answers, Check, heard
+from runbook.model.finding import Finding
+from runbook.model.plan import Node, Plan
+from runbook.model.step import Command, Result, RunInputs, Target
+
+NOEXEC = shell("noexec_mount", "workspace.NOEXEC")
+
+
+def noexec_mount(n: Target) -> Command:
+    """Return the question that prints the mount point of the workspace if it has noexec."""
+    return script(NOEXEC, n.node.paths.workspace)
+
+
+def noexec(node: Node, answer: Result) -> str:
+    """Describe the mount in an answer to :func:`noexec_mount`; "" if programs can run there."""
+    return f"{node.paths.workspace} is on a file system with noexec" if answer.ok and answer.out.strip() else ""
+
+
+def remount(node: Node, answer: Result) -> str:
+    """Return the advice that lets programs run on that mount."""
+    command = ssh_command(node, "mount", "-o", "remount,bind,exec", printable(answer.out.strip()))
+    return f"allow programs there until `runbook finish`: {command}"
+
+
+def move_or_remount(node: Node, answer: Result) -> str:
+    """Return the advice before a run, while the plan can still be changed."""
+    return f"set spec.paths.workspace to a directory without noexec, or {remount(node, answer)}"
+
+
+class WorkspacePrograms(Check, id="WorkspacePrograms"):
+    """The tools can run in the directory for runs."""
+
+    advice = "Set `spec.paths.workspace` to a directory on a file system without noexec."
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The mount, and where the tools would come from."""
+        if not is_node(n):
+            return ()
+        return [noexec_mount(n), tools.where(n)] if _needs_etcds_tools(n) else [noexec_mount(n)]
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """The host's own tools are only linked, so they run in any case."""
+        for node, (mount, *where) in heard(answers, plan.nodes):
+            copied = listed(_copied(Target(plan, bound, node), where))
+            if copied and (why := noexec(node, mount)):
+                yield self.blocks(node.name, f"{why}, so {copied} cannot run there", move_or_remount(node, mount))
+            elif copied and not mount.ok:
+                saw = f"cannot tell whether {node.paths.workspace} is on a file system with noexec: {mount.tail(1)}"
+                yield self.warns(node.name, saw, "install findmnt, or check the mount manually")
+            else:
+                yield self.ok(node.name, "no mount keeps the tools from running")
+
+
+def _needs_etcds_tools(n: Target) -> bool:
+    """A repair starts etcdctl where it lies."""
+    return n.node.is_member and not n.plan.repair
+
+
+def _copied(n: Target, where: Sequence[Result]) -> list[str]:
+    """Return the tools that would run from a copy in the run's directory."""
+    names = [name for name in tools.uploaded(n.plan, n.bound) if _needs_etcds_tools(n) or name not in tools.ETCD_TOOLS]
+    for answer in where:
+        found = tools.found(answer)
+        names += [name for name in tools.of_hosts(n.plan, n.bound) if _is_from_image(n.plan, name, found.get(name))]
+    return names
+
+
+def _is_from_image(plan: Plan, name: str, found: tools.Found | None) -> bool:
+    """A new machine does not know its image yet. It keeps its own tool if the plan names it, or its series fits."""
+    if not (plan.fresh_hosts and (plane := plane_of(plan))):
+        return bool(found and found.origin != "host")
+    fits = found and found.version.split(".")[:2] == plane.member.version.split(".")[:2]
+    return not (fits or tools.planned(plan, name).startswith("/"))

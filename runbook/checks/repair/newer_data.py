@@ -1,0 +1,159 @@
+"""Check that a host which joins has no newer data than the cluster, as it may after a restore that left it out."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from runbook.base.errors import Refused
+from runbook.base.text import listed, printable
+from runbook.base.untrusted import ParseError, Untrusted, from_json
+from runbook.checks.commands import ask, ssh_command
+from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.preflight.members import listed_members, members_listing, own_status, statuses
+from runbook.cluster import clients, membership
+from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.cluster.identity import BY_KUBEADM, Profile, Stage
+from runbook.hosts.upload import SourceTrouble
+from runbook.model import repair_order
+from runbook.model.check import Answers, Check, heard
+from runbook.model.finding import Finding
+from runbook.model.plan import Node, Plan
+from runbook.model.repair import JOINING
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.transport import Hosts
+from runbook.snapshots import scratch
+from runbook.snapshots.format.content import read_open
+from runbook.snapshots.objects.index import label
+from runbook.snapshots.recovery import missing_writes
+from runbook.snapshots.recovery.disks import Disk, host_disks
+from runbook.snapshots.recovery.rebuild import opened, readable
+from runbook.snapshots.wal.remote_reader import Unreadable
+
+KEPT = "its data is set aside until `runbook finish`"
+
+
+@dataclass(frozen=True)
+class _Serving:
+    """The cluster that the hosts join, asked through one of its members."""
+
+    hosts: Hosts
+    witness: Target
+    prefix: str
+
+    def _ask(self, command: Command) -> Result:
+        return self.hosts.ask({self.witness.name: [command]})[self.witness.name][0]
+
+    def continues(self, disk: Disk) -> bool:
+        """Return True if the disk is of this very etcd cluster, and not ahead of it. A restore changes the IDs."""
+        own = statuses(self._ask(own_status(self.witness)))
+        return any(one.member_id in disk.position.members and one.revision >= disk.revision for one in own)
+
+    def revision_of(self, key: bytes) -> int:
+        """Return the revision of a key's last change; 0 if there is no such key. Raises Unreadable."""
+        words = ("get", "--keys-only", "-w", "json", "--", key.decode(errors="replace").replace("\0", ""))
+        answer = self._ask(clients.etcdctl(self.witness, *words, timeout=30, early=True))
+        with contextlib.suppress(ParseError):
+            pairs = Untrusted(from_json(answer.out, "get"), "get").children("kvs")
+            return pairs[0].number("mod_revision") if pairs else 0
+        raise Unreadable(f"etcd on {self.witness.name} does not answer: {answer.tail(1)}")
+
+
+def _joining(plan: Plan) -> list[Node]:
+    return [node for node in plan.members if repair_order.verbs(plan, node.name) & {*JOINING}]
+
+
+def _witness(plan: Plan, bound: RunInputs) -> str:
+    return "".join(repair_order.witnesses(plan, bound.absent)[:1])
+
+
+class NewerData(Check, id="NewerData"):
+    """No host that joins has writes that the cluster lacks.
+
+    Its database is copied to your machine only if it is of another etcd cluster, or ahead of this one.
+    """
+
+    advice = "Restore the cluster from that host's data, or move the data away if you do not want it."
+
+    def applies(self, plan: Plan) -> bool:
+        """Only `add` and `replace` set data aside."""
+        return bool(_joining(plan))
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The member list and the API server's prefix, and whether each host that joins has a database."""
+        if n.name == _witness(n.plan, n.bound):
+            return [members_listing(n), read_config(n)]
+        return [ask("test", "-s", f"{n.node.paths.data_dir}/member/snap/db")] if n.place in _joining(n.plan) else ()
+
+    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
+        """Compare each of these databases with the cluster. Another check reports a witness that does not serve."""
+        name = _witness(plan, bound)
+        if name not in answers:
+            return ()
+        listing, config = answers[name]
+        members, api = listed_members(listing), config_of(plan, plan.node(name), config).api
+        serving = _Serving(hosts, Target(plan, bound, plan.node(name)), api.etcd_prefix if api else ETCD_PREFIX)
+        with_data = [node for node, (has, *_) in heard(answers, _joining(plan)) if has.ok and node.name != name]
+        found = []
+        with host_disks([Target(plan, bound, node) for node in with_data]) as disks:
+            for disk in disks:
+                is_member = bool(members and membership.matching(members.members, plan, disk.name))
+                found.append({"host": disk.name, "is_member": is_member, **_compared(disk, serving)})
+        return [Result(0, json.dumps(one)) for one in found]
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A member only warns: a majority has overruled its data, or the restore was meant for its host too."""
+        for found in (json.loads(result.out) for result in answers[""]):
+            node = plan.node(found["host"])
+            if found.get("missing") or found.get("unread"):
+                yield self._at_stake(node, found.get("missing", ""), found.get("unread", ""), found["is_member"])
+            elif keys := found.get("overwritten"):
+                yield self.warns(node.name, f"the cluster has overwritten the last changes here, to {keys}", KEPT)
+            elif found.get("damage") and not found["is_member"]:
+                yield self.warns(node.name, f"it is unknown whether the data here is newer: {found['damage']}", KEPT)
+            else:
+                yield self.ok(node.name, "no usable data here is newer than the cluster's")
+
+    def _at_stake(self, node: Node, missing: str, unread: str, is_member: bool) -> Finding:
+        saw = f"the data here is newer than the cluster's, which lacks the last changes to {missing}"
+        if unread:
+            saw = f"the data here may be newer than the cluster's, and could not be compared: {unread}"
+        if is_member:
+            return self.warns(node.name, saw, KEPT)
+        data = f"{node.paths.data_dir}/member"
+        rename = ssh_command(node, "mv", "-T", data, f"{data}.unwanted")
+        do = (
+            f"to keep it, restore all hosts from it with a plan of `runbook init --snapshot member://{node.name}`; to "
+            f"give it up, keep etcd there stopped and rename it: {rename}"
+        )
+        return self.blocks(node.name, saw, do)
+
+
+def _compared(disk: Disk, serving: _Serving) -> dict[str, str]:
+    """Return the keys that are ``missing`` or ``overwritten``, or the disk's ``damage``, or why it is ``unread``."""
+    if not (disk.revision or disk.changing):
+        return {"unread" if disk.silent else "damage": disk.why}
+    if serving.continues(disk):
+        return {}
+    try:
+        with scratch.room(0) as copy, readable():
+            disk.has_quorum()  # without one, the file is copied, because etcd would never send a snapshot
+            disk.copy_database(copy)
+            content, database = read_open(copy.fileno()), opened(copy)
+            can_tell = disk.setup is BY_KUBEADM or content.objects  # workloads are counted only below /registry
+            if can_tell and Profile(content.identity, content.kinds).stage is not Stage.SET_UP:
+                return {}  # it has started empty
+            disk.read_log(database.applied())
+            writes = missing_writes.writes_of(database, disk.candidate())
+            found = missing_writes.compare(writes, serving.revision_of, serving.prefix.encode())
+    except Refused as error:
+        return {"damage": error.message}
+    except (Unreadable, SourceTrouble, OSError) as error:
+        return {"unread": str(error)}
+    return {"missing": _named(found.missing), "overwritten": _named(found.overwritten)}
+
+
+def _named(keys: Sequence[bytes]) -> str:
+    return printable(listed(map(label, keys[: missing_writes.ENOUGH])))

@@ -1,0 +1,18 @@
+# Arguments: data directory, WAL directory or "", then the etcdutl command. Read-only. Prints why a rollback could not
+# read this member's data, or nothing. etcdutl checks the database's pages, unless a running etcd has locked the file.
+
+set -u
+db=$1/member/snap/db wal=${2:-$1/member/wal}
+shift 2
+fault() { echo "$1"; exit 0; }
+bytes() { od -An -t x1 -j "$2" -N "$3" -- "$1" 2> /dev/null | tr -d ' \n'; }
+[ -s "$db" ] || fault "there is no database"
+newest=
+for file in "$wal"/*.wal; do [ ! -f "$file" ] || newest=$file; done
+[ -n "$newest" ] || fault "there is no write-ahead log"
+# After its length, the first record of each file has the type of a checksum.
+[ "$(bytes "$newest" 8 2)" = 0804 ] || fault "the write-ahead log is damaged"
+[ "$(bytes "$db" 16 4)" = edda0ced ] || fault "the database is damaged"
+flock -s -n 9 9< "$db" || exit 0
+"$@" snapshot status "$db" > /dev/null 2>&1
+case $? in 1 | 2) fault "the database is damaged" ;; esac

@@ -1,0 +1,68 @@
+"""Admission webhooks that refuse writes while they do not answer, and the command that suspends them. Pure."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass
+
+from runbook.base.untrusted import Untrusted
+
+KINDS = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
+FAILED = re.compile(r'failed calling webhook \\?"([a-z0-9.-]{1,253})')
+"""The API server's message for a webhook that does not answer, with the webhook's name."""
+
+
+@dataclass(frozen=True)
+class Webhook:
+    """``configuration`` is KIND/NAME, as kubectl takes it. ``service`` is NAMESPACE/NAME, or "" if it has a URL."""
+
+    configuration: str
+    name: str
+    service: str
+    resources: tuple[str, ...]
+
+    @property
+    def guards_nodes(self) -> bool:
+        """Whether it is asked about changes to Nodes."""
+        return any(resource.partition("/")[0] in ("nodes", "*") for resource in self.resources)
+
+
+def fail_closed(configuration: Untrusted) -> Iterator[Webhook]:
+    """Yield the webhooks of a configuration whose failure refuses the request. Raises ParseError."""
+    named = f"{configuration.text('kind').lower()}/{configuration.child('metadata').text('name')}"
+    for hook in configuration.children("webhooks"):
+        service = hook.maybe("clientConfig").maybe("service")
+        resources = dict.fromkeys(resource for rule in hook.children("rules") for resource in _resources(rule))
+        if resources and hook.text("failurePolicy", "Fail") == "Fail":
+            at = f"{service.text('namespace')}/{service.text('name')}" if "name" in service else ""
+            yield Webhook(named, hook.text("name"), at, tuple(resources))
+
+
+def _resources(rule: Untrusted) -> Iterator[str]:
+    for group in rule.texts("apiGroups") or ("",):
+        for resource in rule.texts("resources"):
+            yield resource if group in ("", "*") else f"{resource.partition('/')[0]}.{group}"
+
+
+def served(endpoints: Untrusted, lost_nodes: Collection[str]) -> str:
+    """Return the Service of an Endpoints or EndpointSlice that has a ready pod, or else "". Raises ParseError."""
+    meta = endpoints.child("metadata")
+    name = meta.maybe("labels").text("kubernetes.io/service-name", meta.text("name"))
+    ready = [address for subset in endpoints.children("subsets") for address in subset.children("addresses")]
+    for one in endpoints.children("endpoints"):
+        conditions = one.maybe("conditions")
+        if "ready" not in conditions or conditions.flag("ready"):
+            ready.append(one)
+    has_pod = any(one.text("nodeName", "") not in lost_nodes for one in ready)
+    return f"{meta.text('namespace')}/{name}" if has_pod else ""
+
+
+def suspend_command(kubeconfig: str, configuration: str, names: Iterable[str]) -> str:
+    """Return the command that lets requests pass while these webhooks do not answer. No webhook can refuse it."""
+    patch = {"webhooks": [{"name": name, "failurePolicy": "Ignore"} for name in names]}
+    kind, _, name = configuration.partition("/")
+    text = json.dumps(patch, separators=(",", ":"))
+    return shlex.join(["kubectl", "patch", kind, name, "-p", text, "--kubeconfig", kubeconfig])

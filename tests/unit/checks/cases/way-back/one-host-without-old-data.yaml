@@ -1,0 +1,5 @@
+hosts:
+  m2:
+    answers:
+      way_back.FAULT: there is no database
+finds: []

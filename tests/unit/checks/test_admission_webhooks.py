@@ -1,0 +1,85 @@
+"""A webhook without a pod is named before the outage, and again if it halts a restore on new machines."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import subprocess
+from dataclasses import replace
+
+import pytest
+
+from runbook.base.layout import Screen
+from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
+from runbook.cluster.admission import suspend_command
+from runbook.model.plan import FreshHosts
+from runbook.procedures.etcd.fresh.steps import REMOVE_NODES
+from runbook.snapshots.format.content import read
+from runbook.view.preview import consent
+from runbook.view.progress.sentences import of_findings
+from tests.support.healthy_cluster import BOUND, PLAN, bad
+from tests.unit.checks.test_snapshot_content import planned
+
+NAME = "check.example.com"
+FAILURE = f'Error from server (InternalError): Internal error occurred: failed calling webhook "{NAME}": no endpoints'
+SUSPEND = suspend_command("/etc/kubernetes/admin.conf", "validatingwebhookconfiguration/policy", [NAME])
+FRESH = FreshHosts("api:6443", "api:6443", (), ("lost",))
+
+
+def webhook(resource="pods", **more):
+    service = {"service": {"namespace": "guard", "name": "hook"}}
+    hook = {"name": NAME, "clientConfig": service, "rules": [{"apiGroups": [""], "resources": [resource]}], **more}
+    kind = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
+    return {"validatingwebhookconfigurations/policy": {**kind, "metadata": {"name": "policy"}, "webhooks": [hook]}}
+
+
+def endpoints(state="addresses", node="w1"):
+    body = {"metadata": {"namespace": "guard", "name": "hook"}, "subsets": [{state: [{"nodeName": node}]}]}
+    return {"services/endpoints/guard/hook": {"apiVersion": "v1", "kind": "Endpoints", **body}}
+
+
+def endpoint_slice(ready):
+    meta = {"namespace": "guard", "name": "hook-x1", "labels": {"kubernetes.io/service-name": "hook"}}
+    body = {"metadata": meta, "endpoints": [{"conditions": {"ready": ready}}]}
+    return {"endpointslices/guard/hook-x1": {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", **body}}
+
+
+def warnings(tmp_path, objects, fresh=None):
+    history = [(n, f"/registry/{key}".encode(), json.dumps(objects[key]).encode()) for n, key in enumerate(objects, 2)]
+    plan = replace(planned(tmp_path, history), fresh_hosts=fresh)
+    return bad(list(AdmissionWebhooks().of(plan, read(plan.snapshot.path), {}, 0)))
+
+
+@pytest.mark.parametrize(
+    ("objects", "on_old_hosts", "on_new_machines"),
+    [
+        (webhook(), True, True),
+        (webhook() | endpoints("notReadyAddresses"), True, True),
+        (webhook() | endpoint_slice(ready=False), True, True),
+        (webhook() | endpoints(), False, False),
+        (webhook() | endpoint_slice(ready=True), False, False),
+        (webhook() | endpoints(node="lost"), False, True),
+        (webhook("*") | endpoints(), False, True),
+        (webhook("nodes", clientConfig={"url": "https://policy.example.com"}), False, True),
+        (webhook("nodes", failurePolicy="Ignore"), False, False),
+    ],
+)
+def test_a_webhook_that_may_refuse_writes(tmp_path, objects, on_old_hosts, on_new_machines) -> None:
+    for fresh, is_named in ((None, on_old_hosts), (FRESH, on_new_machines)):
+        assert [SUSPEND in f.do for f in warnings(tmp_path, objects, fresh)] == ([True] if is_named else [])
+
+
+def test_the_command_is_whole_in_the_question_and_without_one(tmp_path) -> None:
+    found, small = warnings(tmp_path, webhook()), Screen(60, 10)
+    progress = "\n".join(row for line in of_findings(found, brief=True) for row in small.wrapped(line))
+    for shown in (consent.render(PLAN, BOUND, "", found, screen=small), progress):
+        command = shown.replace("\\\n", "").partition("kubectl")[2].splitlines()[0].removesuffix(";")
+        assert ["kubectl", *shlex.split(command)] == shlex.split(SUSPEND)
+
+
+@pytest.mark.slow
+def test_a_step_does_not_wait_for_a_webhook(tmp_path) -> None:
+    kubectl = ("sh", "-c", 'echo >> calls; echo "$0" >&2; exit 1', FAILURE)
+    argv = ("sh", "-c", REMOVE_NODES, "runbook", "180", "lost", *kubectl)
+    done = subprocess.run(argv, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr.strip(), (tmp_path / "calls").read_text()) == (1, FAILURE, "\n\n")

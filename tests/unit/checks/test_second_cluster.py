@@ -1,0 +1,84 @@
+"""A member that only the snapshot names: a restore must not split its cluster, but may make a copy of it."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from runbook.checks.preflight.members import NEVER_START
+from runbook.checks.preflight.unlisted_members import KEEP_APART
+from runbook.cluster import outside_members
+from tests.support.healthy_cluster import Fetching, findings, says, where
+from tests.support.snapshot_file import text
+from tests.unit.checks.test_snapshot_content import POD, planned
+from tests.unit.checks.test_unlisted_members import CLIENT, LISTENS, M4, PEER, data, knocks, told
+
+OURS, OUTSIDE, ELSEWHERE = "10.0.1.10", "10.0.1.13", "10.9.9.9"
+
+
+def with_members(tmp_path, *addresses, history=((2, POD, b"v"),)):
+    members = {b"%x" % n: {"name": f"x{n}", "peerURLs": [f"https://{at}:2380"]} for n, at in enumerate(addresses)}
+    return planned(tmp_path, history, members={key: json.dumps(value).encode() for key, value in members.items()})
+
+
+def node(label: bytes) -> bytes:
+    """A Node in protobuf, with the address of the outsider."""
+    meta, address = text(1, b"m4") + text(11, text(1, label)), text(1, b"InternalIP") + text(2, OUTSIDE.encode())
+    return b"k8s\0" + text(1, text(1, b"v1") + text(2, b"Node")) + text(2, text(1, meta) + text(3, text(5, address)))
+
+
+def replies(*lines: str):
+    return where(outside_members.LISTS, says("\n".join(lines)))
+
+
+def lists(address: str):
+    return replies("own 192.168.0.2", f"list {PEER} {OUTSIDE} {address}")
+
+
+@pytest.mark.parametrize(
+    ("stored", "changes", "severity", "do"),
+    [
+        pytest.param(OURS, [lists(OURS)], "blocks", None, id="it lists a host of the plan"),
+        pytest.param(ELSEWHERE, [lists(OURS)], "blocks", None, id="that host joined after the snapshot"),
+        pytest.param(ELSEWHERE, [lists("192.168.0.2")], "blocks", None, id="by another address of that host"),
+        pytest.param(OURS, [knocks(LISTENS)], "blocks", None, id="its list cannot be read"),
+        pytest.param(OURS, [], "warns", NEVER_START, id="it is off"),
+        pytest.param(OURS, [lists(ELSEWHERE)], "warns", KEEP_APART, id="that host has left its cluster"),
+        pytest.param(ELSEWHERE, [lists(ELSEWHERE)], "warns", KEEP_APART, id="a copy"),
+        pytest.param(ELSEWHERE, [knocks(LISTENS)], "warns", KEEP_APART, id="a copy with other certificates"),
+        pytest.param(
+            ELSEWHERE, [data(M4), knocks(LISTENS), replies(f"foreign {CLIENT}")], "warns", KEEP_APART, id="a copy again"
+        ),
+        pytest.param(ELSEWHERE, [], "ok", "", id="a drill, which cannot reach the original"),
+    ],
+)
+def test_a_member_of_the_snapshot(tmp_path, stored, changes, severity, do) -> None:
+    (found,) = told(*changes, plan=with_members(tmp_path, stored, OUTSIDE))
+    assert found.severity == severity
+    assert do in (None, found.do)
+    assert (OUTSIDE in found.saw) == (severity != "ok")
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "severity"),
+    [
+        (b"minions/m4", node(b"node-role.kubernetes.io/control-plane"), "blocks"),
+        (b"minions/m4", node(b"node-role.kubernetes.io/worker"), "ok"),
+        (b"masterleases/" + OUTSIDE.encode(), b"k8s:enc:aescbc:v1:key1:x", "blocks"),
+    ],
+    ids=["control plane", "worker", "lease"],
+)
+def test_nodes_and_leases_name_members_too(tmp_path, key, value, severity) -> None:
+    plan = with_members(tmp_path, OURS, history=[(2, b"/registry/" + key, value)])
+    assert [f.severity for f in told(lists(OURS), plan=plan)] == [severity]
+    assert [f.severity for f in told(plan=plan)] == ["ok"], "an API server's host need not have a member"
+    assert [f.severity for f in told(knocks(LISTENS), replies(f"own {OUTSIDE}"), plan=plan)] == ["ok"]
+
+
+def test_a_snapshot_on_a_host_names_its_members_too(tmp_path) -> None:
+    plan = with_members(tmp_path, OURS, OUTSIDE)
+    plan = replace(plan, snapshot=replace(plan.snapshot, node="m2"))
+    found = findings(lists(OURS), plan=plan, fetching=Fetching(plan.snapshot.path))
+    assert [f.severity for f in found if f.check == "Peers"] == ["blocks"]
