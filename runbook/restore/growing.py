@@ -8,6 +8,7 @@ from typing import Any
 
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
+from runbook.checks.preflight.unlisted_members import COPY
 from runbook.checks.verify.workloads import OUTSIDE
 from runbook.model.plan import Plan, usual_peer_url
 from runbook.model.repair import Verb
@@ -29,13 +30,13 @@ def write_plan(run: Run, past: RunState, plan: Plan) -> None:
     """Write nothing if no control plane is missing, or the plan would be invalid. A plan that exists may be edited.
 
     With ``new-directory``, the members have no common data directory that a newcomer could be given. With external
-    etcd, a missing control plane is no member.
+    etcd, a missing control plane is no member. Those that a copy lacks belong to the original.
     """
     found = (line.get("data") for line in (newest(past.lines) if aftercare.restored(past) else ()))
     outside = next((data[OUTSIDE] for data in found if isinstance(data, dict) and data.get(OUTSIDE)), None)
     if not isinstance(outside, dict) or plan.moves or plan.fresh_hosts or not plan.is_stacked:
         return
-    if run.growing_path.exists():
+    if run.growing_path.exists() or any(line.get("data") == COPY for line in past.lines):
         return
     file, base = run.plan_path, past.header["plan_base"]
     if past.settings_base:

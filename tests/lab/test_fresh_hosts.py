@@ -103,7 +103,7 @@ def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(desk: Keeper) ->
     desk.save()
     on(desk, "kubeadm reset --force")
     refusing = f"""#!/bin/sh\ncase $* in *'delete node'*) echo '{FAILURE}' >&2; exit 1 ;; esac\nexec "$0.real" "$@"\n"""
-    wrap = 'k=$(command -v kubectl); mv "$k" "$k.real"; cat > "$k"; chmod 755 "$k"'
+    wrap = 'k=$(command -v kubectl); mv "$k" "$k.real" && cat > "$k" && chmod 755 "$k"'
     desk.lab.exec("m1", ["sh", "-c", wrap], refusing, check=True)
     init(desk)
     said = desk.runbook("run", desk.plan, "--yes", code=4).stderr

@@ -8,9 +8,8 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.preflight.unlisted_members import KEEP_APART
-from tests.faults.triage.damage import do
+from tests.faults.triage.damage import _change_members, do
 from tests.faults.triage.kit import Responder
-from tests.lab.conftest import eventually
 from tests.lab.repairkit import members, on
 
 pytestmark = pytest.mark.lab
@@ -49,11 +48,9 @@ def test_the_restore_is_refused_also_without_their_quorum_and_growing_keeps_thei
 
 
 def test_a_copy_on_a_host_outside_the_cluster_goes_on_with_a_warning(desk: Responder) -> None:
-    def removed() -> bool:
-        return bool(desk.etcdctl("m2", "member", "remove", f"{members(desk, 'm2')['m1']['ID']:x}"))
-
-    eventually("m1 is no member", removed)
+    _change_members(desk, "m2", "remove", f"{members(desk, 'm2')['m1']['ID']:x}")
     assert KEEP_APART in desk.runbook("run", desk.plan, "--yes").stderr
     assert (desk.get("m1", "era"), desk.get("m2", "era")) == ("kept", "lost")
+    assert not list(desk.home.glob("state/runs/*/grow.yaml"))
     again = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json", code=None).stdout)["findings"]
     assert [one["do"] for one in again if one["check"] == "Peers"] == [KEEP_APART]

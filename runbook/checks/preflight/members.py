@@ -23,7 +23,7 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import longer
 
 LISTING = 10.0
-"""Seconds to list all nodes of a large cluster."""
+"""Seconds to list nodes in a large cluster."""
 CONTROL_PLANES = "/api/v1/nodes?labelSelector=node-role.kubernetes.io/control-plane"
 DOWN = (
     "connection refused",
@@ -188,12 +188,6 @@ def _planned(plan: Plan, member: etcd.Member) -> Node | None:
     """Return the plan's node of a member: by peer URL, or by name if the host's address has changed."""
     at = (n for n in plan.members if set(n.peer_urls) & set(member.peer_urls))
     return next(at, None) or next((n for n in plan.members if n.name == member.name), None)
-
-
-def nodes_listing(n: Target) -> Command:
-    """Return the command that lists the nodes, with this host's kubeconfig."""
-    asked = clients.kubectl(n, "get", "--raw", "/api/v1/nodes", timeout=LISTING, early=True)
-    return replace(clients.of_quorum(n, asked) if is_member(n) else asked, large=True)
 
 
 def control_planes_listing(n: Target) -> Command:

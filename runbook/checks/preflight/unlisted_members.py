@@ -33,6 +33,8 @@ from runbook.snapshots.objects.members import named_in
 
 READING = 15
 """Seconds to read the members in a host's data."""
+COPY = {"copy": True}
+"""The data of the warning that the restore makes a copy of a running cluster."""
 KEEP_APART = (
     "keep the copy away from the original's workers, volumes and cloud account; to recover the original instead, type "
     "`runbook triage` with its hosts"
@@ -95,7 +97,7 @@ class Peers(Check, id="Peers"):
         originals = [one.known.shown for one in found if one.may_run and not one.shares_cluster]
         if originals and not bound.back.number:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
-            said.append(self.warns("", saw, KEEP_APART))
+            said.append(self.warns("", saw, KEEP_APART, COPY))
         yield from said or [self.ok("", "no member of this cluster is known outside the plan")]
 
     def _unfinished(self, search: Search, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:

@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.preflight.members import NEVER_START
+from runbook.checks.preflight.members import CONTROL_PLANES, NEVER_START
 from runbook.checks.preflight.unlisted_members import KEEP_APART
 from runbook.cluster import outside_members
-from tests.support.healthy_cluster import Fetching, findings, says, where
+from tests.support.healthy_cluster import Fetching, bad, findings, says, where
 from tests.support.snapshot_file import text
 from tests.unit.checks.test_snapshot_content import POD, planned
 from tests.unit.checks.test_unlisted_members import CLIENT, LISTENS, M4, PEER, data, knocks, told
@@ -82,3 +82,9 @@ def test_a_snapshot_on_a_host_names_its_members_too(tmp_path) -> None:
     plan = replace(plan, snapshot=replace(plan.snapshot, node="m2"))
     found = findings(lists(OURS), plan=plan, fetching=Fetching(plan.snapshot.path))
     assert [f.severity for f in found if f.check == "Peers"] == ["blocks"]
+
+
+def test_a_list_of_control_planes_that_comes_too_late_is_no_pass() -> None:
+    found = findings(where(CONTROL_PLANES, says(code=1, err="Client.Timeout exceeded while reading body"), on=""))
+    assert not [f for f in found if f.check == "ControlPlaneNodes" and f.severity == "ok"]
+    assert [f for f in bad(found) if "control-plane-nodes" in f.saw]

@@ -1,0 +1,38 @@
+"""What would prevent a rollback is said before the restore, and the advice makes the rollback possible."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from tests.faults.triage.damage import do
+from tests.faults.triage.kit import Responder
+from tests.lab.repairkit import on
+
+pytestmark = pytest.mark.lab
+WORKSPACE, MEMBER = "/var/lib/etcd-runbook", "/var/lib/etcd/member"
+
+
+def warnings(desk: Responder) -> list[dict]:
+    found = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json").stdout)["findings"]
+    return [one for one in found if (one["check"], one["severity"]) == ("WayBack", "warns")]
+
+
+def test_noexec_and_damaged_old_data(fresh_lab, tmp_path: Path) -> None:
+    desk = Responder(fresh_lab(nodes=1), tmp_path)
+    desk.take_snapshot()
+    desk.write_plan()
+    on(desk, "m1", f"d={WORKSPACE}; mkdir -p -m 700 $d && mount --bind $d $d && mount -o remount,bind,noexec $d")
+    (warning,) = warnings(desk)
+    assert warning["do"] in desk.runbook("run", desk.plan, "--yes").stderr
+    assert "noexec" in desk.runbook("rollback", "--discard-writes", code=3).stderr
+    desk.paste(warning["do"].rpartition(": ")[2])
+    desk.runbook("rollback", "--discard-writes")
+    assert desk.get("m1", "era") == "lost"
+
+    do(desk, "stop m1")
+    assert warnings(desk) == []
+    on(desk, "m1", f"dd if=/dev/zero of={MEMBER}/snap/db bs=4096 seek=2 count=200 conv=notrunc")
+    assert [one["host"] for one in warnings(desk)] == [None]
