@@ -2,34 +2,71 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+import contextlib
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+from functools import reduce
 
+from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
+from runbook.hosts.parallel import connect
 from runbook.model.bundle import Bundle
-from runbook.model.step import Command, Result, Target
-from runbook.supervisors.kubeadm import capture, control_plane, fit
+from runbook.model.sequels import ask_whole
+from runbook.model.step import Result, Target
+from runbook.model.transport import Claim
+from runbook.supervisors.kubeadm import capture, comparison, control_plane, needs
 
 
 @dataclass(frozen=True)
 class Read:
-    """A host's bundle, or ``why`` there is none."""
+    """What there is of a bundle. ``why`` says why it is incomplete, or why there is none."""
 
     bundle: Bundle | None = None
     why: str = ""
     warnings: tuple[str, ...] = ()
 
 
-def read(n: Target, ask: Callable[[Sequence[Command]], Sequence[Result]]) -> Read:
-    """A bundle that runbook could not use is stored too: a person can, and the CAs are irreplaceable."""
+def read(n: Target) -> Read:
+    """Read the files of all the plan's hosts. The bundle has those of ``n``, and what only the others have."""
+    targets = [replace(n, place=node) for node in n.plan.members]
+    with contextlib.closing(connect(targets, Claim(0))) as hosts:
+        answers = ask_whole(hosts.ask, {one.name: [capture.question(one)] for one in targets})
+    return judge(n, {name: result for name, (result,) in answers.items()})
+
+
+def judge(n: Target, answers: Mapping[str, Result]) -> Read:
+    """Make the bundle of the hosts' answers. Whatever it lacks, it is stored: the CAs are irreplaceable."""
     try:
-        bundle, warnings = capture.parse(n, ask([capture.question(n)])[0])
+        own = capture.parse(n.node, answers[n.name])
     except ParseError as error:
         return Read(why=f"cannot read the bundle on {n.name}: {error}")
+    found, warnings = [own.bundle], [f"the bundle from {n.name}: {text}" for text in own.warnings]
+    for name in sorted(answers.keys() - {n.name}):
+        try:
+            other = capture.parse(n.plan.node(name), answers[name]).bundle
+        except ParseError as error:
+            warnings.append(f"the bundle was not compared with the files of {name}: {error}")
+            continue
+        if comparison.same_cluster(own.bundle, other):
+            found.append(other)
+        else:
+            warnings.append(f"the bundle has nothing from {name}, which does not have the same CA as {n.name}")
+    if differences := "; ".join(comparison.differences(found)):
+        warnings.append(
+            f"the hosts differ, so the bundle has the files of {n.name} and what only others have: {differences}"
+        )
+    bundle = capture.within_limit(reduce(comparison.united, found))
+    if lacks := needs.lacks(bundle):
+        causes = f"; on {n.name}, {listed(own.causes)}" if own.causes else ""
+        return Read(replace(bundle, complete=False), f"the bundle lacks {listed(lacks)}{causes}", tuple(warnings))
+    return Read(replace(bundle, complete=True), "", (*warnings, *_unusable(bundle)))
+
+
+def _unusable(bundle: Bundle) -> Iterator[str]:
+    """A person can still use a complete bundle that runbook cannot."""
     try:
-        fit.keys_of(plane := control_plane.of(bundle))
-        obstacles = "; ".join(plane.obstacles())
+        obstacles = "; ".join(control_plane.of(bundle).obstacles())
     except ParseError as error:
         obstacles = str(error)
-    unusable = [f"runbook could not build new machines from this bundle: {obstacles}"] * bool(obstacles)
-    return Read(bundle, "", (*warnings, *unusable))
+    if obstacles:
+        yield f"runbook could not build new machines from this bundle: {obstacles}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from datetime import datetime
 from typing import Any
 
@@ -56,9 +57,24 @@ def _table(found: catalogue.Catalogue, at: Where, now: datetime) -> str:
         rows.append(("+" if item.good else "-", *seen, verified, sealed, item.name))
     problems = [f"{i.name}: {i.why or 'never verified'}" for i in found.items if not i.good]
     notes = problems + [f"{base}: followed until {utc(log[-1].at)}" for base, log in found.logs.items()]
-    if bundled := sum(bool(item.sidecar and item.sidecar.bundle) for item in found.items):
-        notes.append(f"snapshots with a bundle for new machines: {bundled} of {len(found.items)}")
+    notes += _bundles(found)
     return "\n".join([*columns(rows), *([""] if notes else []), *notes])
+
+
+def _bundles(found: catalogue.Catalogue) -> Iterator[str]:
+    named = {item.name: item.sidecar.bundle for item in found.items if item.sidecar and item.sidecar.bundle}
+    usable = []
+    for name, bundle in named.items():
+        if name not in found.bundled:
+            yield f"{name}: its bundle is missing from the store"
+        elif bundle.is_incomplete:
+            yield f"{name}: its bundle is incomplete; `snapshot verify` says why"
+        else:
+            usable.append(bundle)
+    if named:
+        yield f"snapshots with a bundle for new machines: {len(usable)} of {len(found.items)}"
+    if unknown := [bundle for bundle in usable if bundle.complete is None]:
+        yield f"bundles of 0.3.0 that `snapshot verify` has not checked yet: {len(unknown)}"
 
 
 def _warnings(found: catalogue.Catalogue, at: Where, now: datetime) -> list[str]:
@@ -73,6 +89,8 @@ def _warnings(found: catalogue.Catalogue, at: Where, now: datetime) -> list[str]
     if newest and newest.sidecar and (hidden := found.unreadable(newest.sidecar.cluster, newest.sidecar.taken)):
         warnings.append(f"?latest fails, because the sidecar file of the newer {hidden[0].name} cannot be read")
     if at.backup and newest and newest.sidecar:
+        if at.backup.bundle and (not newest.sidecar.bundle or newest.sidecar.bundle.is_incomplete):
+            warnings.append("the plan has `bundle: true`, but the newest good snapshot has no complete bundle")
         most = 2 * longest_gap(at.backup.schedule.when)
         if (now - newest.sidecar.taken).total_seconds() > most:
             warnings.append(f"the newest good snapshot is older than twice the schedule's interval ({duration(most)})")

@@ -16,7 +16,7 @@ PREFIX = "runbook_snapshot_"
 _SUCCESS, _AGE = "last_success_timestamp_seconds", "age_seconds"
 KNOWN = {
     "last_run_timestamp_seconds": "Time of the last attempt to take a snapshot.",
-    "last_run_success": "1 if the last attempt stored and verified a snapshot, else 0.",
+    "last_run_success": "1 if the last attempt stored and verified a snapshot, and any bundle was complete, else 0.",
     _SUCCESS: "Time when the newest stored snapshot was taken. A suspect snapshot does not count.",
     "suspect": "1 if the last stored snapshot is of an empty or foreign cluster, else 0.",
     _AGE: "Age of the newest verified snapshot when this file was written. It does not grow between two runs, so an "

@@ -61,6 +61,9 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
     bundled = [sidecar for item, sidecar in judged if item.good and sidecar.bundle]
     if bundled and not why[newest := max(bundled, key=lambda sidecar: sidecar.order).name]:
         why[newest].append("has the newest bundle")
+    complete = [sidecar for sidecar in bundled if sidecar.bundle and not sidecar.bundle.is_incomplete]
+    if complete and not why[newest := max(complete, key=lambda sidecar: sidecar.order).name]:
+        why[newest].append("has the newest complete bundle")
     verdicts = [Verdict(i.name, i.entry.size, i.sidecar.at, tuple(why.get(i.name, [i.why]))) for i in own if i.sidecar]
     orphans = tuple(s.name for s in found.orphans if s.cluster == cluster)
     goes = tuple(v for v in verdicts if not v.why)

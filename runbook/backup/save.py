@@ -7,7 +7,6 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from functools import partial
 
 from runbook.backup import bundling, metrics, pruning
 from runbook.backup.capture import Order, Taking
@@ -88,11 +87,12 @@ def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
         pruned = [] if wrong else _pruned(backup, store, tell, warnings)
         if unbundled:
             values["last_run_success"] = 0
+            how = "with an incomplete bundle" if sidecar.bundle else "without a bundle"
             raise Refused(
                 unbundled,
                 reference="bundle-not-stored",
-                true=f"the snapshot was stored as {sidecar.name}, without a bundle",
-                means="new machines would get the bundle of an earlier snapshot, if the store has one",
+                true=f"the snapshot was stored as {sidecar.name}, {how}",
+                means="new machines get what is missing only if another snapshot's bundle has it",
                 next=(NextStep(f"runbook snapshot save {shlex.quote(str(backup.file))}", "once the problem is fixed"),),
             )
     except BaseException:
@@ -121,8 +121,8 @@ def clock(store: Store, cluster: str, now: datetime) -> str:
 def _taken(
     backup: Backup, store: Store, baseline: Baseline, chosen: Chosen, bring: tuple[Tool, ...], at: datetime, tell: Tell
 ) -> tuple[Sidecar, list[str], str]:
-    """Return the stored snapshot's sidecar, warnings about what could not be read, and why a bundle is missing."""
-    files = bundling.read(chosen.target, partial(_ask, chosen.target)) if backup.bundle else bundling.Read()
+    """Return the stored snapshot's sidecar, warnings about what could not be read, and why the bundle has failed."""
+    files = bundling.read(chosen.target) if backup.bundle else bundling.Read()
     unbundled = [files.why]
     key = load_key(backup.sign) if backup.sign else None
     order = Order(chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, bring, chosen.tools)

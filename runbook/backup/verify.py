@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import stat
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -36,6 +36,8 @@ from runbook.snapshots.sealing import Locked, Unsealable
 from runbook.snapshots.server_token import Token
 from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar
 from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.supervisors.kubeadm import stored
+from runbook.supervisors.kubeadm.stored import State, Verdict
 
 PIECE = 1 << 20
 
@@ -53,28 +55,35 @@ class Proof:
     compared: bool
     warnings: tuple[str, ...] = ()
     token_fits: bool = False
+    bundle: Verdict | None = None
 
     def document(self) -> dict[str, Any]:
         """The result for ``--output json``."""
-        return {
-            "name": self.name,
-            "verified": True,
-            "sha256": self.facts.sha256,
-            "size": self.facts.size,
-            "revision": self.facts.revision,
-            "keys": self.content.keys,
-            "kinds": dict(self.content.kinds),
-            "sidecar": self.compared,
-            "warnings": list(self.warnings),
-        } | ({"token_fits": True} if self.token_fits else {})
+        bundle = {"bundle": asdict(self.bundle)} if self.bundle else {}
+        return (
+            {
+                "name": self.name,
+                "verified": True,
+                "sha256": self.facts.sha256,
+                "size": self.facts.size,
+                "revision": self.facts.revision,
+                "keys": self.content.keys,
+                "kinds": dict(self.content.kinds),
+                "sidecar": self.compared,
+                "warnings": list(self.warnings),
+            }
+            | ({"token_fits": True} if self.token_fits else {})
+            | bundle
+        )
 
     def text(self) -> str:
         """The result as text."""
         agrees = "matches its sidecar file" if self.compared else "no sidecar file to compare with"
         token = "\nthe token fits: it decrypts the snapshot's bootstrap data" if self.token_fits else ""
+        bundle = f"\n{self.bundle.saw}" if self.bundle else ""
         return (
             f"{self.name}: intact: {size(self.facts.size)}, revision {self.facts.revision}, "
-            f"{plural(self.content.keys, 'key')}; {agrees}\nsha256 {self.facts.sha256}{token}"
+            f"{plural(self.content.keys, 'key')}; {agrees}\nsha256 {self.facts.sha256}{token}{bundle}"
         )
 
 
@@ -132,12 +141,27 @@ def verify(source: Source, tell: Tell, token: Token | None = None) -> Proof:
         try:
             with opened(store, found, source.identities, tell) as path:
                 proof = _with_token(prove(path, found.name, found.sidecar), path, token)
+                proof = _with_bundle(proof, store, found, source.identities, path)
         except (NotASnapshot, Unsealable, SnapshotDamaged) as error:
             if not isinstance(error, Locked) and getattr(error, "reason", "trailer") in _DAMAGE:
                 _noted(store, found, "", f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}: {error}".splitlines()[0], tell)
             raise
-    _noted(store, found, upload.rfc3339(datetime.now(UTC)), "", tell)
+    _noted(store, found, upload.rfc3339(datetime.now(UTC)), "", tell, proof.bundle)
     return proof
+
+
+def _with_bundle(proof: Proof, store: Store, found: selection.Found, keys: Sequence[Any], path: Path) -> Proof:
+    """Add the verdict on the snapshot's bundle. Whatever it is, the snapshot is intact, and restores on its hosts."""
+    if not (found.sidecar and found.sidecar.bundle):
+        return proof
+    try:
+        verdict = stored.judge(store, found.sidecar.bundle, keys, path, proof.content)
+    except (StoreTrouble, NotBolt) as error:
+        verdict = Verdict(State.UNREAD, f"the bundle was not checked: {error}")
+    if verdict.state is State.COMPLETE:
+        return replace(proof, bundle=verdict)
+    warning = f"do not rely on this snapshot for new machines: {verdict.saw}"
+    return replace(proof, bundle=verdict, warnings=(*proof.warnings, warning))
 
 
 def _local(given: Path, token: Token | None) -> Proof:
@@ -173,12 +197,19 @@ _DAMAGE = ("empty", "truncated", "altered", "no-trailer", "trailer", "not-bolt",
 """Reasons of SnapshotDamaged that mean a damaged snapshot, not a problem on this machine."""
 
 
-def _noted(store: Store, found: selection.Found, verified: str, damaged: str, tell: Tell) -> None:
+def _noted(
+    store: Store, found: selection.Found, verified: str, damaged: str, tell: Tell, bundle: Verdict | None = None
+) -> None:
     """Write the result into the sidecar. If the store cannot be written, only warn: the result was already reported."""
-    if found.sidecar is None or (found.sidecar.verified, found.sidecar.damaged) == (verified, damaged):
+    if found.sidecar is None:
+        return
+    sidecar = replace(found.sidecar, verified=verified, damaged=damaged)
+    if sidecar.bundle and bundle and bundle.state is not State.UNREAD:
+        complete = bundle.state not in (State.INCOMPLETE, State.DAMAGED)
+        sidecar = replace(sidecar, bundle=replace(sidecar.bundle, complete=complete))
+    if sidecar == found.sidecar:
         return
     try:
-        sidecar = replace(found.sidecar, verified=verified, damaged=damaged)
         store.write(found.name + SUFFIX, [sidecar.json().encode()], over=True)
     except StoreTrouble as error:
         tell(f"warning: the sidecar file still has the previous result: {error.what}")

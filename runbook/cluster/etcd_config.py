@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from runbook.base.untrusted import ParseError, from_yaml
+from runbook.base.yaml_edit import edited
 
 _TLS = (
     "cert-file",
@@ -37,12 +38,35 @@ SECTIONS = {
 _ONLY_IN_SECTIONS = {flag for section in SECTIONS.values() for flag in section.values()}
 BOOLEANS = {**dict.fromkeys(("y", "yes", "on"), "true"), **dict.fromkeys(("n", "no", "off"), "false")}
 """The further words of YAML 1.1 for true and false, in lower case."""
+FORCE = "force-new-cluster"
 
 
 def flags(text: str) -> Iterator[tuple[str, str, str]]:
     """Yield each setting as its flag's name, its key in the file, and its value. Raises ParseError."""
     last = {flag: (flag, key, _text(value)) for flag, key, value in _settings(text)}
     yield from (setting for setting in last.values() if setting[2])
+
+
+def to_join(members: str) -> dict[str, str]:
+    """Return the settings with which an etcd without data joins these members; none without members."""
+    return {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
+
+
+def mended(text: str, members: str = "") -> str:
+    """Return the file without force-new-cluster, and with the settings of :func:`to_join`. Raises ParseError."""
+    wanted = to_join(members)
+
+    def change(data: Any) -> None:
+        if not isinstance(data, dict):
+            raise ParseError("the file is not a mapping")
+        for key, value in _mapping(data, "the file").items():
+            word = _text(value).lower()
+            forces = key.lower() == FORCE and BOOLEANS.get(word, word) != "false"
+            if forces or (key.lower() in wanted and key not in wanted):
+                del data[key]
+        data.update(wanted)
+
+    return edited(text, change)
 
 
 def _settings(text: str) -> Iterator[tuple[str, str, Any]]:

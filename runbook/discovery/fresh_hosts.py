@@ -27,8 +27,9 @@ from runbook.snapshots.objects.index import Index, Wanted
 from runbook.snapshots.objects.nodes import nodes_in
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.sealing import Locked
-from runbook.supervisors.kubeadm import control_plane
+from runbook.supervisors.kubeadm import control_plane, needs
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
+from runbook.supervisors.kubeadm.stored import read_completed
 
 
 @dataclass(frozen=True)
@@ -60,7 +61,7 @@ def read(url: str, again: str) -> Backup:
         stored, keys = bundles.nearest(store, found.sidecar), age_keys.of_environment()
         if not keys:
             raise Locked(f"{stored.name} is encrypted, and {age_keys.IDENTITY} names no private key")
-        plane = control_plane.of(bundles.read(store, stored, keys))
+        plane = control_plane.of(read_completed(store, found.sidecar, stored, keys))
         if obstacles := list(plane.obstacles()):
             raise ParseError(f"the manifests in {stored.name} do not work on other machines: {'; '.join(obstacles)}")
         with fetched(store, found, keys) as file:
@@ -106,6 +107,8 @@ def draft(backup: Backup, seen: Sequence[HostSurvey], source: Source, again: str
     )
     if stale := plane.naming(sorted({*lost} - {host_of(node.peer_urls[0]) for node in made.nodes})):
         made.warn("files", f"{listed(stale)}: the address of a lost machine stays in there; correct it on the new ones")
+    if lacks := needs.lacks(plane.bundle):
+        made.warn("files", f"the bundle lacks {listed(lacks)}: put that on each new machine before the run")
     if (user := plane.member.user) is not None:
         made.owner = f"{user}:{user if plane.member.group is None else plane.member.group}"
     settings.bump(made, seen)

@@ -6,14 +6,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from runbook.base.text import plural
 from runbook.drill.record import Record
-from runbook.snapshots import bundles
 from runbook.snapshots.format.content import Content
-from runbook.snapshots.sealing import Unsealable
 from runbook.snapshots.sidecar import Sidecar
 from runbook.snapshots.stores.base import Store
-from runbook.supervisors.kubeadm import fit
+from runbook.supervisors.kubeadm import stored
 
 
 def judge(
@@ -22,16 +19,8 @@ def judge(
     """Record the check ``bundle``, if the sidecar names one. Raises StoreTrouble and OSError."""
     if not (sidecar and sidecar.bundle):
         return
-    try:
-        bundle = bundles.read(store, sidecar.bundle, keys)
-    except Unsealable as error:
-        record.note("bundle", "failed", str(error))
-        return
-    found = fit.judge(bundle, snapshot, content)
-    if found.faults:
-        record.note("bundle", "failed", f"the bundle does not fit the snapshot: {'; '.join(found.faults)}")
-    elif found.unproven:
-        record.note("bundle", "warned", f"the bundle is intact, but {'; '.join(found.unproven)}")
+    verdict = stored.judge(store, sidecar.bundle, keys, snapshot, content)
+    if verdict.state is not stored.State.COMPLETE:
+        record.note("bundle", "failed", verdict.saw)
     else:
-        saw = f"the bundle has {plural(len(bundle.files), 'file')}, with the CAs and keys of the snapshot's cluster"
-        record.note("bundle", "passed", saw)
+        record.note("bundle", "warned" if verdict.unproven else "passed", verdict.saw)

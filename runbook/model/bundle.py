@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 from dataclasses import dataclass, field
 
 MODES = (0o600, 0o644, 0o700, 0o755)
@@ -14,6 +15,11 @@ class File:
     path: str
     content: bytes = field(repr=False)
     mode: int = 0o600
+
+    @property
+    def text(self) -> str:
+        """The content, for a parser."""
+        return self.content.decode(errors="replace")
 
 
 @dataclass(frozen=True)
@@ -30,6 +36,32 @@ class Bundle:
     cluster_configuration: str = field(repr=False)
     kubelet_configuration: str = field(default="", repr=False)
     name: str = ""
+    etcd_pki: str = "/etc/kubernetes/pki/etcd"
+    """The directory of etcd's CA."""
+    kubelet_flags: tuple[tuple[str, str], ...] = ()
+    not_files: tuple[str, ...] = ()
+    """Paths that a setting names, and that are directories or sockets on the host."""
+    complete: bool | None = None
+    """The verdict of the backup that has just read it, for the sidecar."""
+
+    @property
+    def pki(self) -> str:
+        """The directory of Kubernetes' CAs."""
+        return posixpath.dirname(self.etcd_pki)
+
+    @property
+    def pods(self) -> dict[str, File]:
+        """The manifests, by :meth:`pod_name`."""
+        return {name: file for file in self.files if (name := self.pod_name(file.path))}
+
+    def pod_name(self, path: str) -> str:
+        """Return a manifest's name without its ending; "" for any other file."""
+        directory, name = posixpath.split(path)
+        return posixpath.splitext(name)[0] if directory == self.manifests else ""
+
+    def has(self, path: str) -> bool:
+        """Return True if the bundle has this file, which may be empty."""
+        return any(file.path == path for file in self.files)
 
     def content(self, path: str) -> bytes:
         """Return a file's content; b"" if the bundle does not have it."""

@@ -41,6 +41,7 @@ from runbook.snapshots.sealing import Unsealable
 from runbook.snapshots.selection import Found, NoneFits, aged, find
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.registry import open_store
+from runbook.supervisors.kubeadm.stored import read_completed
 from runbook.view.progress import waiting
 
 if TYPE_CHECKING:
@@ -366,7 +367,9 @@ def _fetched(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | Non
             facts = inspect_source(mine)
         if plan.fresh_hosts:
             stored = bundles.nearest(store, found.sidecar, source.signed_by)
-            mine = replace(mine, bundle=bundles.read(store, stored, identities or _keys(source, stored.name, "")[0]))
+            keys = identities or _keys(source, stored.name, "")[0]
+            bundle = read_completed(store, found.sidecar, stored, keys, source.signed_by, plan.rebuild.files)
+            mine = replace(mine, bundle=bundle)
     _same(where, facts.sha256, bound)
     return replace(plan, snapshot=mine)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import io
 import json
+import posixpath
 import tarfile
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
@@ -14,7 +15,7 @@ import pyrage
 
 from runbook.base import formats
 from runbook.base.age_keys import recipient
-from runbook.base.untrusted import load
+from runbook.base.untrusted import Untrusted, load
 from runbook.model.bundle import MODES, Bundle, File
 from runbook.planfile.locations import host_path
 from runbook.snapshots import catalogue
@@ -38,19 +39,23 @@ def write(store: Store, snapshot: str, bundle: Bundle, recipients: Sequence[str]
     if len(stored) > MAX_BYTES:
         raise StoreTrouble(f"the bundle has more than {MAX_BYTES} bytes", "move large files out of the pods' volumes")
     store.write(snapshot + BUNDLE, [stored])
-    return StoredBundle(snapshot + BUNDLE, len(stored), hashlib.sha256(stored).hexdigest())
+    return StoredBundle(snapshot + BUNDLE, len(stored), hashlib.sha256(stored).hexdigest(), bundle.complete)
 
 
 def read(store: Store, stored: StoredBundle, identities: Sequence[Any]) -> Bundle:
     """Return a sidecar's bundle. Raises StoreTrouble, and Unsealable, which may be Locked."""
+    data = bytearray()
     try:
-        data = store.read_small(stored.name, MAX_BYTES)
+        for piece in store.read(stored.name):
+            data += piece
+            if len(data) > MAX_BYTES:  # the store works, so another try would not help
+                raise Unsealable(f"{stored.name} has more than {MAX_BYTES} bytes, so runbook did not write it")
     except NotThere:
         raise Unsealable(f"{stored.name} is missing from the store") from None
     if hashlib.sha256(data).hexdigest() != stored.sha256:
         raise Unsealable(f"{stored.name} does not have the SHA-256 that the sidecar file names")
     try:
-        return _opened(stored.name, pyrage.decrypt(data, list(identities)))
+        return _opened(stored.name, pyrage.decrypt(bytes(data), list(identities)))
     except pyrage.DecryptError as error:
         raise Locked(f"{stored.name} cannot be decrypted with the given private key: {error}") from None
 
@@ -58,13 +63,14 @@ def read(store: Store, stored: StoredBundle, identities: Sequence[Any]) -> Bundl
 def nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str] = ()) -> StoredBundle:
     """Return the snapshot's own bundle, or else that of the cluster's good snapshot that is nearest in time.
 
-    The files rarely change, and the caller checks that they fit. Raises StoreTrouble, which may be NoBundle.
+    An incomplete one of another snapshot comes last. The files rarely change, and the caller checks that they fit.
+    Raises StoreTrouble, which may be NoBundle.
     """
     if sidecar and sidecar.bundle:
         return sidecar.bundle
     items = catalogue.read(store, datetime.now(UTC)).items if sidecar else ()
     others = [
-        (abs(one.taken - sidecar.taken), one.bundle)
+        ((one.bundle.is_incomplete, abs(one.taken - sidecar.taken)), one.bundle)
         for item in items
         if sidecar and item.good and (one := item.sidecar) and one.bundle and one.cluster == sidecar.cluster
         if not signed_by or is_signed(one, signed_by)
@@ -76,7 +82,14 @@ def nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str] = ()
 
 
 def _archive(bundle: Bundle) -> bytes:
-    about = {formats.KEY: str(formats.BUNDLE), "host": bundle.host, "manifests": bundle.manifests}
+    about = {
+        formats.KEY: str(formats.BUNDLE),
+        "host": bundle.host,
+        "manifests": bundle.manifests,
+        "etcd_pki": bundle.etcd_pki,
+        "kubelet_flags": dict(bundle.kubelet_flags),
+        "not_files": bundle.not_files,
+    }
     texts = {_ABOUT: json.dumps(about), _CLUSTER: bundle.cluster_configuration, _KUBELET: bundle.kubelet_configuration}
     own = (File(name, text.encode()) for name, text in texts.items())
     out = io.BytesIO()
@@ -113,4 +126,12 @@ def _bundle(name: str, about: Mapping[str, Any], found: Mapping[str, File]) -> B
     if odd := next((file for file in files if file.mode not in MODES), None):
         raise ValueError(f"{odd.path} has the mode {odd.mode:o}")
     cluster, kubelet = (found[key].content.decode() for key in (_CLUSTER, _KUBELET))
-    return Bundle(str(about["host"]), about["manifests"], files, cluster, kubelet, name)
+    more, flags = Untrusted(about, _ABOUT), Untrusted(about, _ABOUT).maybe("kubelet_flags")
+    # A bundle of 0.3.0 has none of the further keys, but always etcd's CA.
+    of_etcd = [posixpath.dirname(file.path) for file in files if file.path.endswith("/etcd/ca.key")]
+    return Bundle(
+        *(str(about["host"]), about["manifests"], files, cluster, kubelet, name),
+        etcd_pki=more.text("etcd_pki", min(of_etcd, key=len, default=Bundle.etcd_pki)),
+        kubelet_flags=tuple((flag, flags.text(flag)) for flag in flags),
+        not_files=more.texts("not_files"),
+    )

@@ -99,6 +99,13 @@ class StoredBundle:
     name: str
     size: int
     sha256: str
+    complete: bool | None = None
+    """Whether it has all that the control plane needs. None for one of 0.3.0, until `snapshot verify` has read it."""
+
+    @property
+    def is_incomplete(self) -> bool:
+        """True if it is known to lack something."""
+        return self.complete is False
 
 
 @dataclass(frozen=True)
@@ -259,7 +266,12 @@ _STORED: Mapping[str, tuple[Test, bool]] = {
     "compressed": (lambda value: value in ("", "zstd"), False),
     "recipients": (lambda value: isinstance(value, list) and all(_text(v) for v in value), False),
 }
-_BUNDLE: Mapping[str, tuple[Test, bool]] = {"name": (_text, True), "size": (_number, True), "sha256": (_sum, True)}
+_BUNDLE: Mapping[str, tuple[Test, bool]] = {
+    "name": (_text, True),
+    "size": (_number, True),
+    "sha256": (_sum, True),
+    "complete": (lambda value: value is None or isinstance(value, bool), False),
+}
 _IDENTITY: Mapping[str, tuple[Test, bool]] = {
     "kube_system": (lambda value: isinstance(value, bool), True),
     "kubeadm_config": (lambda value: isinstance(value, bool), True),

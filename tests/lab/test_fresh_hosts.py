@@ -12,10 +12,12 @@ import yaml
 from tests.faults.kit import begins
 from tests.lab.repairkit import LEFT, MANIFESTS
 from tests.lab.test_snapshot_save import Keeper
+from tests.support.kubeadm_host import pod
 from tests.unit.checks.test_admission_webhooks import FAILURE, SUSPEND, webhook
 
 pytestmark = pytest.mark.lab
 POLICY = "/etc/kubernetes/pki/audit.yaml"
+FIFTH = f"{MANIFESTS}/fifth.yaml"
 FILES = "find /etc/kubernetes /var/lib/etcd ! -type d | sort; crictl ps -q"
 
 
@@ -30,6 +32,7 @@ def desk(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Keeper:
     made.store.mkdir(mode=0o700)
     made.write_backup(bundle=True)
     on(made, f"echo 'kind: Policy' > {POLICY}")
+    made.lab.exec("m2", ["sh", "-c", f'printf %s "$0" > {FIFTH}', pod("fifth", command=["sleep", "1000"])], check=True)
     made.save()
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(made.identity))
     return made
@@ -54,6 +57,7 @@ def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(desk: Keeper) -> 
     desk.runbook("resume")
     desk.lab.wait_healthy(60)
     assert on(desk, f"cat /etc/kubernetes/pki/ca.key {POLICY}") == [f"{key}kind: Policy\n"] * 3
+    assert on(desk, f"ls {FIFTH}") == [f"{FIFTH}\n"] * 3
     own = on(desk, f"grep -e --advertise-address {MANIFESTS}/kube-apiserver.yaml")
     assert [line.strip().rpartition("=")[2] for line in own] == [host.ip for host in desk.lab.nodes]
     parts = (key.splitlines()[1], base64.b64encode(key.encode()).decode()[48:100])

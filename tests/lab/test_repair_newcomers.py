@@ -11,6 +11,7 @@ from tests.faults.triage.damage import do
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import eventually
 from tests.lab.repairkit import MANIFESTS, finish, furnished, members, on
+from tests.support.kubeadm_host import pod
 
 pytestmark = pytest.mark.lab
 
@@ -28,6 +29,8 @@ def test_a_host_that_was_reset_gets_its_files_and_the_edits_of_the_serving_membe
     desk.lab.wait_healthy(120)
     desk.etcdctl("m1", "member", "remove", f"{members(desk)['m3']['ID']:x}")  # as the real reset does
     on(desk, "m3", f"cp {MANIFESTS}/etcd.yaml /root")  # an old copy must not count as a manifest that was moved
+    fifth = pod("fifth", command=["sleep", "1000"])
+    desk.lab.exec("m1", ["sh", "-c", f'printf %s "$0" > {MANIFESTS}/fifth.yaml', fifth], check=True)
     do(desk, "reset m3")
     way = desk.triage()["ways"]["replace-member"]
     desk.runbook("run", way["plan"], "--yes", "--verbose", "--log-file", desk.home / "log")
@@ -35,6 +38,7 @@ def test_a_host_that_was_reset_gets_its_files_and_the_edits_of_the_serving_membe
     assert on(desk, "m3", f"grep -c -e {flag} {MANIFESTS}/kube-apiserver.yaml; cat {policy}") == "1\nkind: Policy\n"
     assert on(desk, "m3", "stat -c %a /etc/kubernetes/pki/ca.key /etc/kubernetes/pki/sa.key") == "600\n600\n"
     assert on(desk, "m3", f"grep -l 10.0.1.10 {MANIFESTS}/*") == f"{MANIFESTS}/etcd.yaml\n", "only as its peer"
+    assert on(desk, "m3", f"cat {MANIFESTS}/fifth.yaml") == fifth
     key = on(desk, "m1", "cat /etc/kubernetes/pki/ca.key")
     parts = (key.splitlines()[1], base64.b64encode(key.encode()).decode()[48:100])
     here = b"".join(file.read_bytes() for file in desk.home.rglob("*") if file.is_file()).decode(errors="replace")

@@ -99,7 +99,7 @@ class Member:
 
     def bundle(self) -> bundling.Read:
         """Read the host's bundle."""
-        return bundling.read(self._target, self._ask)
+        return bundling.read(self._target)
 
     def require_unlocked(self, backup: Backup) -> None:
         """Raise HostLocked during a restore."""

@@ -12,13 +12,13 @@ from runbook.base.text import listed, printable
 from runbook.checks.host_configs import plane_of
 from runbook.checks.preflight import snapshot_content
 from runbook.model.check import Answers, Check
-from runbook.model.finding import Finding
+from runbook.model.finding import LATER, Finding
 from runbook.model.network_address import url_address
 from runbook.model.plan import Plan
 from runbook.model.step import Result, RunInputs
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.objects.nodes import nodes_in
-from runbook.supervisors.kubeadm import fit
+from runbook.supervisors.kubeadm import fit, kubelet
 from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 
 AGAIN = "write the plan again with `runbook init --fresh-hosts`"
@@ -49,10 +49,16 @@ class BundleFits(Check, id="BundleFits"):
             yield self.blocks("", f"{name} does not fit: {'; '.join(found['faults'])}", "use another snapshot")
         elif differs := list(_differences(plan, plane)):
             yield self.blocks("", f"the plan does not match {name}: {'; '.join(differs)}", AGAIN)
+        elif found["lacks"]:  # NewMachines blocks unless the machines have the vital ones
+            saw = "; ".join([f"{name} lacks {listed(found['lacks'])}", *found["unproven"]])
+            yield self.warns("", saw, "put these files on each new machine, or use another snapshot")
         elif found["unproven"]:
             yield self.warns("", f"{name}: {'; '.join(found['unproven'])}", "if the run fails, roll it back")
         else:
             yield self.ok("", f"{name}, from {plane.bundle.host}, has the CAs and the keys of the snapshot's cluster")
+        if plane and (own := "; ".join(kubelet.not_passed_on(plane.bundle, plane.address))):
+            do = f"give each new machine its own version of what it needs of these: {own}"
+            yield self.warns("", f"the new machines do not get {own}", do, LATER)
         if found["nodes"] and (odd := list(_odd_removals(plan, found["nodes"]))):
             yield self.warns("", "; ".join(odd), "correct spec.restore.freshHosts.removeNodes, unless you mean that")
 

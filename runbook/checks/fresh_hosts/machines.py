@@ -40,7 +40,7 @@ class NewMachines(Check, id="NewMachines"):
         for node, (files, pods, sockets, absent) in heard(answers, plan.nodes):
             found = [self.blocks(node.name, *fault) for fault in _used(Target(plan, bound, node), files, pods, sockets)]
             if paths := absent.out.split():
-                saw = f"the manifests mount {printable(listed(paths))}, which neither the host nor the bundle has"
+                saw = f"the manifests need {printable(listed(paths))}, which neither the host nor the bundle has"
                 found.append(self.blocks(node.name, saw, "create them on the host"))
             yield from found or [self.ok(node.name, "the host has no file and no pod of a cluster")]
 

@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError
-from runbook.checks.commands import ask, script
+from runbook.checks.commands import ask, is_member, script
 from runbook.checks.static_pods import manifests
-from runbook.cluster import clients
 from runbook.model import repair_order
+from runbook.model.bundle import Bundle
 from runbook.model.check import Answers, Check, heard
-from runbook.model.finding import Finding
+from runbook.model.finding import LATER, Finding
 from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import Verb
+from runbook.model.services import API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.supervisors.kubeadm import capture, comparison, donation, kubelet, needs
+from runbook.supervisors.kubeadm.newcomer import Newcomer
 from runbook.supervisors.static_pods import blank_host, pod_manifest
 
+BLANK = "the host has none of kubeadm's files"
 BY_HAND = "remove the member if etcd still lists it, and use `kubeadm join --control-plane`"
 SKEW = {"kubeadm": range(2), "kubelet": range(-3, 1)}
 """By how many minor versions each may be newer than the API server, in Kubernetes' version skew policy."""
@@ -41,37 +47,80 @@ class BlankHosts(Check, id="BlankHosts"):
         return plan.is_stacked and bool(repair_order.newcomers(plan.repair))
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The donor shows what it would give to each newcomer. A newcomer says whether it needs that."""
-        newcomers, places = repair_order.newcomers(n.plan.repair), blank_host.places(n.node)
+        """The donor shows what it would give, without its private keys. A newcomer says whether it needs that."""
         if n.name == blank_host.donor(n.plan, n.bound.absent):
-            kubectl = clients.kubectl_words(n, 10)
-            each = (blank_host.adapting(n.plan, n.node, at) for at in newcomers.values())
-            return [script(blank_host.DONOR_LACKS, *places, *words, *kubectl) for words in each]
-        if n.name in newcomers:
-            return [script(blank_host.IS_BLANK, *places), *PROGRAMS]
-        return ()
+            return [capture.question(n, with_keys=False)]
+        if n.name in repair_order.newcomers(n.plan.repair):
+            return [capture.outline(n), script(blank_host.IS_BLANK, *blank_host.places(n.node)), *PROGRAMS]
+        return [capture.outline(n)] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The keys of the CAs leave their host, so the responder is told before the question."""
         asked = {node.name: results for node, results in heard(answers, plan.nodes)}
         donor = blank_host.donor(plan, bound.absent)
-        for index, name in enumerate(repair_order.newcomers(plan.repair)):
+        for name, at in repair_order.newcomers(plan.repair).items():
             if name == donor or not {name, donor} <= asked.keys():
                 continue
-            blank, kubeadm, unit, addresses, kubelet = asked[name]
-            if not blank.ok:
+            _, blank, *_ = asked[name]
+            if blank.ok:
+                yield from self._of_blank(plan, at, plan.node(donor), asked)
+            else:
                 yield self.ok(name, "the host needs no files from another one")
-                continue
-            node, given = plan.node(name), asked[donor][index]
-            faults = [*_of_newcomer(node, kubeadm, unit, addresses)] or [*_of_donor(plan, donor, node, given)]
-            if not faults:
-                version = pod_manifest.manifest(_parts(given)[3]).version
-                faults = [*_of_versions(version, SKEW, kubeadm=kubeadm, kubelet=kubelet)]
-            yield from (self.blocks(name, f"the host has none of kubeadm's files, and {saw}", do) for saw, do in faults)
-            if not faults:
-                more = "".join(f", {printable(file)}" for file in _parts(given)[1].splitlines())
-                saw = f"the host has none of kubeadm's files: it gets the CAs with their keys{more} and the manifests"
-                yield self.warns(name, f"{saw} from {donor}", "if you give the repair up, remove those keys there")
+
+    def _of_blank(self, plan: Plan, at: int, donor: Node, asked: Mapping[str, Sequence[Result]]) -> Iterator[Finding]:
+        name = plan.repair[at].target
+        *_, kubeadm, unit, addresses, kubelet_version = asked[name]
+        try:
+            given = capture.parse(donor, asked[donor.name][0])
+        except ParseError as error:
+            yield self.blocks(name, f"{BLANK}, and {donor.name} does not show its own: {error}", "check that host")
+            return
+        new = donation.newcomer(plan, at, donor, given)
+        faults = [*_of_newcomer(new.node, kubeadm, unit, addresses)] or [*_of_donor(plan, new, given.causes)]
+        if not faults:
+            version = needs.pods(new.bundle)[API_SERVER].version
+            faults = [*_of_versions(version, SKEW, kubeadm=kubeadm, kubelet=kubelet_version)]
+        if faults:
+            yield from (self.blocks(name, f"{BLANK}, and {saw}", do) for saw, do in faults)
+            return
+        saw = f"{BLANK}: it gets {listed(_gets(new))} and the manifests from {donor.name}"
+        yield self.warns(name, "; ".join([saw, *given.warnings]), "if you give the repair up, remove those keys there")
+        if lacking := list(_not_given(new, donor, _outlines(plan, asked))):
+            do = f"give {name} its own version of what it needs of these: {'; '.join(lacking)}"
+            yield self.warns(name, f"the host does not get {'; '.join(lacking)}", do, LATER)
+
+
+def _gets(new: Newcomer) -> Iterator[str]:
+    bundle = new.bundle
+    usual = {need.path for need in needs.of(bundle) if not need.pod} | {bundle.pods[name].path for name in COMPONENTS}
+    yield "the CAs with their keys"
+    yield from (file.path for file in bundle.files if file.path not in usual)
+    if address := kubelet.node_ip(bundle, new.old_address, blank_host.address(new.node)):
+        yield f"the kubelet's --node-ip={address}"
+
+
+def _outlines(plan: Plan, asked: Mapping[str, Sequence[Result]]) -> dict[str, Bundle]:
+    found = {}
+    for name, (outline, *_) in asked.items():
+        with contextlib.suppress(ParseError):
+            found[name] = capture.parse(plan.node(name), outline).bundle
+    return found
+
+
+def _not_given(new: Newcomer, donor: Node, hosts: Mapping[str, Bundle]) -> Iterator[str]:
+    """Yield the static pods and the kubelet's settings that another host has, and that the newcomer will lack."""
+    own = hosts.get(new.node.name, replace(new.bundle, files=(), kubelet_flags=()))
+    withheld, flags = donation.withheld(donor, hosts[donor.name]), {*kubelet.added_flags(own)}
+    for name, why in withheld.items():
+        if name not in own.pods:
+            yield f"{hosts[donor.name].pods[name].path} of {donor.name}, because {why}"
+    yield from (f"{what} of {donor.name}" for what in kubelet.not_passed_on(new.bundle, new.old_address, flags))
+    pods, flags = {*withheld, *own.pods}, flags | kubelet.added_flags(new.bundle).keys()
+    for other in hosts.values():
+        lacking = [other.pods[name].path for name in comparison.only_there(other, new.bundle) if name not in pods]
+        lacking += [f"the kubelet's --{name}" for name in kubelet.added_flags(other) if name not in flags]
+        if lacking:
+            yield f"{listed(lacking)}, which {other.host} has and {donor.name} lacks"
 
 
 def unfit(node: Node, answers: Sequence[Result], version: str) -> list[tuple[str, str]]:
@@ -79,10 +128,6 @@ def unfit(node: Node, answers: Sequence[Result], version: str) -> list[tuple[str
     kubeadm, unit, addresses, kubelet = answers
     versions = _of_versions(version, SKEW | {"kubeadm": range(1)}, kubeadm=kubeadm, kubelet=kubelet)
     return [*_of_newcomer(node, kubeadm, unit, addresses), *versions]
-
-
-def _parts(result: Result) -> list[str]:
-    return [part.strip("\n") for part in result.out.split("\n#runbook\n")]
 
 
 def _of_newcomer(node: Node, kubeadm: Result, kubelet: Result, addresses: Result) -> Iterator[tuple[str, str]]:
@@ -115,19 +160,23 @@ def _of_versions(version: str, skew: Mapping[str, range], **programs: Result) ->
             yield f"its {name} is 1.{own}, but the cluster has Kubernetes 1.{cluster}", f"install {name} 1.{cluster}"
 
 
-def _of_donor(plan: Plan, donor: str, node: Node, given: Result) -> Iterator[tuple[str, str]]:
-    if len(parts := _parts(given)) != 5:
-        yield f"{donor} does not show its own: {given.tail(1)}", "check that host"
-        return
-    mended = any(repair.target == donor and repair.verb in (Verb.RESTART, Verb.RENEW) for repair in plan.repair)
-    if lacks := [line for line in parts[0].splitlines() if line.startswith("/") or not mended]:
-        yield f"{donor} lacks {printable(listed(lacks))}", f"list another member first in spec.nodes, or {BY_HAND}"
+def _of_donor(plan: Plan, new: Newcomer, causes: Sequence[str]) -> Iterator[tuple[str, str]]:
+    bundle, donor, node = new.bundle, new.bundle.host, new.node
+    lacks = needs.lacks(bundle)
+    if any(repair.target == donor and repair.verb in (Verb.RESTART, Verb.RENEW) for repair in plan.repair):
+        lacks = needs.lacks_on_disk(bundle)  # its API server may answer only after that repair
+    if kubelet.setting(bundle.cluster_configuration, "certificatesDir") not in ("", bundle.pki):
+        lacks.append(f"{bundle.pki} as the certificatesDir of the ConfigMap kubeadm-config")
+    if lacks:
+        saw = "; ".join([f"{donor} lacks {listed(lacks)}", *causes])
+        yield printable(saw), f"list another member first in spec.nodes, or {BY_HAND}"
         return
     try:
-        etcd, api = pod_manifest.manifest(parts[2]), pod_manifest.manifest(parts[3])
+        pods = {name: pod_manifest.manifest(new.manifest(name)) for name in COMPONENTS}
     except ParseError as error:
         yield f"the manifests of {donor} cannot be copied: {error}", BY_HAND
         return
+    etcd, api = pods[ETCD], pods[API_SERVER]
     wrong = (
         ["its etcd has a configuration file"] if etcd.config_file else [*manifests.differences(node, etcd, alone=False)]
     )

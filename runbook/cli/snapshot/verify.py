@@ -40,6 +40,7 @@ def verify(
     """Read a whole snapshot and check it: checksum, database, keys, sidecar. Exit code 3: damaged.
 
     URL is STORE/NAME or STORE?latest=verified. The snapshot may be in a zip, as k3s and RKE2 write it.
+    Its bundle is checked too; a fault of the bundle is only a warning.
     """
     source = snapshot_of(what, plan, identity_file, endpoint, region)
     try:

@@ -1,45 +1,240 @@
-"""Read a bundle from a control-plane host. It passes through memory only."""
+"""Read a bundle from a control-plane host. It passes through memory only.
+
+The host first shows its manifests. Each sequel asks for the files that the answers so far name.
+"""
 
 from __future__ import annotations
 
 import base64
+import posixpath
+import re
+import stat
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from runbook.base.text import listed, printable
-from runbook.base.untrusted import ParseError
+from runbook.base.untrusted import ParseError, from_yaml, whole
 from runbook.cluster import clients
+from runbook.cluster.commands import script
 from runbook.model.bundle import Bundle, File
+from runbook.model.plan import Node
+from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result, Target
 from runbook.planfile.locations import host_path
-from runbook.supervisors.kubeadm import scripts
-from runbook.supervisors.static_pods import blank_host
+from runbook.supervisors.kubeadm import kubelet, needs, scripts
+from runbook.supervisors.kubeadm.needs import Kind, Need
+from runbook.supervisors.static_pods import pod_manifest
 
 ASKING = 15.0
 """Seconds for one request to the API server."""
+REQUIRED_BYTES, OPTIONAL_BYTES, ALL_BYTES = 4_000_000, 1_000_000, 12_000_000
+"""The most of one file, and of all. With the archive's own bytes, that stays below ``bundles.MAX_BYTES``."""
+ENTRIES = 300
+"""A volume with so many files is not taken for configuration."""
+ROUNDS = 12
+_HEADERS = 3072
+"""The most bytes that an archive adds to a file."""
+_ENDINGS = (".yaml", ".yml", ".json")
+_WHY = {"absent": "does not exist", "large": "is too large", "unreadable": "cannot be read"}
 
 
-def question(n: Target) -> Command:
-    """Return the read-only command that prints the host's bundle."""
-    paths = n.node.paths
-    words = (*blank_host.places(n.node), paths.data_dir, paths.wal_dir, *clients.kubectl_words(n, ASKING))
-    argv = ("sh", "-c", scripts.CAPTURE, "runbook", *words)
-    return Command(argv, n.plan.timeouts.command, changes=False, large=True)
+@dataclass(frozen=True)
+class Captured:
+    """A host's bundle. ``causes`` say why it lacks what it must have, and ``warnings`` what else was left out."""
+
+    bundle: Bundle
+    causes: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+    socket: str = ""
+    """The endpoint of the host's container runtime, if the kubelet's settings name it."""
 
 
-def parse(n: Target, result: Result) -> tuple[Bundle, list[str]]:
-    """Return the bundle, and warnings. Raises ParseError, which never quotes the output."""
+def outline(n: Target) -> Command:
+    """Return the question for only the manifests and the kubelet's settings."""
+    return script(scripts.CAPTURE, n.node.paths.manifests, timeout=n.plan.timeouts.command, changes=False)
+
+
+def question(n: Target, *, with_keys: bool = True) -> Command:
+    """Return the question for the host's bundle. Without keys, a file with a private key gets a placeholder."""
+    first = outline(n)
+    argv = (*first.argv, *clients.kubectl_words(n, ASKING))
+    return replace(first, argv=argv, large=True, sequel=_More(n.node, first.timeout, with_keys))
+
+
+def parse(node: Node, result: Result) -> Captured:
+    """Parse the whole answer to either question. Raises ParseError, which never quotes the output."""
     if not result.ok:
         raise ParseError(Result(result.code, err=result.err).tail(1) or f"exit code {result.code}")
-    files, texts, odd = [], {}, []
+    answer = _Answer(node, result.out)
+    bundle, wanted = answer.bundle, answer.wanted()
+    causes = [answer.why_not(need.path) for need in needs.missing(bundle)]
+    if "failure" in answer.texts:
+        causes.append(f"the API server does not answer: {Result(1, err=answer.texts['failure']).tail(1)}")
+    passed = [need.path for need in wanted if need.kind is Kind.OPTIONAL and answer.is_left_out(need.path)]
+    warnings = [*answer.warnings, *answer.volumes_left_out()]
+    if passed:
+        warnings.append(f"some files are left out: {listed(map(answer.why_not, passed[:10]))}")
+    instance = "".join(line.file().text for line in answer.of_kind("instance"))
+    return Captured(bundle, tuple(causes), tuple(warnings), kubelet.socket(bundle, instance))
+
+
+@dataclass(frozen=True)
+class _More:
+    """The sequel that asks for whatever is wanted and was not asked for yet."""
+
+    node: Node = field(compare=False)
+    timeout: float
+    with_keys: bool
+    rounds: int = ROUNDS
+
+    def __call__(self, result: Result) -> Command | None:
+        try:
+            words = list(_Answer(self.node, result.out).open_questions())
+        except ParseError:  # `parse` reports it
+            return None
+        if not (words and self.rounds):
+            return None
+        more = script(scripts.CAPTURE_MORE, str(self.with_keys).lower(), *words, timeout=self.timeout, changes=False)
+        return replace(more, large=True, sequel=replace(self, rounds=self.rounds - 1))
+
+
+class _Line(NamedTuple):
+    """See show.sh."""
+
+    kind: str
+    detail: str
+    content: bytes
+    path: str
+
+    def file(self) -> File:
+        """On the host, a directory may be all that protects a file."""
+        own, *above = [int(mode, 8) for mode in re.findall("[0-7]+", self.detail)] or [0]
+        is_public = own & stat.S_IROTH and all(mode & stat.S_IXOTH for mode in above)
+        if own & stat.S_IXUSR:
+            return File(self.path, self.content, 0o755 if is_public else 0o700)
+        return File(self.path, self.content, 0o644 if is_public else 0o600)
+
+
+class _Answer:
+    """What a host has shown so far."""
+
+    def __init__(self, node: Node, out: str) -> None:
+        try:
+            rows = (line.split(" ", 3) for line in out.split("\n") if line)
+            self.lines = [
+                _Line(kind, more, base64.b64decode(data[1:], validate=True), path) for kind, more, data, path in rows
+            ]
+        except ValueError:
+            raise ParseError("the host's answer is incomplete") from None
+        self.states = {line.path: line.kind for line in self.of_kind("file", "other", *_WHY)}
+        self.sizes = {line.path: whole(line.detail) or 0 for line in self.of_kind("entry")}
+        self.texts = {line.path: line.file().text for line in self.of_kind("text")}
+        self.warnings: list[str] = []
+        files = (line.file() for line in self.of_kind("file") if not host_path(line.path))
+        self.bundle = within_limit(
+            Bundle(
+                host=node.name,
+                manifests=node.paths.manifests,
+                files=(*self._manifests(), *files),
+                cluster_configuration=self.texts.get("kubeadm-config", ""),
+                kubelet_configuration=self.texts.get("kubelet-config", ""),
+                etcd_pki=posixpath.dirname(node.paths.etcd_ca),
+                kubelet_flags=kubelet.flags_in(line.file().text for line in self.of_kind("flags")),
+                not_files=tuple(line.path for line in self.of_kind("other")),
+            )
+        )
+        self.needs = needs.of(self.bundle)
+
+    def of_kind(self, *kinds: str) -> list[_Line]:
+        return [line for line in self.lines if line.kind in kinds]
+
+    def _manifests(self) -> Iterator[File]:
+        """The kubelet reads files with any ending. A copy is left out: it would overrule the edits."""
+        taken: dict[str, str] = {}
+        for file in sorted((line.file() for line in self.of_kind("manifest")), key=_originals_first):
+            directory, name = posixpath.split(file.path)
+            if (pod := _pod_in(file)) in taken:
+                self.warnings.append(printable(f"{file.path} is left out, because {taken[pod]} has the same pod"))
+            elif pod:
+                taken[pod] = name
+                yield replace(file, path=f"{directory}/{re.sub(r'[^A-Za-z0-9._+-]', '-', name)}")
+
+    def _entries(self, volume: Need) -> list[str]:
+        return [path for path in self.sizes if needs.is_within(path, volume.path)]
+
+    def _in_volume(self, volume: Need) -> list[Need]:
+        found = (replace(volume, path=path, kind=Kind.OPTIONAL) for path in self._entries(volume))
+        return needs.worth_copying(self.bundle, found, self.needs)
+
+    def _is_copied(self, volume: Need) -> bool:
+        sizes = [self.sizes[path] for path in self._entries(volume)]
+        small = sum(size for size in sizes if size <= OPTIONAL_BYTES)
+        return volume.kind is Kind.CONFIGURATION and len(sizes) < ENTRIES and small <= REQUIRED_BYTES
+
+    def _volumes(self) -> list[Need]:
+        return [need for need in self.needs if need.kind in (Kind.CONFIGURATION, Kind.DATA) and need.path.isprintable()]
+
+    def wanted(self) -> list[Need]:
+        """Return each file to copy once, as required if anything requires it."""
+        found = [need for volume in self._volumes() if self._is_copied(volume) for need in self._in_volume(volume)]
+        found += [need for kind in (Kind.OPTIONAL, Kind.REQUIRED) for need in self.needs if need.kind is kind]
+        return list({need.path: need for need in found}.values())
+
+    def open_questions(self) -> Iterator[str]:
+        """Yield the arguments of capture_more.sh."""
+        for need in self.wanted():
+            if need.path not in self.states and not host_path(need.path):
+                yield from ("file", str(REQUIRED_BYTES if need.kind is Kind.REQUIRED else OPTIONAL_BYTES), need.path)
+        for path in sorted({need.path for need in self._volumes()} - {line.path for line in self.of_kind("listed")}):
+            yield from ("list", str(ENTRIES), path)
+
+    def is_left_out(self, path: str) -> bool:
+        exists = self.states[path] not in ("absent", "other") if path in self.states else path in self.sizes
+        return exists and not self.bundle.has(path)
+
+    def why_not(self, path: str) -> str:
+        if fault := host_path(path):
+            return printable(f"the path {path} {fault}")
+        if self.states.get(path) == "file":
+            return f"{path} is empty" if self.bundle.has(path) else f"{path} does not fit beside the other files"
+        return f"{path} {_WHY.get(self.states.get(path, ''), 'was not read')}"
+
+    def volumes_left_out(self) -> Iterator[str]:
+        outputs = [need.path for need in self.needs if need.kind is Kind.OUTPUT]
+        for volume in {need.path: need for need in self._volumes() if not self._is_copied(need)}.values():
+            has_output = volume.kind is Kind.DATA and any(needs.is_within(path, volume.path) for path in outputs)
+            if not has_output and any(not self.bundle.has(need.path) for need in self._in_volume(volume)):
+                why = "is writable and not below /etc" if volume.kind is Kind.DATA else "has too much in it"
+                yield f"the volume {volume} {why}, so only the files that a setting names are copied"
+
+
+def within_limit(bundle: Bundle) -> Bundle:
+    """Return the bundle with as many files as a store takes. Large optional files go first."""
+    if sum(len(file.content) + _HEADERS for file in bundle.files) <= ALL_BYTES:
+        return bundle
+    required = {need.path for need in needs.of(bundle) if need.kind is Kind.REQUIRED}
+    required |= {file.path for file in bundle.pods.values()}
+    kept, room = [], ALL_BYTES
+    for file in sorted(bundle.files, key=lambda file: (file.path not in required, len(file.content))):
+        if len(file.content) + _HEADERS <= room:
+            room -= len(file.content) + _HEADERS
+            kept.append(file)
+    return replace(bundle, files=tuple(kept))
+
+
+def _originals_first(file: File) -> tuple[bool, bool, int]:
+    stem, ending = posixpath.splitext(posixpath.basename(file.path))
+    return ending not in _ENDINGS, stem not in COMPONENTS, len(stem)
+
+
+def _pod_in(file: File) -> str:
+    """Return the pod's name; "" if the file is no manifest, and its path if only the kubelet may be able to tell."""
     try:
-        for kind, data, path in (line.split(" ", 2) for line in result.out.splitlines()):
-            content = base64.b64decode(data.removeprefix(":"), validate=True)
-            if not kind.isdecimal():
-                texts[kind] = content.decode()
-            elif host_path(path):
-                odd.append(printable(path))
-            else:
-                files.append(File(path, content, int(kind, 8)))
-        bundle = Bundle(n.name, n.node.paths.manifests, tuple(files), texts["cluster"], texts["kubelet"])
-    except (ValueError, KeyError):
-        raise ParseError("the host's answer is incomplete") from None
-    return bundle, [f"the bundle lacks {listed(odd)}, because no plan could name such a path"] * bool(odd)
+        document = from_yaml(file.text)
+        if not isinstance(document, dict) or document.get("kind") != "Pod":
+            return ""
+        pod = pod_manifest.manifest(file.text)
+    except ParseError:
+        return file.path if file.path.endswith(_ENDINGS) else ""
+    return f"{pod.namespace}/{pod.name}"

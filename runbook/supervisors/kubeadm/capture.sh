@@ -1,56 +1,27 @@
-# Runs on a control plane; see blank_host.sh. Further arguments: etcd's data directory, its WAL directory or "", then
-# kubectl with its flags. Prints a line for each part of a bundle: kind or mode, content in base64, path. After a failure it
-# prints nothing, because such output may be logged. Read-only.
-# shellcheck disable=SC2154,SC2034 # blank_host.sh sets the variables, and reads PODS
+# Follows show.sh. Arguments: the manifest directory, then kubectl with its flags or nothing. Prints the manifests and
+# the kubelet's settings; with kubectl also kubeadm's two ConfigMaps, or why they cannot be read.
 
-set -eu
-data=$1 wal=${2:-$1}
-shift 2
-lacks=$(lacking | tr '\n' ' ')
-[ -z "$lacks" ] || { echo "this host lacks ${lacks% }" >&2; exit 1; }
-cluster=$(config_map kubeadm-config ClusterConfiguration "$@")
-kubelet=$(config_map kubelet-config kubelet "$@")
-PODS=$(cd -- "$manifests" && for pod in *.yaml *.yml *.json; do [ ! -f "$pod" ] || printf '%s\n' "$pod"; done)
-# A file may name another one beside it. Outside /etc, a directory rather has data or logs.
-in_volumes() {
-  { volumes; printf '%s\n' "$configs/patches"; } | of_the_cluster | not_the_systems | while IFS= read -r volume; do
-    case $volume in /etc/?*) [ ! -d "$volume" ] || find -L "$volume" -maxdepth 4 -name '.?*' -prune -o -type f -print ;; esac
-  done | worth_copying
-}
-# kubeadm mounts the directories of the system's CAs. Only a file that a flag names counts there.
-not_the_systems() { grep -v -E '^(/etc/(ssl/certs|ca-certificates|pki)|/usr(/local)?/share)(/|$)' || :; }
-of_the_cluster() {
-  while IFS= read -r file; do
-    case ${file%/}/ in
-      */ca-certificates.crt/ | */ca-bundle.crt/ | */tls-ca-bundle.pem/) continue ;;
-      /etc/ssl/ | /etc/hosts/ | /etc/localtime/ | /etc/machine-id/ | /etc/nsswitch.conf/ | /etc/resolv.conf/) continue ;;
-      /proc/* | /sys/* | /dev/* | /run/* | /var/run/* | /var/log/* | /var/lib/kubelet/*) continue ;;
-      "$data"/* | "$wal"/* | "$manifests"/* | "$configs"/tmp/* | "$configs"/super-admin.conf/) continue ;;
-    esac
-    printf '%s\n' "${file%/}"
-  done
-}
-is_public() {
-  [ -n "$(find -L "$1" -maxdepth 0 -perm -004)" ] || return 1
-  above=$1
-  while above=${above%/*} && [ -n "$above" ]; do
-    [ -n "$(find -L "$above" -maxdepth 0 -perm -001)" ] || return 1
-  done
+manifests=$1
+shift
+text() { say text - "$(printf %s "$2" | base64 -w 0)" "$1"; }
+config_map() {
+  name=$1 key=$2
+  shift 2
+  exec 3>&1
+  why=$(
+    exec 2>&1
+    value=$(timeout 20 "$@" get configmap "$name" -n kube-system --ignore-not-found -o "jsonpath={.data.$key}") || exit 1
+    text "$name" "$value" >&3
+  ) || { text failure "${why:-kubectl took too long}"; return 1; }
 }
 parts() {
-  printf %s "$cluster" | line cluster -
-  printf %s "$kubelet" | line kubelet -
-  {
-    shared_files
-    for pod in $PODS; do printf '%s\n' "$manifests/$pod"; done
-    { named_files; mounted_files; in_volumes; } | of_the_cluster
-  } | sort -u | while IFS= read -r file; do
-    kind=600
-    ! is_public "$file" || kind=644
-    [ ! -x "$file" ] || kind=$(echo "$kind" | tr 64 75)
-    content=$(base64 -w 0 < "$file")
-    printf '%s :%s %s\n' "$kind" "$content" "$file"
+  for file in "$manifests"/*; do show manifest 1048576 "$file"; done
+  for file in /var/lib/kubelet/kubeadm-flags.env /etc/systemd/system/kubelet.service.d/*.conf /etc/default/kubelet \
+    /etc/sysconfig/kubelet; do
+    show flags 65536 "$file"
   done
+  show instance 65536 /var/lib/kubelet/instance-config.yaml
+  [ $# = 0 ] || { config_map kubelet-config kubelet "$@" && config_map kubeadm-config ClusterConfiguration "$@"; }
 }
-whole=$(parts)
+whole=$(parts "$@")
 printf '%s\n' "$whole"

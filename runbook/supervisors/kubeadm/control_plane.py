@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import base64
 import posixpath
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.untrusted import ParseError, Untrusted, from_yaml
+from runbook.base.yaml_edit import edited
 from runbook.cluster.host_config import ApiServerConfig, MemberConfig
 from runbook.model.bundle import Bundle
 from runbook.model.network_address import host_and_port, is_loopback, url_address
 from runbook.model.plan import ApiServer, Node, Paths
 from runbook.model.services import API_SERVER, COMPONENTS, ETCD
-from runbook.supervisors.static_pods import blank_host, host_config, pod_manifest
+from runbook.supervisors.kubeadm import needs
+from runbook.supervisors.static_pods import blank_host, edits, host_config, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 
@@ -66,7 +66,7 @@ class ControlPlane:
     @property
     def files(self) -> tuple[str, ...]:
         """The paths at which a new machine gets the bundle's files, without kubeadm's four manifests."""
-        own = [file.path for file in self.bundle.files if not _pod_name(self.bundle, file.path)]
+        own = [file.path for file in self.bundle.files if not self.bundle.pod_name(file.path)]
         return (*own, *(f"{self.bundle.manifests}/{name}.yaml" for name in self.pods if name not in COMPONENTS))
 
     @property
@@ -76,17 +76,18 @@ class ControlPlane:
 
     @property
     def expected(self) -> list[str]:
-        """The volumes that the kubelet does not create, and that neither the bundle nor kubeadm provides."""
-        coming = [*self.files, *blank_host.issued(self.pki), self.paths.data_dir]
+        """The volumes and the vital files that the kubelet, the bundle and kubeadm do not provide."""
+        coming = [*self.files, *blank_host.issued(self.pki), blank_host.SUPER_ADMIN, self.paths.data_dir]
         volumes = (pair for pod in self.pods.values() for pair in pod.volumes.values())
         paths = {path.rstrip("/") for path, kind in volumes if kind in ("File", "Directory")}
+        paths |= {need.path for need in needs.missing(self.bundle) if need.is_vital}
         return sorted(path for path in paths if not any(f"{one}/".startswith(f"{path}/") for one in coming))
 
     def naming(self, addresses: Sequence[str]) -> list[str]:
         """Return the files with one of these addresses, without those that a new machine gets with its own."""
-        words = [re.compile(rf"(?<![\w.]){re.escape(address)}(?!\w)".encode()) for address in addresses]
-        others = (file for file in self.bundle.files if _pod_name(self.bundle, file.path) not in COMPONENTS)
-        return [file.path for file in others if any(word.search(file.content) for word in words)]
+        words = [edits.whole_word(address) for address in addresses]
+        others = (file for file in self.bundle.files if self.bundle.pod_name(file.path) not in COMPONENTS)
+        return [file.path for file in others if any(word.search(file.text) for word in words)]
 
     def on(self, place: Node, address: str) -> Node:
         """Return the node as the manifests describe it at another address."""
@@ -118,36 +119,26 @@ class ControlPlane:
         if len(servers) != 1 or not (is_loopback(_host(servers[0])) or _host(servers[0]) == self.address):
             yield f"{API_SERVER} does not use only its own host's etcd, but {','.join(servers)}"
 
-    def pack(self, endpoint: str) -> bytes:
-        """Return what ``adapt.sh`` reads, for a cluster with this endpoint."""
-        others = re.sub(r"(?m)^controlPlaneEndpoint:.*\n?", "", self.bundle.cluster_configuration).rstrip()
-        texts = {
-            "address": self.address,
-            "cluster": f'{others}\ncontrolPlaneEndpoint: "{endpoint}"',
-            "kubelet": self.bundle.kubelet_configuration,
-        }
-        parts = [(kind, text.encode(), "-") for kind, text in texts.items()]
-        # issue_files.sh knows its own files by the first one, which must be etcd.yaml.
-        for file in sorted(self.bundle.files, key=lambda file: _pod_name(self.bundle, file.path) != ETCD):
-            if name := _pod_name(self.bundle, file.path):
-                parts.append(("manifest", file.content, f"{name}.yaml"))
-            else:
-                parts.append((f"{file.mode:o}", file.content, file.path))
-        return "".join(f"{kind} :{base64.b64encode(data).decode()} {path}\n" for kind, data, path in parts).encode()
+    def with_endpoint(self, endpoint: str) -> Bundle:
+        """Return the bundle for a cluster with this endpoint. Raises ParseError."""
+        text = edited(self.bundle.cluster_configuration, lambda data: data.update(controlPlaneEndpoint=endpoint))
+        return replace(self.bundle, cluster_configuration=text)
 
 
 def of(bundle: Bundle) -> ControlPlane:
     """Read the bundle. Raises ParseError."""
     pods: dict[str, StaticPod] = {}
     for file in bundle.files:
-        if (name := _pod_name(bundle, file.path)) in pods:
+        if (name := bundle.pod_name(file.path)) in pods:
             raise ParseError(f"{bundle.manifests} has two manifests with the name {name}")
         try:
-            pods |= {name: pod_manifest.manifest(file.content.decode(errors="replace"))} if name else {}
+            pods |= {name: pod_manifest.manifest(file.text)} if name else {}
         except ParseError as error:
             raise ParseError(f"{file.path}: {error}") from None
     if lacking := [name for name in COMPONENTS if name not in pods]:
         raise ParseError(f"there is no manifest of {lacking[0]}")
+    if not bundle.cluster_configuration.strip():
+        raise ParseError("there is no ClusterConfiguration")
     configuration = Untrusted(from_yaml(bundle.cluster_configuration), "ClusterConfiguration")
     endpoint = configuration.text("controlPlaneEndpoint", "")
     if not configuration.text("apiVersion").startswith("kubeadm."):
@@ -159,11 +150,6 @@ def of(bundle: Bundle) -> ControlPlane:
 def address_of(node: Node) -> str:
     """Return the address that a new machine's manifests get."""
     return blank_host.address(node)
-
-
-def _pod_name(bundle: Bundle, path: str) -> str:
-    directory, name = posixpath.split(path)
-    return posixpath.splitext(name)[0] if directory == bundle.manifests else ""
 
 
 def _host(url: str) -> str:

@@ -22,7 +22,7 @@ from runbook.snapshots.objects import encryption
 from runbook.snapshots.objects.encryption import EncryptionKey
 from runbook.snapshots.objects.index import Index, Wanted
 from runbook.snapshots.recovery.rebuild import opened
-from runbook.supervisors.kubeadm import control_plane
+from runbook.supervisors.kubeadm import control_plane, needs
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
 
 TRUSTED = {"ca": "client-ca-file", "front-proxy-ca": "requestheader-client-ca-file"}
@@ -37,15 +37,18 @@ class Fit:
 
     faults: tuple[str, ...]
     unproven: tuple[str, ...] = ()
+    lacks: tuple[str, ...] = ()
+    """What keeps the bundle from being complete. A person may be able to put such a file on the machines."""
 
 
 def judge(bundle: Bundle, snapshot: Path, content: Content) -> Fit:
     """Compare the CAs and the encryption keys with the snapshot. Raises NotBolt and OSError."""
+    lacks = tuple(needs.lacks(bundle))
     try:
         plane = control_plane.of(bundle)
         keys = keys_of(plane)
     except ParseError as error:
-        return Fit((str(error),))
+        return Fit((str(error),), lacks=lacks)
     faults, unproven = [*plane.obstacles(), *_pairs(plane)], []
     with snapshot.open("rb") as file:
         index = Index("the snapshot", opened(file), Wanted(prefix=(plane.api.etcd_prefix + PUBLISHED).encode()), keys)
@@ -58,17 +61,20 @@ def judge(bundle: Bundle, snapshot: Path, content: Content) -> Fit:
         if content.encrypted:
             faults += _undecrypted(index.of(Wanted(prefix=f"{plane.api.etcd_prefix}/secrets/".encode())), keys)
     known = {(key.provider, key.name) for key in keys}
+    path = needs.encryption_file(bundle)
     for one in content.encrypted:
         if one.provider.startswith("kms"):
             unproven.append(f"some values need the KMS plugin {printable(one.key)}")
+        elif path and not bundle.has(path):
+            unproven.append(f"some values can only be read with the key {printable(one.key)} of {printable(path)}")
         elif (one.provider.split()[0], one.key) not in known:
             faults.append(f"the EncryptionConfiguration lacks the {one.provider} key {printable(one.key)}")
-    return Fit(tuple(dict.fromkeys(faults)), tuple(dict.fromkeys(unproven)))
+    return Fit(tuple(dict.fromkeys(faults)), tuple(dict.fromkeys(unproven)), lacks)
 
 
 def keys_of(plane: ControlPlane) -> list[EncryptionKey]:
     """Return the keys of the bundle's EncryptionConfiguration. Raises ParseError."""
-    if not (path := plane.api.file("encryption-provider-config")):
+    if not plane.bundle.has(path := needs.encryption_file(plane.bundle)):
         return []
     try:
         return encryption.keys_in(plane.bundle.content(path))

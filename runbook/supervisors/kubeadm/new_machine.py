@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-import hashlib
 import posixpath
 from dataclasses import replace
+from functools import partial
 
-from runbook.cluster import clients, repair_files
+from runbook.base.untrusted import ParseError
+from runbook.cluster import repair_files
 from runbook.cluster.commands import in_run, look, script
 from runbook.cluster.tools import with_crictl
 from runbook.model.plan import Plan
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Action, Command, Probe, Target, Upload, probe
-from runbook.supervisors.kubeadm import control_plane, scripts
+from runbook.supervisors.kubeadm import control_plane, kubelet, scripts
 from runbook.supervisors.kubeadm.capture import ASKING
+from runbook.supervisors.kubeadm.newcomer import Newcomer
+from runbook.supervisors.kubeadm.registration import work
 from runbook.supervisors.static_pods import blank_host, repair_scripts
 from runbook.supervisors.static_pods import scripts as pods
 
@@ -30,7 +33,8 @@ def written(plan: Plan) -> list[str]:
     node = plan.nodes[0]
     manifests = (f"{node.paths.manifests}/{name}.yaml" for name in COMPONENTS)
     issued = blank_host.issued(repair_files.certificate_places(node)[1])
-    issued += [f"{blank_host.KUBEADMS_OWN}/super-admin.conf"] * bool(other_pods(plan))  # if one of them mounts it
+    if other_pods(plan):  # one of them may mount it
+        issued.append(blank_host.SUPER_ADMIN)
     return sorted({*plan.rebuild.files, *manifests, *issued, *blank_host.OF_KUBELET})
 
 
@@ -50,10 +54,6 @@ def images() -> Command:
     return Command(("crictl", "images", "-o", "json"), ASKING, changes=False)
 
 
-def _work(n: Target) -> str:
-    return in_run(n, "issued")
-
-
 def _places(n: Target) -> tuple[str, str]:
     return n.node.paths.manifests, in_run(n, "manifests")
 
@@ -64,22 +64,31 @@ def _names(n: Target) -> list[str]:
 
 def write_files(n: Target) -> list[Action]:
     """Write the bundle's files, and let kubeadm issue the rest. The manifests stay out of the kubelet's sight."""
-    wait, bundle, node = n.plan.timeouts.command, n.plan.restore.snapshot.bundle, n.node
-    given, pack, places = in_run(n, "bundle"), in_run(n, "adapted"), blank_host.places(node)
-    upload = Upload(given, "$BUNDLE", source="the snapshot's bundle", secret=True)
-    if bundle:
-        content = control_plane.of(bundle).pack(n.plan.rebuild.endpoint)
-        upload = replace(upload, sha256=hashlib.sha256(content).hexdigest(), content=content)
-    own = (blank_host.address(node), str(node.api_server.secure_port), node.name, n.plan.initial_cluster)
-    words = (*places, given, pack, _work(n), in_run(n, "in-the-way"), *own, str(n.plan.rebuild.taint).lower())
-    words += n.plan.rebuild.files
+    wait, pack, places = n.plan.timeouts.command, in_run(n, "bundle"), blank_host.places(n.node)
+    what = f"the snapshot's bundle for {n.name} at {blank_host.address(n.node)} and its container runtime"
+    runtime = script(scripts.FIND_RUNTIME, timeout=wait, changes=False)
     return [
-        upload,
-        script(scripts.ADAPT, *words, timeout=wait),
-        script(blank_host.ISSUE_FILES, *places, pack, _work(n), timeout=3 * wait),
-        Command(("test", "-e", f"{_work(n)}/done"), wait),  # on a host that is not new any more, nothing was issued
+        Upload(pack, "", what, printed_by=runtime, through=partial(_pack, n)),
+        script(scripts.MAKE_WAY, *places, pack, work(n), in_run(n, "in-the-way"), *n.plan.rebuild.files, timeout=wait),
+        script(blank_host.ISSUE_FILES, *places, pack, work(n), timeout=3 * wait),
+        Command(("test", "-e", f"{work(n)}/done"), wait),  # on a host that is not new any more, nothing was issued
         script(repair_scripts.KEEP, *_places(n), "", *_names(n), timeout=wait),
     ]
+
+
+def _pack(n: Target, runtime: str) -> str:
+    if not (bundle := n.plan.restore.snapshot.bundle):
+        raise ParseError("the bundle was not fetched")
+    plane, how, port = control_plane.of(bundle), n.plan.rebuild, n.node.api_server.secure_port
+    given = plane.with_endpoint(how.endpoint)
+    return Newcomer(given, plane.address, n.node, n.plan.initial_cluster, port, socket_in(runtime), how.taint).pack()
+
+
+def socket_in(answer: str) -> str:
+    """Return the endpoint that crictl uses, from the output of find_runtime.sh. The kubelet must use the same one."""
+    found, _, configuration = answer.partition("\n")
+    endpoint = kubelet.setting(configuration, "runtime-endpoint") or found
+    return f"unix://{endpoint}" if endpoint.startswith("/") else endpoint
 
 
 def has_files(n: Target) -> Probe:
@@ -92,13 +101,13 @@ def remove_files(n: Target) -> list[Action]:
     """Undo :func:`write_files`."""
     wait, (manifests, saved) = n.plan.timeouts.command, _places(n)
     return [
-        script(blank_host.UNISSUE, in_run(n, "adapted"), _work(n), saved, manifests, timeout=wait),
+        script(blank_host.UNISSUE, in_run(n, "adapted"), work(n), saved, manifests, timeout=wait),
         script(scripts.PUT_BACK, in_run(n, "bundle"), in_run(n, "in-the-way"), timeout=wait),
     ]
 
 
 TRACES = ("bundle", "adapted", "issued", "in-the-way")
-"""What :func:`write_files` leaves in the run's directory."""
+"""What :func:`write_files` leaves in the run's directory. Only a run of 0.3.0 has ``adapted``."""
 KUBELET_FOUND = "kubelet-found"
 """Exists there from before the kubelet's first start until it is emptied again."""
 
@@ -108,14 +117,14 @@ def start_kubelet(n: Target) -> list[Action]:
     wait = n.plan.timeouts.command
     return [
         script(scripts.NOTE_KUBELET, in_run(n, KUBELET_FOUND), timeout=wait),
-        script(blank_host.CONFIGURE_KUBELET, _work(n), repair_files.kubelet_started(n), timeout=wait),
+        script(blank_host.CONFIGURE_KUBELET, work(n), repair_files.kubelet_started(n), timeout=wait),
         Command(("systemctl", "start", "kubelet"), wait),
     ]
 
 
 def kubelet_configured(n: Target) -> Probe:
     """Kubeadm has written the kubelet's settings."""
-    ask = Command(("test", "-e", f"{_work(n)}/kubelet"), n.plan.timeouts.command)
+    ask = Command(("test", "-e", f"{work(n)}/kubelet"), n.plan.timeouts.command)
     return probe("the kubelet has its settings", ask, lambda r: "" if r.ok else "the kubelet has no settings")
 
 
@@ -141,23 +150,7 @@ def remove_other_pods(n: Target) -> Command:
     return script(pods.PARK, *_places(n), *other_pods(n.plan), timeout=n.plan.timeouts.command)
 
 
-def _of_node(n: Target, text: str) -> Command:
-    wait = n.plan.timeouts.api_server
-    words = (_work(n), str(int(wait)), n.name, *clients.kubectl_words(n, ASKING))
-    return script(text, *words, timeout=wait + n.plan.timeouts.command)
-
-
-def register(n: Target) -> Command:
-    """Wait for the host's Node, and give it the role and the taint of a control plane."""
-    return _of_node(n, blank_host.MARK_NODE)
-
-
-def finalize_kubelet(n: Target) -> Command:
-    """The same, and then let the kubelet rotate its certificate. That needs the controllers."""
-    return _of_node(n, blank_host.REGISTER)
-
-
 def remove_hidden(n: Target) -> Command:
     """For `finish`: remove the hidden copies of the manifests."""
-    words = (_work(n), n.node.paths.manifests)
+    words = (work(n), n.node.paths.manifests)
     return replace(script(scripts.REMOVE_HIDDEN, *words, timeout=n.plan.timeouts.command), bare=True)

@@ -1,5 +1,5 @@
-# Arguments: the bundle and the directory for files that were in the way, as for adapt.sh. Removes the first, and puts
-# those files back.
+# Arguments: the bundle and the directory for files that were in the way, as for make_way.sh. Removes the first,
+# and puts those files back.
 
 set -eu
 rm -rf -- "$1" "$1.d"

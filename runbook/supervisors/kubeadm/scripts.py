@@ -10,10 +10,15 @@ def _script(name: str, functions: str = "") -> Script:
     return Script(f"fresh.{name}", functions + load(__file__, name))
 
 
-ADAPT = _script("ADAPT", FUNCTIONS + TAKE_BACK)
-CAPTURE = _script("CAPTURE", FUNCTIONS)
+_SHOW = load(__file__, "show")
+
+CAPTURE = _script("CAPTURE", _SHOW)
+CAPTURE_MORE = _script("CAPTURE_MORE", _SHOW)
 EMPTY_KUBELET = _script("EMPTY_KUBELET")
+FIND_RUNTIME = _script("FIND_RUNTIME")
+IF_THERE = _script("IF_THERE")
 IN_THE_WAY = _script("IN_THE_WAY", FUNCTIONS)
+MAKE_WAY = _script("MAKE_WAY", FUNCTIONS + TAKE_BACK)
 NOTE_KUBELET = _script("NOTE_KUBELET")
 PUT_BACK = _script("PUT_BACK")
 REMOVE_HIDDEN = _script("REMOVE_HIDDEN")

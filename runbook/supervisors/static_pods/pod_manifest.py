@@ -179,6 +179,10 @@ class StaticPod:
         inside = posixpath.relpath(path, posixpath.normpath(mount.path))
         return posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], mount.sub, inside))
 
+    def is_mounted(self, path: str) -> bool:
+        """Whether a path of the main container is in a volume of any kind."""
+        return self._mount(posixpath.normpath(posixpath.join(self.main.working_dir, path))) is not None
+
     def _mount(self, path: str) -> Mount | None:
         for mount in sorted(self.main.mounts, key=lambda m: -len(posixpath.normpath(m.path))):
             top = posixpath.normpath(mount.path)

@@ -5,35 +5,80 @@ from __future__ import annotations
 import pytest
 
 from runbook.checks.repair.blank_hosts import BlankHosts
-from runbook.lab.layout import Host
-from runbook.lab.manifests import KUBERNETES, manifests
-from runbook.model.finding import Finding, Severity
-from runbook.model.step import Result, RunInputs
-from runbook.supervisors.static_pods import blank_host
+from runbook.lab.manifests import KUBERNETES
+from runbook.model.finding import LATER, Finding, Severity
+from runbook.model.step import Result, RunInputs, Target
+from runbook.supervisors.kubeadm import capture
+from tests.support.kubeadm_host import API, FLAGS, MANIFESTS, KubeadmHost, pod
 from tests.support.repair_plans import plan
 
+ADDING = plan("add: m3")
+VIP = {f"{MANIFESTS}/kube-vip.yaml": pod("kube-vip")}
 
-def judged(kubeadm: str, kubelet: Result) -> list[Finding]:
-    """The cluster has Kubernetes 1.31."""
-    adding = plan("add: m2", 2)
-    hosts = [Host(node.name, node.host, blank_host.address(node), False) for node in adding.nodes]
-    pods = manifests(hosts[1], hosts)
-    given = ("", "", pods["etcd.yaml"], pods["kube-apiserver.yaml"].replace(KUBERNETES, "v1.31.4"), "")
-    answers = {
-        "m1": (Result(0, "\n#runbook\n".join(given)),),
-        "m2": (Result(0), Result(0, kubeadm), Result(0, "LoadState=loaded"), Result(1), kubelet),
-    }
-    return list(BlankHosts().judge(adding, RunInputs(run="r"), answers))
+
+@pytest.fixture
+def hosts(tmp_path):
+    """The cluster has Kubernetes 1.31, and m1 is the donor."""
+    made = {f"m{number}": KubeadmHost(tmp_path, number, blank=number == 3) for number in (1, 2, 3)}
+    made["m1"].put({API: made["m1"].at(API).read_text().replace(KUBERNETES, "v1.31.4")})
+    return made
+
+
+def first_answer(host) -> Result:
+    return host.ask(BlankHosts().asks(Target(ADDING, RunInputs(), ADDING.node(host.name)))[0])
+
+
+def judged(hosts, kubeadm: str = "v1.31.4", kubelet: Result | None = None) -> list[Finding]:
+    answers = {name: (first_answer(host),) for name, host in hosts.items()}
+    answers["m3"] += (Result(0), Result(0, kubeadm), Result(0, "LoadState=loaded"), Result(1), kubelet or Result(0))
+    return list(BlankHosts().judge(ADDING, RunInputs(run="r"), answers))
+
+
+def test_the_check_does_not_read_the_keys_of_the_cas(hosts) -> None:
+    bundle = capture.parse(ADDING.nodes[0], first_answer(hosts["m1"])).bundle
+    assert bundle.has("/etc/kubernetes/pki/ca.key")
+    assert not [file for file in bundle.files if "PRIVATE" in file.text]
+
+
+def test_the_newcomer_gets_the_donors_other_pod_and_a_node_ip_of_its_own(hosts) -> None:
+    hosts["m1"].put(VIP | {FLAGS: 'A="--node-ip=10.0.1.10 --pod-infra-container-image=pause"'})
+    (found,) = judged(hosts)
+    assert "kube-vip.yaml" in found.saw
+    assert "--node-ip=10.0.1.12" in found.saw
+
+
+@pytest.mark.parametrize(
+    ("host", "files", "word"),
+    [
+        ("m2", VIP, "kube-vip.yaml"),
+        ("m2", {FLAGS: 'A="--node-ip=10.0.1.11"'}, "--node-ip"),
+        ("m1", {"/etc/default/kubelet": "A=--node-ip 192.168.0.1"}, "--node-ip"),
+        ("m1", {FLAGS: 'A="--cloud-provider=external"'}, "--cloud-provider"),
+        ("m1", {f"{MANIFESTS}/bgp.yaml": pod("bgp", args=["--node=m1"])}, "bgp.yaml"),
+    ],
+)
+def test_what_the_newcomer_does_not_get_is_named_unless_it_has_that(hosts, host, files, word) -> None:
+    hosts[host].put(files)
+    _, found = judged(hosts)
+    assert (found.severity, found.data, word in found.saw) == (Severity.WARNS, LATER, True)
+    hosts["m3"].put(files)
+    assert len(judged(hosts)) == 1
+
+
+def test_a_file_that_the_donor_lacks_blocks(hosts) -> None:
+    hosts["m1"].api_server(["--audit-policy-file", "/in/policy"], {"/in": "/srv/audit"})
+    (found,) = judged(hosts)
+    assert (found.severity, "/srv/audit/policy" in found.saw) == (Severity.BLOCKS, True)
 
 
 @pytest.mark.parametrize(("kubeadm", "kubelet"), [("v1.31.0", "v1.31.9"), ("v1.32.1", "v1.28.15"), ("devel", "devel")])
-def test_versions_within_the_skew_policy_only_get_the_warning_about_the_keys(kubeadm: str, kubelet: str) -> None:
-    (found,) = judged(kubeadm, Result(0, f"Kubernetes {kubelet}"))
+def test_versions_within_the_skew_policy_only_get_the_warning_about_the_keys(hosts, kubeadm: str, kubelet: str) -> None:
+    (found,) = judged(hosts, kubeadm, Result(0, f"Kubernetes {kubelet}"))
     assert found.severity is Severity.WARNS
 
 
-def test_a_kubelet_that_is_not_on_the_path_is_not_judged() -> None:
-    (found,) = judged("v1.31.4", Result(127, "", "kubelet: not found"))
+def test_a_kubelet_that_is_not_on_the_path_is_not_judged(hosts) -> None:
+    (found,) = judged(hosts, "v1.31.4", Result(127, "", "kubelet: not found"))
     assert found.severity is Severity.WARNS
 
 
@@ -46,8 +91,8 @@ def test_a_kubelet_that_is_not_on_the_path_is_not_judged() -> None:
         ("v1.31.4", "v1.27.16", "kubelet is 1.27"),
     ],
 )
-def test_a_version_outside_the_skew_policy_blocks(kubeadm: str, kubelet: str, words: str) -> None:
-    (found,) = judged(kubeadm, Result(0, f"Kubernetes {kubelet}"))
+def test_a_version_outside_the_skew_policy_blocks(hosts, kubeadm: str, kubelet: str, words: str) -> None:
+    (found,) = judged(hosts, kubeadm, Result(0, f"Kubernetes {kubelet}"))
     assert found.severity is Severity.BLOCKS
     assert words in found.saw
     assert "1.31" in found.do

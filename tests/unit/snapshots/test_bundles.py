@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import io
 import json
+import os
 import tarfile
 from dataclasses import replace
 from datetime import timedelta
@@ -15,6 +16,8 @@ import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from runbook.backup import pruning
+from runbook.backup.arguments import Source, StoreLocation
+from runbook.backup.verify import verify
 from runbook.lab.layout import Host
 from runbook.lab.manifests import manifests
 from runbook.lab.pki import ClusterPki
@@ -27,6 +30,7 @@ from runbook.snapshots.sidecar import Sidecar, StoredBundle
 from runbook.snapshots.stores.files import Files
 from runbook.snapshots.upload import Facts, ship
 from runbook.supervisors.kubeadm import fit
+from runbook.supervisors.kubeadm.stored import read_completed
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.store import IDENTITY, NOW, PUBLIC
 
@@ -138,4 +142,46 @@ FAULTS = {
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_bundle_is_compared_with_the_snapshot(fault: str, tmp_path: Path) -> None:
     (file := tmp_path / "s.db").write_bytes(DATA)
-    assert fit.judge(bundle(FAULTS[fault]), file, content.read(file)) == fit.Fit((fault,) * bool(fault))
+    found = fit.judge(bundle(FAULTS[fault]), file, content.read(file))
+    assert (found.faults, found.unproven) == ((fault,) if fault else (), ())
+
+
+def put_without_keys(store: Files, hours: int, complete: bool | None, changed: dict | None = None) -> Sidecar:
+    """0.3.0 did not record whether a bundle is complete."""
+    files = tuple(file for file in bundle(changed).files if file.path != f"{TOP}/pki/keys.yaml")
+    facts = Facts("prod", NOW - timedelta(hours=hours), 8)
+    return ship(store, [DATA], facts, [PUBLIC], bundle=replace(bundle(), files=files, complete=complete))
+
+
+def verified(store: Files, sidecar: Sidecar) -> dict:
+    source = Source(f"{store.url}/{sidecar.name}", StoreLocation(store.url), None, [IDENTITY], print)
+    return verify(source, print).document()
+
+
+@pytest.mark.parametrize("state", ["complete", "incomplete", "damaged"])
+def test_verify_judges_the_bundle_and_the_snapshot_stays_good(store: Files, tmp_path: Path, state: str) -> None:
+    sidecar = put_without_keys(store, 1, None) if state == "incomplete" else put(store, 1)
+    if state == "damaged":
+        (tmp_path / sidecar.bundle.name).write_text("x")
+    found = verified(store, sidecar)
+    assert (found["bundle"]["state"], bool(found["warnings"])) == (state, state != "complete")
+    assert ("keys.yaml" in str(found["bundle"]["lacks"])) == (state == "incomplete")
+    (item,) = catalogue.read(store, NOW).items
+    assert (item.good, item.sidecar.bundle.complete) == (True, state == "complete")
+    assert provenance.payload(item.sidecar) == provenance.payload(sidecar)
+
+
+def test_a_huge_bundle_is_damaged_and_no_trouble_of_the_store(store: Files, tmp_path: Path) -> None:
+    sidecar = put(store, 1)
+    os.truncate(tmp_path / sidecar.bundle.name, 10_000_000_000)
+    assert verified(store, sidecar)["bundle"]["state"] == "damaged"
+    (tmp_path / sidecar.bundle.name).unlink()
+
+
+def test_the_last_complete_bundle_outlasts_pruning_and_completes_a_later_one(store: Files) -> None:
+    whole, _ = put(store, 9), put_without_keys(store, 2, False)
+    newest = put_without_keys(store, 1, False, {"pki/sa.pub": b"newer"})
+    assert bundles.nearest(store, replace(newest, bundle=None)) == whole.bundle
+    list(pruning.carry_out(store, pruning.judge(catalogue.read(store, NOW), "prod", Keep(1, 0, 0, 0, 0), NOW)))
+    found = read_completed(store, newest, newest.bundle, [IDENTITY])
+    assert (found.content(f"{TOP}/pki/keys.yaml"), found.content(f"{TOP}/pki/sa.pub")) == (keys(), b"newer")

@@ -9,38 +9,30 @@ from pathlib import Path
 import pytest
 import yaml
 
-from runbook.lab.layout import Host
-from runbook.lab.manifests import manifests
-from runbook.lab.pki import ClusterPki
+from runbook.base.untrusted import ParseError
+from runbook.model.step import RunInputs, Target
+from runbook.supervisors.kubeadm import capture, donation
 from runbook.supervisors.static_pods import blank_host, pod_manifest
+from tests.support.kubeadm_host import KEYS, MANIFESTS, KubeadmHost, pod
+from tests.support.repair_plans import plan
 
 pytestmark = pytest.mark.slow
-MEMBERS = "m1=https://10.0.1.1:2380,m3=https://10.0.1.12:2380"
-CLUSTER = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration"
-KUBECTL = f'case $* in *kubeadm-config*) echo "{CLUSTER}" ;; esac'
+PLAN = plan("add: m3")
 KUBEADM = '#!/bin/sh\necho half > "$TOP/pki/apiserver.key"; exit "$FAILS"\n'
 
 
 class Hosts:
-    """Both hosts have the same paths, so the donor's files go once it has packed them."""
+    """Both hosts have the same directory, so the donor's files go once it has packed them."""
 
-    def __init__(self, home: Path, donor_ip: str = "10.0.1.1") -> None:
-        self.home, self.top, self.donor = home, home / "kubernetes", Host("m1", "cp1", donor_ip, False)
+    def __init__(self, home: Path) -> None:
+        self.donor = KubeadmHost(home)
+        self.home = home = self.donor.at("/etc")
+        self.top = home / "kubernetes"
         self.places = (self.top / "manifests", self.top / "pki/etcd", self.top / "pki", self.top)
         self.encryption, self.pack, self.work = home / "encryption.yaml", home / "pack", home / "issued"
-        pods = manifests(self.donor, [self.donor])
-        more = (
-            f"encryption-provider-config={self.encryption}",
-            f"audit-log-path={home}/audit",
-            "oidc=https://10.0.1.1:5556",
-        )
-        flags = "".join(f"    - --{flag}\n" for flag in more)
-        pods["kube-apiserver.yaml"] = pods["kube-apiserver.yaml"].replace("    - --secure", f"{flags}    - --secure")
-        files = ClusterPki().control_plane(self.donor) | {f"manifests/{k}": v.encode() for k, v in pods.items()}
-        for name, content in (files | {"../encryption.yaml": b"key", "../audit": b"log"}).items():
-            (self.top / name).parent.mkdir(parents=True, exist_ok=True)
-            (self.top / name).write_bytes(content)
-            (self.top / name).chmod(0o600)
+        flags = ["--encryption-provider-config", "/in/keys", "--audit-log-path=/audit", "--oidc=https://10.0.1.10:5556"]
+        self.donor.api_server(flags, {"/in/keys": "/etc/encryption.yaml", "/audit": "/etc/audit"})
+        self.donor.put({"/etc/encryption.yaml": KEYS, "/etc/audit": "log"})
         (home / "kubeadm").write_text(KUBEADM)
         (home / "kubeadm").chmod(0o755)
 
@@ -51,11 +43,9 @@ class Hosts:
         argv = ["sh", "-c", text, "runbook", *map(str, words)]
         return subprocess.run(argv, env=env, capture_output=True, text=True, check=False)
 
-    def packed(self, address: str = "10.0.1.12") -> subprocess.CompletedProcess[str]:
-        words = (self.donor.ip, address, "m3", MEMBERS, "sh", "-c", KUBECTL, "kubectl")
-        done = self.sh(blank_host.PACK_FILES, *self.places, *words)
-        self.pack.write_text(done.stdout)
-        return done
+    def packed(self) -> None:
+        answer = self.donor.ask(capture.question(Target(PLAN, RunInputs(), PLAN.nodes[0])))
+        self.pack.write_text(donation.pack(PLAN, 0, PLAN.nodes[0], answer.out).replace(" /", f" {self.donor.root}/"))
 
     def files(self) -> dict[str, bytes]:
         found = (*self.top.rglob("*"), self.encryption)
@@ -82,7 +72,7 @@ def hosts(tmp_path: Path) -> Hosts:
 
 def test_a_blank_host_gets_the_shared_files_and_hidden_manifests_for_its_own_address(hosts: Hosts) -> None:
     before = hosts.files()
-    assert hosts.packed().returncode == 0
+    hosts.packed()
     assert f"{hosts.home}/audit" not in hosts.pack.read_text()
     hosts.reset()
     assert (hosts.has_files(), hosts.issue(), hosts.has_files(), hosts.pack.exists()) == (False, 0, True, False)
@@ -97,8 +87,8 @@ def test_a_blank_host_gets_the_shared_files_and_hidden_manifests_for_its_own_add
         for name in ("etcd", "kube-apiserver")
     )
     flags = ("name", "listen-peer-urls", "initial-cluster", "initial-cluster-state")
-    assert list(map(etcd.flag, flags)) == ["m3", "https://10.0.1.12:2380", MEMBERS, "existing"]
-    assert (api.flag("advertise-address"), api.flag("oidc")) == ("10.0.1.12", "https://10.0.1.1:5556")
+    assert list(map(etcd.flag, flags)) == ["m3", "https://10.0.1.12:2380", PLAN.initial_cluster, "existing"]
+    assert (api.flag("advertise-address"), api.flag("oidc")) == ("10.0.1.12", "https://10.0.1.10:5556")
     init, cluster = yaml.safe_load_all((hosts.work / "kubeadm.yaml").read_text())
     assert init["apiVersion"] == cluster["apiVersion"]
     assert (init["localAPIEndpoint"]["advertiseAddress"], init["nodeRegistration"]["name"]) == ("10.0.1.12", "m3")
@@ -115,10 +105,10 @@ def test_a_host_with_its_files_is_not_touched(hosts: Hosts) -> None:
 def test_the_undo_removes_what_a_failed_kubeadm_has_left_and_spares_what_was_there(hosts: Hosts) -> None:
     hosts.packed()
     hosts.reset()
-    hosts.encryption.write_text("key")
+    hosts.encryption.write_text(KEYS)
     assert (hosts.issue(fails=1), hosts.issue(fails=1), hosts.has_files()) == (1, 1, False)
     assert hosts.undo() == 0
-    assert hosts.files() == {"encryption.yaml": b"key"}
+    assert hosts.files() == {"encryption.yaml": KEYS.encode()}
 
 
 def test_another_encryption_key_on_the_host_is_neither_used_nor_overwritten(hosts: Hosts) -> None:
@@ -129,11 +119,13 @@ def test_another_encryption_key_on_the_host_is_neither_used_nor_overwritten(host
     assert hosts.files() == {"encryption.yaml": b"older key"}
 
 
-@pytest.mark.parametrize("missing", ["pki/sa.key", "pki/etcd/ca.key", "manifests/kube-scheduler.yaml"])
+@pytest.mark.parametrize(
+    "missing", ["pki/sa.key", "pki/etcd/ca.key", "manifests/kube-scheduler.yaml", "../encryption.yaml"]
+)
 def test_a_donor_that_lacks_a_file_gives_nothing(hosts: Hosts, missing: str) -> None:
     (hosts.top / missing).unlink()
-    done = hosts.packed()
-    assert (done.returncode != 0, done.stdout) == (True, "")
+    with pytest.raises(ParseError, match=Path(missing).name):
+        hosts.packed()
 
 
 @pytest.mark.parametrize("then", [Hosts.undo, Hosts.issue])
@@ -154,15 +146,16 @@ def test_a_host_that_was_joined_by_hand_during_a_halt_keeps_its_files(hosts: Hos
     assert not list(hosts.places[0].glob(".*"))
 
 
-def test_a_file_is_found_in_a_volume_with_another_path_on_the_host(hosts: Hosts) -> None:
-    api = hosts.places[0] / "kube-apiserver.yaml"
-    text = api.read_text().replace(str(hosts.encryption), "/inside/the/pod/encryption.yaml")
-    api.write_text(text.replace(" path: /etc/ssl/certs", f" path: {hosts.home}"))
-    hosts.encryption.chmod(0o644)
+def test_other_static_pods_start_last_and_never_replace_the_hosts_own(hosts: Hosts) -> None:
+    pods = {"kube-vip": pod("kube-vip"), "own": pod("own"), "bgp": pod("bgp", args=["--router-id=10.0.1.10"])}
+    hosts.donor.put({f"{MANIFESTS}/{name}.yaml": text for name, text in pods.items()})
     hosts.packed()
     hosts.reset()
+    hosts.donor.put({f"{MANIFESTS}/own.yml": "its own"})
     assert hosts.issue() == 0
-    assert (hosts.encryption.read_text(), hosts.encryption.stat().st_mode & 0o777) == ("key", 0o600)
+    assert [file.name for file in hosts.places[0].glob("[!.]*")] == ["own.yml"]
+    assert [hosts.sh(blank_host.START_OTHERS, *hosts.places).returncode for _ in range(2)] == [0, 0]
+    assert {file.name for file in hosts.places[0].glob("[!.]*")} == {"own.yml", "kube-vip.yaml"}
 
 
 def test_a_preview_names_the_files_that_the_scripts_issue() -> None:

@@ -12,7 +12,7 @@ from runbook.model.step import Action, Command, Effect, Phase, Probe, Step, Targ
 from runbook.procedures.etcd import cluster, data, host
 from runbook.procedures.etcd.fresh import check_lists
 from runbook.procedures.etcd.steps import outage, prepare, verify
-from runbook.supervisors.kubeadm import kubelet_access, new_machine
+from runbook.supervisors.kubeadm import kubelet_access, new_machine, registration
 from runbook.supervisors.kubeadm.capture import ASKING
 
 _PATIENTLY = load(__file__, "patiently")
@@ -155,7 +155,7 @@ class _Once(Step, base=True):
 
     phase = Phase.OUTAGE
 
-    def commands(self, n: Target) -> Sequence[Command]:
+    def commands(self, n: Target) -> Sequence[Action]:
         """Return what the step does."""
         raise NotImplementedError
 
@@ -181,7 +181,7 @@ class MoveEndpoint(_Once, id="MoveEndpoint"):
     def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
         return tuple(n for n in nodes[:1] if n.plan.rebuild.moves)
 
-    def commands(self, n: Target) -> Sequence[Command]:
+    def commands(self, n: Target) -> Sequence[Action]:
         return [_through_api(n, MOVE_ENDPOINT, n.plan.rebuild.old_endpoint, n.plan.rebuild.endpoint)]
 
 
@@ -194,7 +194,7 @@ class RemoveOldNodes(_Once, id="RemoveOldNodes"):
     def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
         return tuple(n for n in nodes[:1] if n.plan.rebuild.remove_nodes)
 
-    def commands(self, n: Target) -> Sequence[Command]:
+    def commands(self, n: Target) -> Sequence[Action]:
         return [_through_api(n, REMOVE_NODES, " ".join(n.plan.rebuild.remove_nodes))]
 
 
@@ -216,8 +216,8 @@ class RegisterNodes(_Once, id="RegisterNodes"):
         answers = probe(f"an {API_SERVER} answers at {endpoint}", ask, lambda r: "" if r.ok else f"{no}: {r.tail(1)}")
         return answers.within(n.plan.timeouts.api_server)
 
-    def commands(self, n: Target) -> Sequence[Command]:
-        return [cluster.restart_kubelet(n), new_machine.register(n), kubelet_access.grant(n)]
+    def commands(self, n: Target) -> Sequence[Action]:
+        return [cluster.restart_kubelet(n), *registration.mark_node(n), kubelet_access.grant(n)]
 
 
 class StartControllers(outage.StartControllers, id="StartControllers"):  # noqa: D101
@@ -252,8 +252,8 @@ class FinalizeKubelets(_Once, id="FinalizeKubelets"):
     phase = Phase.VERIFY
     after = "the control plane was started with the restored data, and the kubelet rotates its certificate"
 
-    def commands(self, n: Target) -> Sequence[Command]:
-        return [new_machine.finalize_kubelet(n)]
+    def commands(self, n: Target) -> Sequence[Action]:
+        return registration.finalize_kubelet(n)
 
 
 class VerifyCluster(verify.VerifyCluster, id="VerifyCluster"):  # noqa: D101

@@ -19,7 +19,7 @@ from runbook.procedures.etcd.repair import etcd, host, issuing, same_cluster, sc
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.repair.same_cluster import SNAPSHOT
 from runbook.supervisors import fence
-from runbook.supervisors.kubeadm import kubelet_access
+from runbook.supervisors.kubeadm import kubelet_access, registration
 from runbook.supervisors.registry import editor, supervisor
 
 
@@ -256,11 +256,12 @@ class StartClients(RepairStep, id="StartClients"):
 
     def do(self, n: Target) -> Sequence[Action]:
         return [
+            issuing.start_other_pods(n),
             supervisor(n).start(*CLIENTS, lift=True),
             fence.lift(n),
             same_cluster.note(n),
             *editor(n).forget_retired(),
-            issuing.register(n),
+            *registration.finalize_kubelet(n),
             kubelet_access.grant(n),
             self.mark(n),
         ]

@@ -10,32 +10,31 @@ from runbook.model import repair_order
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, LEAVING
-from runbook.supervisors.static_pods.repair_scripts import EDITED
 
 
 def _script(name: str, functions: str = "") -> Script:
     return Script(f"repair.{name}", functions + load(__file__, name))
 
 
-FUNCTIONS, TAKE_BACK = EDITED + load(__file__, "blank_host"), load(__file__, "take_back")
+FUNCTIONS, TAKE_BACK = load(__file__, "blank_host"), load(__file__, "take_back")
 
 CONFIGURE_KUBELET = _script("CONFIGURE_KUBELET")
-DONOR_LACKS = _script("DONOR_LACKS", FUNCTIONS)
 HAS_FILES = _script("HAS_FILES", FUNCTIONS)
 IS_BLANK = Script("repair.IS_BLANK", f"{FUNCTIONS}is_blank\n")
 ISSUE_FILES = _script("ISSUE_FILES", FUNCTIONS + TAKE_BACK)
-PACK_FILES = _script("PACK_FILES", FUNCTIONS)
 MARK_NODE = _script("MARK_NODE")
 REGISTER = Script("repair.REGISTER", MARK_NODE + load(__file__, "finalize_kubelet"))
+START_OTHERS = _script("START_OTHERS", FUNCTIONS)
 UNISSUE = _script("UNISSUE", TAKE_BACK)
 
 KUBEADMS_OWN = "/etc/kubernetes"
 """Where kubeadm writes the kubeconfigs, whatever its configuration says."""
+SUPER_ADMIN = f"{KUBEADMS_OWN}/super-admin.conf"
 OF_KUBELET = tuple(f"/var/lib/kubelet/{name}" for name in ("config.yaml", "instance-config.yaml", "kubeadm-flags.env"))
 
 
 def issued(pki: str) -> list[str]:
-    """Return the files that kubeadm issues, for a preview. A test compares them with the scripts' ``issued_files``."""
+    """Return the files that kubeadm issues. A test compares them with the scripts' ``issued_files``."""
     stems = ["apiserver", "apiserver-etcd-client", "apiserver-kubelet-client", "front-proxy-client"]
     stems += ("etcd/server", "etcd/peer", "etcd/healthcheck-client")
     configs = (f"{KUBEADMS_OWN}/{name}.conf" for name in ("admin", "kubelet", "controller-manager", "scheduler"))
@@ -56,9 +55,3 @@ def donor(plan: Plan, absent: Collection[str]) -> str:
     """Return the witness of the first change of the member list, because the files are issued before that."""
     first = next(at for at, repair in enumerate(plan.repair) if repair.verb in (*LEAVING, *JOINING))
     return repair_order.witness_of(plan, first, absent)
-
-
-def adapting(plan: Plan, giver: Node, at: int) -> tuple[str, ...]:
-    """Return what turns the donor's manifests into those of this repair's newcomer; see ``adapted``."""
-    node = plan.node(plan.repair[at].target)
-    return address(giver), address(node), node.name, repair_files.joining(plan, at)

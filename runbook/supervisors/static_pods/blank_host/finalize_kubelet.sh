@@ -1,7 +1,7 @@
 # Follows mark_node.sh. Makes the kubelet's kubeconfig name the certificate that the kubelet rotates.
 # shellcheck disable=SC2154 # mark_node.sh sets `work`
 
-grep -q '^rotateCertificates: true' /var/lib/kubelet/config.yaml 2> /dev/null || exit 0
+[ "$(cat -- "${work%/*}/rotateCertificates")" = true ] || exit 0
 until [ -e /var/lib/kubelet/pki/kubelet-client-current.pem ]; do
   again "the kubelet has no certificate of its own: see its log, and kubectl get csr"
 done

@@ -1,4 +1,4 @@
-# Runs on a blank host; see blank_host.sh. Further arguments: the output of pack_files.sh, a directory for this step.
+# Runs on a blank host; see blank_host.sh. Further arguments: the file of `Newcomer.pack`, a directory for this step.
 # Puts the donor's files in place, and lets kubeadm issue the certificates and kubeconfigs. The manifests stay hidden, as
 # after a removal, so nothing starts. kubeadm cannot continue what it has half written, so each try begins afresh.
 # shellcheck disable=SC2154 # blank_host.sh sets the variables
@@ -43,8 +43,8 @@ while read -r kind data path; do
   [ "$kind" != manifest ] || sync -d -- "$manifests"
 done < "$pack"
 kubeadm init phase certs all --config "$work/kubeadm.yaml"
-# kube-vip often mounts this file.
-more=$(grep -qs super-admin.conf "$manifests"/.*.removed && echo super-admin) || :
+more=
+[ ! -e "$work/super-admin" ] || more=super-admin
 for name in admin kubelet controller-manager scheduler $more; do
   kubeadm init phase kubeconfig "$name" --config "$work/kubeadm.yaml"
 done

@@ -1,5 +1,6 @@
 # Arguments: the directory of issue_files.sh, seconds to wait, the node's name, then kubectl with its flags. If the host
-# was blank, its Node gets the role of a control plane, as in `kubeadm init`.
+# was blank, its Node gets the role of a control plane, as in `kubeadm init`. registration.py writes the settings
+# that this script and finalize_kubelet.sh read.
 
 set -u
 work=$1 end=$(( $(cut -d. -f1 /proc/uptime) + $2 )) name=$3
@@ -13,7 +14,7 @@ until node=$("$@" get --raw "/api/v1/nodes/$name" 2>&1); do again "the node is n
 case $node in
   *node-role.kubernetes.io/control-plane*) ;;
   *)
-    socket=$(sed -n 's/^  criSocket: "\(.*\)"$/\1/p' "$work/kubeadm.yaml")
+    socket=$(cat -- "${work%/*}/criSocket") || exit 1
     [ -z "$socket" ] || "$@" annotate --overwrite node "$name" "kubeadm.alpha.kubernetes.io/cri-socket=$socket" || exit 1
     kubeadm init phase mark-control-plane --config "$work/kubeadm.yaml" || exit 1 ;;
 esac

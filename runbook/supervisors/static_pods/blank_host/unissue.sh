@@ -1,4 +1,4 @@
-# Arguments: the output of pack_files.sh, the directory of issue_files.sh, the saved manifests, the kubelet's
+# Arguments: the input and the directory of issue_files.sh, the saved manifests, the kubelet's
 # directory. Makes the host blank again. `finish` would hide the saved manifests there, so they go too.
 
 set -eu

@@ -8,6 +8,14 @@ answers() {
   done
 }
 answers 1 2 3
+# Docker brings a containerd along, which runs while Docker and cri-dockerd are stopped.
+if systemctl show -p UnitFileState cri-docker.socket cri-docker.service | grep -qx UnitFileState=enabled; then
+  if ! systemctl is-active --quiet docker || ! systemctl is-active --quiet cri-docker; then
+    systemctl stop kubelet
+    systemctl start docker cri-docker
+    answers 1 2 3 4 5 6 7 8 9 10
+  fi
+fi
 if ! systemctl is-active --quiet containerd crio; then
   systemctl stop kubelet
   systemctl start containerd 2> /dev/null || systemctl start crio 2> /dev/null

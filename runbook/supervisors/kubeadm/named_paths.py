@@ -1,0 +1,118 @@
+"""Find the paths that a container's settings name, and those that its configuration files name. Pure."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator
+from enum import Enum, auto
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from runbook.base.untrusted import ParseError, from_yaml
+from runbook.model.services import COMPONENTS
+from runbook.supervisors.static_pods.pod_manifest import Container
+
+_READS = re.compile(r"(file|conf|config|key|cert|certificate|credentials|bundle)([-_]?path)?$", re.IGNORECASE)
+"""The names of settings with a file to read, such as ``kubeConfigFile`` or ``--tls-sni-cert-key``."""
+_WRITES = re.compile(r"(^|[-_.])((log|pid|lock)[-_]?(path|file|dir|outputs)|(data|wal)[-_]?dir)$", re.IGNORECASE)
+_CONFIGURATION = (".yaml", ".yml", ".json", ".toml", ".ini", ".conf", ".cfg", ".crt", ".key", ".pem")
+_OF_KUBECONFIG = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
+_IN_TEXT = re.compile(r"(?<![\w/.])/[\w.][\w./@+%-]*")
+
+
+class Use(Enum):
+    """What a program does with a path, as far as the names tell."""
+
+    READS = auto()
+    WRITES = auto()
+    UNKNOWN = auto()
+
+
+class Named(NamedTuple):
+    """An absolute path in the container."""
+
+    path: str
+    use: Use
+
+
+def in_container(container: Container) -> Iterator[Named]:
+    """Yield the paths in its command, arguments and variables."""
+    flag = ""
+    for word in container.command:
+        name, value = flag, word
+        if word.startswith("-"):
+            name, _, value = word.partition("=")
+        flag = word if word.startswith("-") and "=" not in word else ""
+        if container.shell:
+            yield from _in_text(word)
+        elif value.endswith(_CONFIGURATION) and ":" not in value and container.working_dir:
+            yield from _in_value(name, posixpath.join(container.working_dir, value))
+        elif value and _READS.search(name) and container.program in COMPONENTS:
+            yield from _in_value(name, posixpath.join(container.working_dir or "/", value))
+        else:
+            yield from _in_value(name, value)
+    for name, variable in container.variables.items():
+        yield from _in_value(name, variable.text)
+
+
+@lru_cache(maxsize=128)
+def in_file(path: str, content: bytes) -> tuple[Named, ...]:
+    """Return the paths in the file that a container has at ``path``. Cached, because each round of reading asks."""
+    if b"\0" in content or content.startswith(b"-----BEGIN"):
+        return ()
+    text = content.decode(errors="replace")
+    try:
+        document = from_yaml(text)
+    except ParseError:
+        document = None
+    return tuple(_in_document(path, document) if isinstance(document, dict) else _in_text(text))
+
+
+def _in_document(path: str, document: dict[str, Any]) -> Iterator[Named]:
+    """In a kubeconfig and in an AdmissionConfiguration, a path may be relative to the file."""
+    is_kubeconfig = "clusters" in document or "users" in document
+    for key, value in _texts("", document):
+        if is_kubeconfig:
+            is_path = key in _OF_KUBECONFIG or (key == "command" and "/" in value)
+        else:
+            is_path = key == "path" and document.get("kind") == "AdmissionConfiguration"
+        if is_path:
+            yield Named(posixpath.normpath(posixpath.join(posixpath.dirname(path), value)), Use.READS)
+        else:
+            yield from _in_value(key, value)
+
+
+def _texts(key: str, value: Any) -> Iterator[tuple[str, str]]:
+    if isinstance(value, dict):
+        for name, inner in value.items():
+            yield from _texts(str(name), inner)
+    elif isinstance(value, list):
+        for inner in value:
+            yield from _texts(key, inner)
+    elif value:
+        yield key, value
+
+
+def _in_value(name: str, value: str) -> Iterator[Named]:
+    """A value may be a list of paths, or have one somewhere in it."""
+    value = value.removeprefix("file://")
+    if not value.startswith("/") or " -" in value or "\n" in value:
+        yield from (Named(one.path, Use.WRITES) if _WRITES.search(name) else one for one in _in_text(value))
+        return
+    for path in re.split("[,:]", value):
+        if path.startswith("/"):
+            yield Named(posixpath.normpath(path), _use(name, path))
+
+
+def _use(name: str, path: str) -> Use:
+    if _WRITES.search(name) or path.endswith((".log", ".pid", ".lock", ".sock", ".socket")):
+        return Use.WRITES
+    is_literal = "$" not in path and "*" not in path
+    return Use.READS if is_literal and (_READS.search(name) or path.endswith(_CONFIGURATION)) else Use.UNKNOWN
+
+
+def _in_text(text: str) -> Iterator[Named]:
+    for line in text.splitlines():
+        if not line.lstrip().startswith(("#", ";")):
+            yield from (Named(posixpath.normpath(path), Use.UNKNOWN) for path in _IN_TEXT.findall(line))

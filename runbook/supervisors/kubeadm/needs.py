@@ -1,0 +1,212 @@
+"""Which files a control plane needs, and which of them a bundle lacks. Pure.
+
+The answer grows with the bundle: manifests name files, and those files name others.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import posixpath
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+
+from runbook.base.text import printable
+from runbook.base.untrusted import ParseError
+from runbook.model.bundle import Bundle
+from runbook.model.services import API_SERVER, COMPONENTS
+from runbook.snapshots.objects import encryption
+from runbook.supervisors.kubeadm import named_paths
+from runbook.supervisors.kubeadm.named_paths import Named, Use
+from runbook.supervisors.static_pods import blank_host, pod_manifest
+from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
+
+PATCHES = f"{blank_host.KUBEADMS_OWN}/patches"
+_OF_THE_MACHINE = (
+    *("/proc", "/sys", "/dev", "/bin", "/sbin", "/usr/bin", "/usr/sbin", "/var/lib/kubelet/pki"),
+    *(f"/etc/{name}" for name in ("hosts", "hostname", "localtime", "machine-id", "nsswitch.conf", "resolv.conf")),
+    *(f"/etc/{name}" for name in ("os-release", "passwd", "group", "shadow")),
+    *blank_host.OF_KUBELET,
+)
+"""Each machine has its own. These are never copied, and neither is the system's list of CAs."""
+_SYSTEMS_CAS = ("ca-certificates.crt", "ca-bundle.crt", "tls-ca-bundle.pem")
+_OF_THE_SYSTEM = (
+    *("/etc/ssl/certs", "/etc/ca-certificates", "/etc/pki", "/etc/ssh", "/etc/systemd", "/usr/local/share"),
+    *("/usr/share", "/usr/lib", "/usr/libexec", "/lib", "/lib64", "/boot"),
+)
+"""Directories of which only single files count: kubeadm mounts those of the system's CAs."""
+_AT_RUN_TIME = ("/run", "/var/run", "/var/log", "/var/lib/kubelet", posixpath.join(blank_host.KUBEADMS_OWN, "tmp"))
+"""Only a file that a program is told to read counts there."""
+_TOO_WIDE = ("/", "/etc", "/etc/ssl", "/usr", "/var", "/var/lib", "/opt", "/home", "/root")
+_LOG = re.compile(r"\.log([.-]\d+)?(\.gz)?$")
+
+
+class Kind(Enum):
+    """How much a path matters."""
+
+    REQUIRED = auto()
+    """Without this file, a bundle is incomplete."""
+    OPTIONAL = auto()
+    """It is copied if it is a small file."""
+    CONFIGURATION = auto()
+    """A volume whose small files are copied."""
+    DATA = auto()
+    """A volume that a pod may write to, outside ``etc``. Only named files are copied."""
+    OUTPUT = auto()
+    """A log or a database, which is never copied."""
+
+
+@dataclass(frozen=True)
+class Need:
+    """A path on the host. ``by`` is the file that names it, and ``pod`` the name of the manifest; "" for kubeadm."""
+
+    path: str
+    kind: Kind
+    pod: str = ""
+    by: str = ""
+
+    @property
+    def is_vital(self) -> bool:
+        """True if kubeadm, or one of its four pods, fails without the file."""
+        return self.kind is Kind.REQUIRED and self.pod in ("", *COMPONENTS)
+
+    def __str__(self) -> str:
+        return printable(f"{self.path} (named in {posixpath.basename(self.by)})" if self.by else self.path)
+
+
+def pods(bundle: Bundle) -> dict[str, StaticPod]:
+    """Return the static pods that can be parsed, by name."""
+    found = {}
+    for name, file in bundle.pods.items():
+        with contextlib.suppress(ParseError):
+            found[name] = pod_manifest.manifest(file.text)
+    return found
+
+
+def of(bundle: Bundle) -> list[Need]:
+    """Return the paths that matter, without the files that kubeadm issues for each host."""
+    stems = (f"{bundle.pki}/ca", f"{bundle.pki}/front-proxy-ca", f"{bundle.etcd_pki}/ca")
+    shared = [f"{stem}.{ending}" for stem in stems for ending in ("crt", "key")]
+    found = [Need(path, Kind.REQUIRED) for path in (*shared, f"{bundle.pki}/sa.key", f"{bundle.pki}/sa.pub")]
+    found.append(Need(PATCHES, Kind.CONFIGURATION))
+    if keys := encryption_file(bundle):
+        found.append(Need(keys, Kind.REQUIRED, API_SERVER, bundle.pods[API_SERVER].path))
+    found += _of_pods(bundle)
+    return worth_copying(bundle, found, found)
+
+
+def uses_super_admin(bundle: Bundle) -> bool:
+    """Return True if a pod needs kubeadm's super-admin.conf, as kube-vip often does."""
+    return any(need.path == blank_host.SUPER_ADMIN for need in _of_pods(bundle))
+
+
+def worth_copying(bundle: Bundle, some: Iterable[Need], every: Iterable[Need]) -> list[Need]:
+    """Leave out of ``some`` what belongs to one machine, and what ``every`` has as a pod's output."""
+    own = (*blank_host.issued(bundle.pki), blank_host.SUPER_ADMIN, bundle.manifests, *_OF_THE_MACHINE)
+    passing = (*(need.path for need in every if need.kind is Kind.OUTPUT), *_AT_RUN_TIME)
+
+    def counts(need: Need) -> bool:
+        if is_within(need.path, *own) or posixpath.basename(need.path) in _SYSTEMS_CAS:
+            return False
+        return need.kind in (Kind.REQUIRED, Kind.OUTPUT) or not (
+            is_within(need.path, *passing) or _LOG.search(need.path)
+        )
+
+    return list(filter(counts, dict.fromkeys(some)))
+
+
+def is_within(path: str, *places: str) -> bool:
+    """Return True if the path is one of these, or below one."""
+    return f"{path}/".startswith(tuple(f"{place}/" for place in places))
+
+
+def files_of(bundle: Bundle, pod: str) -> list[str]:
+    """Return the paths of the bundle's files that this pod names or mounts, and of its manifest."""
+    places = [need.path for need in of(bundle) if need.pod == pod and need.kind is not Kind.OUTPUT]
+    others = (file.path for file in bundle.files if not bundle.pod_name(file.path) and is_within(file.path, *places))
+    return [bundle.pods[pod].path, *others]
+
+
+def encryption_file(bundle: Bundle) -> str:
+    """Return the host's path of the EncryptionConfiguration; "" if the API server has none, or not from the host."""
+    api = pods(bundle).get(API_SERVER)
+    path = api.flag("encryption-provider-config") if api else ""
+    if not (api and path):
+        return ""
+    return (api.on_host(path) or "") if api.is_mounted(path) else path
+
+
+def missing(bundle: Bundle) -> list[Need]:
+    """Return the required files that the bundle does not have, each once."""
+    there = [*(file.path for file in bundle.files), *bundle.not_files]
+    found: dict[str, Need] = {}
+    for need in sorted(of(bundle), key=lambda need: not need.is_vital):
+        if need.kind is not Kind.REQUIRED:
+            continue
+        is_empty_key = not need.pod and not bundle.content(need.path)
+        if is_empty_key or not any(is_within(path, need.path) for path in there):
+            found.setdefault(need.path, need)
+    return list(found.values())
+
+
+def lacks(bundle: Bundle) -> list[str]:
+    """Return all that keeps the bundle from being complete. Each text continues "the bundle lacks"."""
+    found = lacks_on_disk(bundle)
+    if not bundle.cluster_configuration.strip():
+        found.append("the ClusterConfiguration of the ConfigMap kubeadm-config")
+    return found
+
+
+def lacks_on_disk(bundle: Bundle) -> list[str]:
+    """The same, without what comes from the API server."""
+    found = [f"{bundle.manifests}/{name}.yaml" for name in COMPONENTS if name not in bundle.pods]
+    found += map(str, missing(bundle))
+    for file in bundle.pods.values():
+        try:
+            pod_manifest.manifest(file.text)
+        except ParseError as error:
+            found.append(f"the files that {file.path} may name ({error})")
+    if bundle.has(keys := encryption_file(bundle)):
+        try:
+            encryption.keys_in(bundle.content(keys))
+        except ValueError as error:
+            found.append(f"the keys in {keys} ({error})")
+    return found
+
+
+def _of_pods(bundle: Bundle) -> Iterator[Need]:
+    for name, pod in pods(bundle).items():
+        for container in (*pod.before, *pod.containers):
+            yield from _of_container(bundle, name, pod, container)
+
+
+def _of_container(bundle: Bundle, name: str, pod: StaticPod, container: Container) -> Iterator[Need]:
+    manifest, view = bundle.pods[name].path, replace(pod, containers=(container,))
+    todo = [(named, manifest) for named in named_paths.in_container(container)]
+    for mount in container.mounts:
+        if not (path := view.on_host(mount.path)):
+            continue
+        is_file = (
+            pod.volumes[mount.volume][1] == "File" and not is_within(path, *_AT_RUN_TIME) and not _LOG.search(path)
+        )
+        todo.append((Named(mount.path, Use.READS if is_file else Use.UNKNOWN), manifest))
+        if path not in _TOO_WIDE and not is_within(path, *_OF_THE_SYSTEM):
+            configures = mount.read_only or "etc" in f"{path}/{mount.path}".split("/")
+            yield Need(path, Kind.CONFIGURATION if configures else Kind.DATA, name, manifest)
+    written = {named.path for named, _ in todo if named.use is Use.WRITES}
+    seen = set()
+    while todo:
+        named, by = todo.pop(0)
+        path, kind = view.on_host(named.path), Kind.OUTPUT if named.path in written else _KINDS[named.use]
+        if name in COMPONENTS and by == manifest and kind is Kind.REQUIRED and not view.is_mounted(named.path):
+            path, kind = named.path, Kind.OPTIONAL  # the image has the file, or somebody has forgotten the volume
+        if path and path not in _TOO_WIDE and (path, kind) not in seen:
+            seen.add((path, kind))
+            yield Need(path, kind, name, by)
+            if kind is Kind.REQUIRED and path in bundle.not_files and not is_within(path, *_OF_THE_SYSTEM):
+                yield Need(path, Kind.CONFIGURATION, name, by)
+            todo += [(inner, path) for inner in named_paths.in_file(named.path, bundle.content(path))]
+
+
+_KINDS = {Use.READS: Kind.REQUIRED, Use.WRITES: Kind.OUTPUT, Use.UNKNOWN: Kind.OPTIONAL}

@@ -1,0 +1,82 @@
+"""Turn one host's bundle into the files of another: a new machine, or a host after `kubeadm reset`. Pure.
+
+A copy of a manifest keeps the edits by hand, which kubeadm's own manifests would lack. Functions raise ParseError.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+
+from runbook.model.bundle import Bundle
+from runbook.model.plan import Node
+from runbook.model.services import COMPONENTS, ETCD
+from runbook.supervisors.kubeadm import kubelet, needs
+from runbook.supervisors.static_pods import blank_host, edits
+
+
+@dataclass(frozen=True)
+class Newcomer:
+    """The host ``node`` gets the files of the bundle's host, which has ``old_address``. Its etcd joins ``members``."""
+
+    bundle: Bundle
+    old_address: str
+    node: Node
+    members: str
+    port: int
+    """Of the API server."""
+    socket: str = ""
+    taint: bool = True
+
+    def manifest(self, name: str) -> str:
+        """Return one of kubeadm's four manifests, with this host's name and address."""
+        text = edits.readdressed(self.bundle.pods[name].text, self.old_address, blank_host.address(self.node))
+        return edits.mended(edits.renamed(text, self.node.name), self.members) if name == ETCD else text
+
+    def kubeadm_config(self) -> str:
+        """Return the configuration for the phases of `kubeadm init`."""
+        documents = ("\n".join(self._init()), self.bundle.cluster_configuration, self.bundle.kubelet_configuration)
+        return "---\n".join(f"{text.rstrip()}\n".removeprefix("---\n") for text in documents if text.strip())
+
+    def _init(self) -> Iterator[str]:
+        version, address = (
+            kubelet.setting(self.bundle.cluster_configuration, "apiVersion"),
+            blank_host.address(self.node),
+        )
+        yield f"apiVersion: {json.dumps(version)}"
+        yield "kind: InitConfiguration"
+        yield f"localAPIEndpoint: {{advertiseAddress: {json.dumps(address)}, bindPort: {self.port}}}"
+        yield "nodeRegistration:"
+        yield f"  name: {json.dumps(self.node.name)}"
+        yield f"  criSocket: {json.dumps(self.socket)}"
+        if not self.taint:
+            yield "  taints: []"
+        if ip := kubelet.node_ip(self.bundle, self.old_address, address):
+            as_map = version.endswith(("/v1beta2", "/v1beta3"))
+            flags = {kubelet.NODE_IP: ip} if as_map else [{"name": kubelet.NODE_IP, "value": ip}]
+            yield f"  kubeletExtraArgs: {json.dumps(flags)}"
+        if kubelet.takes_patches(self.bundle, self.old_address):
+            yield f"patches: {{directory: {needs.PATCHES}}}"
+
+    def pack(self, equal: Collection[str] = ()) -> str:
+        """Return the input of issue_files.sh. If the host has one of the paths in ``equal``, it must not differ."""
+        bundle = self.bundle
+        # take_back.sh knows the run's own files by the first one, which must be etcd.yaml.
+        four = sorted(COMPONENTS, key=lambda name: name != ETCD)
+        lines = [_line("manifest", self.manifest(name).encode(), f"{name}.yaml") for name in four]
+        for file in bundle.files:
+            if not (name := bundle.pod_name(file.path)):
+                kind = "equal" if file.path in equal else f"{file.mode:o}"
+                lines.append(_line(kind, file.content, file.path))
+            elif name not in COMPONENTS:
+                lines.append(_line("manifest", file.content, f"{name}.yaml"))
+        lines.append(_line("config", self.kubeadm_config().encode(), "kubeadm.yaml"))
+        if needs.uses_super_admin(bundle):
+            lines.append(_line("config", b"", "super-admin"))
+        return "".join(lines)
+
+
+def _line(kind: str, content: bytes, path: str) -> str:
+    return f"{kind} :{base64.b64encode(content).decode()} {path}\n"

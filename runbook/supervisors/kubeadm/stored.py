@@ -1,0 +1,85 @@
+"""Read a stored snapshot's bundle: to build new machines from it, or to judge it."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from pathlib import Path
+from typing import Any
+
+from runbook.base.text import listed, plural
+from runbook.model.bundle import Bundle
+from runbook.model.services import COMPONENTS
+from runbook.snapshots import bundles
+from runbook.snapshots.format.content import Content
+from runbook.snapshots.sealing import Locked, Unsealable
+from runbook.snapshots.sidecar import Sidecar, StoredBundle
+from runbook.snapshots.stores.base import Store
+from runbook.supervisors.kubeadm import comparison, fit, needs
+
+
+def read_completed(
+    store: Store,
+    sidecar: Sidecar | None,
+    stored: StoredBundle,
+    keys: Sequence[Any],
+    signed_by: Sequence[str] = (),
+    planned: Sequence[str] = (),
+) -> Bundle:
+    """Read the bundle. If it is known to be incomplete, the nearest complete one gives what it lacks.
+
+    Its own files stay, because they may have a newer key. If a plan lists the files as ``planned``, no other one is
+    added: the plan may be older than the complete bundle. Raises as ``bundles.read`` does.
+    """
+    own = bundles.read(store, stored, keys)
+    if not (sidecar and stored.is_incomplete):
+        return own
+    with contextlib.suppress(bundles.NoBundle, Unsealable):
+        other = bundles.read(store, bundles.nearest(store, replace(sidecar, bundle=None), signed_by), keys)
+        if not set(COMPONENTS) <= needs.pods(own).keys():  # manifests have their host's address, so they do not mix
+            return other
+        is_ours = comparison.same_cluster(own, other)
+        if planned:
+            other = replace(other, files=tuple(file for file in other.files if file.path in planned))
+        if is_ours and (more := comparison.completed(own, other)) != own:
+            return replace(more, name=f"{own.name} (completed from {other.name})")
+    return own
+
+
+class State(StrEnum):
+    """What a stored bundle is worth. The values are public."""
+
+    COMPLETE = "complete"
+    INCOMPLETE = "incomplete"
+    UNFIT = "unfit"
+    DAMAGED = "damaged"
+    UNREAD = "unread"
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """``saw`` is a sentence about the bundle; the others are as in :class:`fit.Fit`."""
+
+    state: State
+    saw: str
+    lacks: tuple[str, ...] = ()
+    unproven: tuple[str, ...] = ()
+
+
+def judge(store: Store, stored: StoredBundle, keys: Sequence[Any], snapshot: Path, content: Content) -> Verdict:
+    """Read the bundle, and compare it with its snapshot. Raises StoreTrouble, NotBolt and OSError."""
+    try:
+        bundle = bundles.read(store, stored, keys)
+    except Unsealable as error:
+        return Verdict(State.UNREAD if isinstance(error, Locked) else State.DAMAGED, str(error))
+    found = fit.judge(bundle, snapshot, content)
+    if found.lacks:
+        return Verdict(State.INCOMPLETE, f"the bundle is incomplete: it lacks {listed(found.lacks)}", found.lacks)
+    if found.faults:
+        return Verdict(State.UNFIT, f"the bundle does not fit the snapshot: {'; '.join(found.faults)}")
+    if found.unproven:
+        return Verdict(State.COMPLETE, f"the bundle is complete, but {'; '.join(found.unproven)}", (), found.unproven)
+    files = plural(len(bundle.files), "file")
+    return Verdict(State.COMPLETE, f"the bundle is complete: {files}, with the CAs and keys of the snapshot's cluster")

@@ -1,0 +1,130 @@
+"""Edit the texts of manifests, and of etcd's configuration file. All functions are pure, and raise ParseError."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, NamedTuple
+
+from runbook.base.untrusted import Untrusted
+from runbook.base.yaml_edit import edited
+from runbook.cluster import etcd_config
+from runbook.cluster.etcd_config import FORCE, to_join
+from runbook.cluster.host_config import FALSE
+from runbook.supervisors.flags import ETCD_BOOLEANS
+from runbook.supervisors.static_pods import pod_manifest
+
+_OWN_ADDRESS = re.compile(r"advertise-|listen-|bind-address")
+"""The names of flags and annotations that have a host's own address."""
+Change = Callable[[str, str], str | None]
+"""Gets a setting's name and value. Returns its new value, or None to remove it."""
+
+
+def mended(text: str, members: str = "", *, is_config: bool = False) -> str:
+    """Return etcd's settings without force-new-cluster.
+
+    With ``members``, they also make an etcd without data join these, so that it never starts a cluster of its own.
+    """
+    if is_config:
+        return etcd_config.mended(text, members)
+    pod, wanted = pod_manifest.manifest(text), to_join(members)
+
+    def change(name: str, value: str) -> str | None:
+        return None if name == FORCE and value not in FALSE else wanted.get(name, value)
+
+    return _with_settings(text, change, {name: value for name, value in wanted.items() if name not in pod.settings})
+
+
+def renamed(text: str, member: str) -> str:
+    """Return etcd's manifest for a member of this name."""
+    return _with_settings(text, lambda name, value: member if name == "name" else value, {})
+
+
+def readdressed(text: str, old: str, new: str) -> str:
+    """Return a component's manifest for a host with another address.
+
+    Only the host's own addresses change: an issuer of tokens, for example, must be the same on all hosts.
+    """
+    pod, pattern = pod_manifest.manifest(text), whole_word(old)
+
+    def change(name: str, value: str) -> str:
+        own = _OWN_ADDRESS.search(name) or (name == "etcd-servers" and len(pod.urls(name)) == 1)
+        return pattern.sub(new, value) if own else value
+
+    def elsewhere(data: Any) -> None:
+        notes = Untrusted(data["metadata"], "metadata").maybe("annotations")
+        for name in filter(_OWN_ADDRESS.search, notes):
+            data["metadata"]["annotations"][name] = pattern.sub(new, notes.text(name, ""))
+        for mapping in _mappings(data["spec"]):
+            for key in ("host", "value"):  # of a probe, and of a variable that a flag may refer to
+                if mapping.get(key) == old:
+                    mapping[key] = new
+
+    return edited(_with_settings(text, change, {}), elsewhere)
+
+
+def whole_word(word: str) -> re.Pattern[str]:
+    """Return the pattern of an address or a name that is not part of a longer one."""
+    return re.compile(rf"(?<![\w.]){re.escape(word)}(?!\w)")
+
+
+def _mappings(value: Any) -> Iterator[dict[str, Any]]:
+    if isinstance(value, dict):
+        yield value
+        value = list(value.values())
+    if isinstance(value, list):
+        for inner in value:
+            yield from _mappings(inner)
+
+
+def _with_settings(text: str, change: Change, added: Mapping[str, str]) -> str:
+    """Change the main container's settings, wherever they are written. A shell's command line stays as it is."""
+    pod = pod_manifest.manifest(text)
+
+    def alter(data: Any) -> None:
+        container = data["spec"]["containers"][pod.containers.index(pod.main)]
+        _change_flags(container, change)
+        _change_variables(container, change)
+        if added:
+            last = "command" if container.get("command") and not container.get("args") else "args"
+            container[last] = [*(container.get(last) or ()), *(f"--{name}={value}" for name, value in added.items())]
+
+    return text if pod.main.shell else edited(text, alter)
+
+
+class _Word(NamedTuple):
+    key: str
+    """``command`` or ``args``."""
+    text: str
+
+
+def _change_flags(container: dict[str, Any], change: Change) -> None:
+    keys = [key for key in ("command", "args") if container.get(key)]
+    left, done = [_Word(key, text) for key in keys for text in container[key]], []
+    while left:
+        word = left.pop(0)
+        flag, equals, value = word.text.partition("=")
+        name = flag.lstrip("-").replace("_", "-")
+        if not flag.startswith("-"):
+            done.append(word)
+        elif equals:
+            if (new := change(name, value)) is not None:
+                done.append(_Word(word.key, f"{flag}={new}"))
+        elif name not in ETCD_BOOLEANS and left and not left[0].text.startswith("-"):
+            following = left.pop(0)
+            if (new := change(name, following.text)) is not None:
+                done += [word, _Word(following.key, new)]
+        elif change(name, "true") is not None:
+            done.append(word)
+    for key in keys:
+        container[key] = [word.text for word in done if word.key == key]
+
+
+def _change_variables(container: dict[str, Any], change: Change) -> None:
+    for variable in list(container.get("env") or ()):
+        if variable["name"].startswith("ETCD_") and variable.get("value"):
+            name = variable["name"].removeprefix("ETCD_").lower().replace("_", "-")
+            if (new := change(name, variable["value"])) is None:
+                container["env"].remove(variable)
+            else:
+                variable["value"] = new
