@@ -3,14 +3,30 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
+from typing import TypeVar
 
 from runbook.model import data_places
-from runbook.model.step import Command, Probe, Result, Target, probe
+from runbook.model.step import Action, Command, Probe, Result, Target, probe
+
+AnyAction = TypeVar("AnyAction", Command, Action)
 
 
 def script(text: str, *words: str, timeout: float, changes: bool = True, optional: bool = False) -> Command:
     """A command that runs a constant shell script with positional arguments."""
     return Command(("sh", "-c", text, "runbook", *words), timeout, changes=changes, optional=optional)
+
+
+def guarded(action: AnyAction, text: str, *words: str) -> AnyAction:
+    """Return the action behind a script that gets these words and then the command, and decides whether to run it.
+
+    Of an upload, the command that prints it is guarded. A skipped one prints nothing, so an edit changes nothing.
+    """
+    if isinstance(action, Command):
+        return replace(action, argv=("sh", "-c", text, "runbook", *words, *action.argv))
+    if action.printed_by is None:
+        raise TypeError(f"no command prints {action.dest}")
+    return replace(action, printed_by=guarded(action.printed_by, text, *words))
 
 
 def yes(result: Result) -> str:

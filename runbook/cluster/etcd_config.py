@@ -52,8 +52,20 @@ def to_join(members: str) -> dict[str, str]:
     return {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
 
 
+def mending(members: str) -> str:
+    """Describe the edit of :func:`mended`, for a preview."""
+    return f"without {FORCE}, and set to join {members}" if members else f"without {FORCE}"
+
+
+def needs_no_edit(text: str, members: str) -> bool:
+    """Return True if that is plain without parsing, so that a broken file does not stop a rollback."""
+    return not members and FORCE not in text.lower().replace("_", "-")
+
+
 def mended(text: str, members: str = "") -> str:
     """Return the file without force-new-cluster, and with the settings of :func:`to_join`. Raises ParseError."""
+    if needs_no_edit(text, members):
+        return text
     wanted = to_join(members)
 
     def change(data: Any) -> None:

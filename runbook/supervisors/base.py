@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from runbook.cluster.host_config import HostConfig
-from runbook.model.step import Command, Probe, Result, Target
+from runbook.model.step import Action, Command, Probe, Result, Target
 
 
 @dataclass(frozen=True)
@@ -129,7 +129,7 @@ class Editor(Supervisor):
         """Save the configuration as it is now, and stop the services."""
 
     @abstractmethod
-    def put_back(self, *services: str) -> list[Command]:
+    def put_back(self, *services: str) -> list[Action]:
         """Undo :meth:`save_and_stop`, but never let etcd force a new cluster."""
 
     @abstractmethod
@@ -137,7 +137,7 @@ class Editor(Supervisor):
         """The services that were enabled before :meth:`save_and_stop` are enabled again."""
 
     @abstractmethod
-    def edit_etcd(self, members: str = "") -> Command:
+    def edit_etcd(self, members: str = "") -> list[Action]:
         """Remove force-new-cluster from the stopped etcd's settings, and make it join these members, if any."""
 
     @abstractmethod

@@ -27,10 +27,11 @@ from runbook.model.repair import JOINING, LEAVING, NOSPACE, Verb
 from runbook.model.services import ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import blank_host, etcd_pod, manifest_files, pod_manifest
+from runbook.supervisors.static_pods.edits import mended
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
-from runbook.supervisors.static_pods.repair_scripts import EDITED, SOURCE_OF
+from runbook.supervisors.static_pods.repair_scripts import SOURCE_OF
 
-AS_REPAIRED = Script("repair.AS_REPAIRED", SOURCE_OF + EDITED + shell("etcd_as_repaired", ""))
+SETTINGS = Script("repair.SETTINGS", SOURCE_OF + shell("etcd_settings", ""))
 LACKS = Script("repair.LACKS", SOURCE_OF + CERTIFICATES + shell("repair_lacks", ""))
 RENEWAL_LACKS = Script("repair.RENEWAL_LACKS", CERTIFICATES + shell("renewal_lacks", ""))
 NO_MANIFEST = 3
@@ -105,7 +106,7 @@ def _in_the_way(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator
 class RepairSettings(Check, id="RepairSettings"):
     """Etcd's settings match the plan, and the repair can edit them.
 
-    The host edits a copy in memory, and the result is read as the kubelet and etcd would read it.
+    A copy is edited, and the result is read as the kubelet and etcd would read it.
     """
 
     advice = "Correct the plan, or etcd's settings on the host."
@@ -115,12 +116,12 @@ class RepairSettings(Check, id="RepairSettings"):
         return not plan.runs_as.etcd_unit
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The settings before and after the edit, the values that only the host knows, and whether etcd serves."""
+        """The settings, the values that only the host knows, and whether etcd serves."""
         if not (is_member(n) and repair_order.verbs(n.plan, n.name)):
             return ()
         files = (repair_files.moved_manifest(n.plan, n.name), repair_files.config_file(n.plan, n.name))
-        as_repaired = script(AS_REPAIRED, n.node.paths.manifests, *files, repair_files.joins(n.plan, n.name))
-        return [as_repaired, manifest_files.read_all(n), own_status(n)]
+        settings = script(SETTINGS, n.node.paths.manifests, *files)
+        return [settings, manifest_files.read_all(n), own_status(n)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The other check reports a missing manifest."""
@@ -129,7 +130,7 @@ class RepairSettings(Check, id="RepairSettings"):
             if result.code == NO_MANIFEST:
                 continue
             try:
-                before, after = _both(result, in_place.get(node.name), repair_files.config_file(plan, node.name))
+                before, after = _both(plan, node, result, in_place.get(node.name))
             except ParseError as error:
                 yield self.blocks(node.name, f"cannot read etcd's settings: {error}", "correct them on the host")
                 continue
@@ -140,12 +141,16 @@ class RepairSettings(Check, id="RepairSettings"):
             yield from found or [self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")]
 
 
-def _both(result: Result, in_place: StaticPod | None, config_file: str) -> tuple[StaticPod, StaticPod]:
+def _both(plan: Plan, node: Node, result: Result, in_place: StaticPod | None) -> tuple[StaticPod, StaticPod]:
     """Return etcd's pod as it is, and as it would be. Raises ParseError."""
     parts = result.out.split("\n#runbook\n")
-    if not result.ok or len(parts) != 4:
+    if not result.ok or len(parts) != 3:
         raise ParseError(result.tail(1) if not result.ok else "the answer is incomplete")
-    manifest, config, edited, _ = parts
+    manifest, config, _ = parts
+    config_file = repair_files.config_file(plan, node.name)
+    edited = mended(
+        config if config_file else manifest, repair_files.joins(plan, node.name), is_config=bool(config_file)
+    )
     known = in_place.main.elsewhere if in_place else pod_manifest.NOT_READ
     if not config_file:
         return pod_manifest.manifest(manifest, known), pod_manifest.manifest(edited, known)
@@ -175,7 +180,7 @@ def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iter
     if kept[0] != kept[1] or unknown or any(after.flag(name) != value for name, value in wanted.items()):
         flags = listed(f"--{name}={value}" for name, value in wanted.items()) or "no --force-new-cluster"
         saw = f"runbook cannot edit {place} so that it has {flags}{''.join(f'; {why}' for why in unknown)}"
-        yield saw, "write each flag on a line of its own, as kubeadm does, and not as a variable"
+        yield saw, "start etcd directly and with plain values, as kubeadm does"
 
 
 def _is_renewed(plan: Plan, node: Node) -> bool:

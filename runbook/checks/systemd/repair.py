@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from runbook.base.text import listed
+from runbook.base.untrusted import ParseError
 from runbook.checks.commands import ask, is_member, ssh_command
 from runbook.checks.member_settings import differences
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.repair.walk import EDITED_FLAGS, removes_force
-from runbook.cluster import repair_files
+from runbook.cluster import etcd_config, repair_files
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
@@ -23,7 +26,7 @@ from runbook.supervisors.systemd.unit import Unit
 class RepairUnit(Check, id="RepairUnit"):
     """Etcd's unit matches the plan, and the repair can edit its files.
 
-    The host edits copies in memory, and the result is read as systemd and etcd would read it.
+    Copies are edited in memory, and the result is read as systemd and etcd would read it.
     """
 
     advice = "Correct the plan, or the unit's files on the host."
@@ -45,6 +48,7 @@ class RepairUnit(Check, id="RepairUnit"):
         name = plan.runs_as.etcd_unit
         for node, (now, then, status, directory) in heard(answers, plan.members):
             before, after = (unit.units(result.out).get(name) for result in (now, then))
+            after = _with_mended_config(after, repair_files.joins(plan, node.name)) if after else None
             look = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', name)}"
             if not (before and after):
                 yield self.blocks(node.name, f"cannot read {name}: {now.tail(1) if now.err else 'no answer'}", look)
@@ -61,6 +65,14 @@ class RepairUnit(Check, id="RepairUnit"):
                 yield self.warns(node.name, saw, "the old text is kept in the run's directory")
             else:
                 yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")
+
+
+def _with_mended_config(of: Unit, members: str) -> Unit:
+    """Edit the first configuration file, as the repair does. A file that cannot be edited shows in the settings."""
+    with contextlib.suppress(ParseError):
+        for path, text in of.of_kind("config").items():
+            return replace(of, parts=(*of.parts, ("config", path, etcd_config.mended(text, members))))
+    return of
 
 
 def _texts(of: Unit) -> dict[str, str]:

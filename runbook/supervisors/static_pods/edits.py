@@ -27,6 +27,8 @@ def mended(text: str, members: str = "", *, is_config: bool = False) -> str:
     """
     if is_config:
         return etcd_config.mended(text, members)
+    if etcd_config.needs_no_edit(text, members):
+        return text
     pod, wanted = pod_manifest.manifest(text), to_join(members)
 
     def change(name: str, value: str) -> str | None:

@@ -4,24 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
 from runbook.base import untrusted
 from runbook.base.untrusted import whole
 from runbook.base.waits import WAITS
-from runbook.cluster import ports, repair_files
-from runbook.cluster.commands import in_run, look, script, silent
+from runbook.cluster import etcd_config, ports, repair_files
+from runbook.cluster.commands import guarded, in_run, look, script, silent, yes
+from runbook.cluster.file_edits import edit_file
 from runbook.cluster.host_config import HostConfig
 from runbook.cluster.tools import with_crictl
 from runbook.model import data_places
 from runbook.model.services import ADDRESS_HOLDERS, CLIENTS, COMPONENTS, ETCD, KUBE_SYSTEM
-from runbook.model.step import NOTHING, Command, Probe, Result, Target, probe
+from runbook.model.step import NOTHING, Action, Command, Probe, Result, Target, probe
 from runbook.supervisors.base import Mover
 from runbook.supervisors.static_pods import (
     by_hand,
     container_logs,
     crictl,
+    edits,
     host_config,
     manifest_files,
+    pod_manifest,
     repair_scripts,
     scripts,
 )
@@ -240,26 +244,29 @@ class StaticPods(Mover):
         words = (*self._places, repair_files.moved_manifest(self.n.plan, self.n.name), *self.config_files(*services))
         return [*self.start_runtime(), script(repair_scripts.KEEP, *words, timeout=self._wait), *self.stop(*services)]
 
-    def edit_etcd(self, members: str = "") -> Command:
+    def edit_etcd(self, members: str = "") -> list[Action]:
         """Remove force-new-cluster from the stopped etcd's settings, and make it join these members, if any."""
-        words = (self._places[1], repair_files.config_file(self.n.plan, self.n.name), members)
-        return script(repair_scripts.EDIT, *words, timeout=self._wait)
+        saved, config = self._places[1], repair_files.config_file(self.n.plan, self.n.name)
+        first = f"{saved}/config.before" if config else f"{saved}/etcd.yaml.before"
+        change = partial(edits.mended, members=members, is_config=bool(config))
+        actions = edit_file(self.n, config or f"{saved}/etcd.yaml", etcd_config.mending(members), change, keep=first)
+        return [guarded(one, repair_scripts.IF_SAVED, saved) for one in actions] if config else actions
 
     def etcd_mended(self, members: str = "") -> Probe:
         """etcd.yaml is in place, and will not force a new cluster. Without data, it joins these members, if any."""
-        words = (
+        manifest, config = (
             f"{self.n.node.paths.manifests}/etcd.yaml",
             repair_files.config_file(self.n.plan, self.n.name),
-            repair_files.wal(self.n.node),
         )
+        words = (manifest, config, repair_files.wal(self.n.node), members)
         says = "etcd.yaml is in place, without force-new-cluster"
-        return look(says, repair_scripts.MENDED, *words, members, timeout=self._wait)
+        return look(says, repair_scripts.MENDED, *words, timeout=self._wait, judge=partial(_unmended, manifest, config))
 
-    def put_back(self, *services: str) -> list[Command]:
+    def put_back(self, *services: str) -> list[Action]:
         """force-new-cluster never comes back: at etcd's start, it would drop all other members."""
         words = (scripts.START, *self._places, self.n.bound.run, *services)
         return [
-            *([self.edit_etcd()] if "etcd" in services else []),
+            *(self.edit_etcd() if "etcd" in services else []),
             script(repair_scripts.PUT_BACK, *words, timeout=self._wait),
         ]
 
@@ -294,6 +301,24 @@ class StaticPods(Mover):
     def undo_wake(self) -> list[Command]:
         """Stop the kubelet if :meth:`wake` has found it stopped."""
         return [script(repair_scripts.STOP_KUBELET, repair_files.kubelet_started(self.n), timeout=self._wait)]
+
+
+def _unmended(manifest: str, config: str, result: Result) -> str:
+    """Judge the output of mended.sh."""
+    if not (result.ok and result.out):
+        return yes(result)
+    file, (members, _, text) = config or manifest, result.out.partition("\n")
+    try:
+        pod = pod_manifest.manifest(text) if members and not config else None
+        if pod and "config-file" in pod.settings:
+            return "etcd has a configuration file, which the plan does not name as configFile"
+        if edits.mended(text, is_config=bool(config)) != text:
+            return f"{file} has force-new-cluster"
+        if (pod and pod.main.shell) or edits.mended(text, members, is_config=bool(config)) != text:
+            return f"{file} lets etcd start an empty cluster: it needs initial-cluster-state=existing"
+    except untrusted.ParseError as error:
+        return f"{file}: {error}"
+    return ""
 
 
 def _left(

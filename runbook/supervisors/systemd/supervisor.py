@@ -5,13 +5,16 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 
-from runbook.cluster import repair_files
+from runbook.base.untrusted import ParseError
+from runbook.cluster import etcd_config, repair_files
 from runbook.cluster.clients import peer_port
 from runbook.cluster.commands import in_run, script, yes
+from runbook.cluster.file_edits import edit_file
 from runbook.cluster.host_config import HostConfig
 from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD
-from runbook.model.step import NOTHING, Command, Probe, Result, probe
+from runbook.model.step import NOTHING, Action, Command, Probe, Result, probe
 from runbook.supervisors.base import Editor
 from runbook.supervisors.systemd import host_config, scripts, unit
 
@@ -170,24 +173,30 @@ class Units(Editor):
         """Save the files as they are now, so that a correction during a halt is kept, and hold the unit."""
         return [*(self._script(scripts.KEEP, self._saved, one) for one in self._units(services)), *self.stop(*services)]
 
-    def put_back(self, *services: str) -> list[Command]:
+    def put_back(self, *services: str) -> list[Action]:
         """force-new-cluster never comes back. A unit that was down before stays down."""
         words = (self._saved, self.n.generation_dir, "", "")
-        return [self.edit_etcd(), *(self._script(scripts.PUT_BACK, *words, one) for one in self._units(services))]
+        return [*self.edit_etcd(), *(self._script(scripts.PUT_BACK, *words, one) for one in self._units(services))]
 
     def are_back(self, *services: str) -> Probe:
         """This run does not hold the unit any more."""
         (own,) = self._units(services)
         return self._look(f"{own} may start again", scripts.ARE_BACK, self._saved, own)
 
-    def edit_etcd(self, members: str = "") -> Command:
+    def edit_etcd(self, members: str = "") -> list[Action]:
         """Change the values in whichever of the unit's files has them."""
-        return self._script(scripts.EDIT, self._saved, *self._units([ETCD]), members)
+        words, link = (self._saved, *self._units([ETCD])), in_run(self.n, "etcd-config")
+        change = partial(etcd_config.mended, members=members)
+        return [
+            self._script(scripts.LINK_CONFIG, *words, link),
+            *edit_file(self.n, link, etcd_config.mending(members), change, keep=f"{self._saved}/config.before"),
+            self._script(scripts.EDIT, *words, members),
+        ]
 
     def etcd_mended(self, members: str = "") -> Probe:
         """No plan prepares a unit for a restore, so there are no ``members``."""
         says = "the unit may start, without force-new-cluster"
-        return self._look(says, scripts.MENDED, *self._units([ETCD]), repair_files.wal(self.n.node))
+        return probe(says, self._script(scripts.MENDED, *self._units([ETCD]), repair_files.wal(self.n.node)), _unmended)
 
     def wake(self, *services: str) -> Command:
         """Start these units if they have no process."""
@@ -214,3 +223,12 @@ class Units(Editor):
         limit = self.n.plan.timeouts.stop
         words = (repair_files.fenced_by_run(self.n), str(int(min(grace, limit / 2))), str(int(limit)), *units)
         return self._script(scripts.FENCE, *words, timeout=limit + self.n.plan.timeouts.command)
+
+
+def _unmended(result: Result) -> str:
+    """Judge the output of mended.sh."""
+    try:
+        forces = result.ok and etcd_config.mended(result.out) != result.out
+    except ParseError as error:
+        return f"etcd's configuration file: {error}"
+    return "etcd's configuration file has force-new-cluster" if forces else yes(result)

@@ -13,12 +13,9 @@ from cryptography.hazmat.primitives import serialization
 
 from runbook.checks.repair.hosts import RENEWAL_LACKS
 from runbook.lab.layout import Host
-from runbook.lab.manifests import manifests
 from runbook.lab.pki import CLIENT, Authority
 from runbook.procedures.etcd.repair import scripts
-from runbook.supervisors.static_pods import pod_manifest, repair_scripts
 
-MEMBERS = r"a=https://[fd00::1]:2380,b&|\1=https://b:2380"
 HOST = Host("m1", "cp1", "10.0.1.10", False)
 
 
@@ -26,26 +23,6 @@ def sh(script: str, *words: object, **more: str) -> int:
     return subprocess.run(
         ["sh", "-c", script, "runbook", *map(str, words)], env=os.environ | more, check=False
     ).returncode
-
-
-@pytest.mark.parametrize("flag", ["--force-new-cluster", "-force-new-cluster=true", '"--force-new-cluster=1"'])
-def test_the_edit_changes_only_how_etcd_joins(flag: str, tmp_path: Path) -> None:
-    text = manifests(HOST, [HOST])["etcd.yaml"].replace("    - --name=", f"    - {flag}\n    - --name=")
-    (file := tmp_path / "etcd.yaml").write_text(text)
-    assert [sh(repair_scripts.EDIT, tmp_path, "", MEMBERS) for _ in range(2)] == [0, 0]
-    before, after = (
-        {k: v.value for k, v in pod_manifest.manifest(t).settings.items()} for t in (text, file.read_text())
-    )
-    del before["force-new-cluster"]
-    assert after == before | {"initial-cluster": MEMBERS, "initial-cluster-state": "existing"}
-    assert (tmp_path / "etcd.yaml.before").read_text() == text
-
-
-def test_a_configuration_file_is_edited_in_place(tmp_path: Path) -> None:
-    kept = "initial-cluster-token: t\npeer-transport-security:\n  initial-cluster: nested\n"
-    (file := tmp_path / "etcd.conf").write_text(f"force-new-cluster: true\ninitial-cluster: a=b\n{kept}data-dir: /d")
-    assert sh(repair_scripts.EDIT, tmp_path, file, "c=d") == 0
-    assert file.read_text() == f"{kept}initial-cluster: c=d\ninitial-cluster-state: existing\ndata-dir: /d\n"
 
 
 def files(top: Path) -> dict[str, str]:
@@ -145,17 +122,6 @@ def test_of_another_installers_certificates_only_those_that_are_due_are_renewed(
 def test_an_api_server_that_was_ready_must_come_back(before: str, code: int, tmp_path: Path) -> None:
     assert sh(scripts.NOTE_READY, tmp_path / "ready", before) == 0
     assert sh(scripts.AWAIT_API, tmp_path / "ready", 0, 0, 1, "false", "false") == code
-
-
-def test_before_a_restore_an_etcd_without_a_log_may_only_join(tmp_path: Path) -> None:
-    (file := tmp_path / "etcd.yaml").write_text(manifests(HOST, [HOST])["etcd.yaml"])
-    (with_log := tmp_path / "wal").mkdir()
-    (with_log / "0-0.wal").touch()
-    for wal, before in ((with_log, 0), (tmp_path / "none", 1)):
-        assert sh(repair_scripts.MENDED, file, "", wal, MEMBERS) == before
-        assert sh(scripts.WITHOUT_DATA, wal, "sh", "-c", repair_scripts.EDIT, "runbook", tmp_path, "", MEMBERS) == 0
-        assert sh(repair_scripts.MENDED, file, "", wal, MEMBERS) == 0
-        assert (pod_manifest.manifest(file.read_text()).flag("initial-cluster-state") == "existing") == bool(before)
 
 
 @pytest.mark.parametrize(("ends", "code"), [(True, 0), (False, 1)])

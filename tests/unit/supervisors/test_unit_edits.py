@@ -16,7 +16,6 @@ FORMS = {
     "in the unit": 'Environment="ETCD_INITIAL_CLUSTER={0}" ETCD_INITIAL_CLUSTER_STATE={1} ETCD_FORCE_NEW_CLUSTER={2}\n',
     "flags": "ExecStart=etcd --initial-cluster={0} --initial-cluster-state={1} --force-new-cluster={2} --name=a\n",
     "two words": "ExecStart=etcd \\\n --initial-cluster {0} \\\n --initial-cluster-state {1} \\\n --name a\n",
-    "configuration file": "initial-cluster: '{0}'\ninitial-cluster-state: {1}\nforce-new-cluster: {2}\n",
 }
 OTHERS = "# ETCD_INITIAL_CLUSTER=old\nETCD_INITIAL_CLUSTER_TOKEN=k8s\n --initial-cluster-token k8s\n"
 

@@ -19,6 +19,7 @@ from runbook.model.step import Command, Probe, Result, RunInputs, Target
 from runbook.supervisors.mixed import in_turn
 from runbook.supervisors.registry import supervisor
 from runbook.supervisors.systemd import unit
+from tests.support.acting import act
 
 CUT = """#!/bin/sh
 read -r left < "$ROOT/left"
@@ -155,3 +156,12 @@ def test_two_commands_run_in_turn(tmp_path: Path) -> None:
     host, words = Host(tmp_path), Command(("printf", "[%s]", "", "a b"))
     assert host.run(in_turn(words, replace(words, argv=("echo", "c")))).out == "[][a b]c\n"
     assert host.run(in_turn(Command(("false",)), words)) == Result(1)
+
+
+def test_a_configuration_file_is_edited_by_the_parser_and_only_while_the_unit_is_held(tmp_path: Path) -> None:
+    host, file = Host(tmp_path), tmp_path / "etcd.yml"
+    file.write_text(text := "{name: a, force-new-cluster: yes}\n")
+    assert (act(host.units.edit_etcd("a=b"), host.run).ok, file.read_text()) == (True, text)
+    assert act([*host.units.save_and_stop(ETCD), *host.units.edit_etcd("a=b"), host.units.start(ETCD)], host.run).ok
+    assert file.read_text() == '{name: a, "initial-cluster": "a=b", "initial-cluster-state": "existing"}\n'
+    assert host.is_as_it_was()

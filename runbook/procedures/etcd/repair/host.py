@@ -2,29 +2,26 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from runbook.cluster import repair_files
-from runbook.cluster.commands import script
+from runbook.cluster.commands import AnyAction, guarded, script
 from runbook.model.step import Command, Target
 from runbook.procedures.etcd.repair import scripts
 
 
-def with_data(n: Target, command: Command, *, otherwise: str = "fail") -> Command:
-    """Return the command so that it runs only if the member has a write-ahead log."""
-    guard = ("sh", "-c", scripts.WITH_DATA, "runbook", repair_files.wal(n.node), otherwise)
-    return replace(command, argv=(*guard, *command.argv))
+def with_data(n: Target, action: AnyAction, *, otherwise: str = "fail") -> AnyAction:
+    """Return the action so that it runs only if the member has a write-ahead log."""
+    return guarded(action, scripts.WITH_DATA, repair_files.wal(n.node), otherwise)
 
 
-def without_data(n: Target, command: Command) -> Command:
-    """Return the command so that it runs only if the member has no write-ahead log."""
-    return replace(command, argv=("sh", "-c", scripts.WITHOUT_DATA, "runbook", repair_files.wal(n.node), *command.argv))
+def without_data(n: Target, action: AnyAction) -> AnyAction:
+    """Return the action so that it runs only if the member has no write-ahead log."""
+    return guarded(action, scripts.WITHOUT_DATA, repair_files.wal(n.node))
 
 
-def without_key(n: Target, command: Command) -> Command:
-    """Return the command so that it runs only if etcd has lost one of its keys."""
+def without_key(n: Target, action: AnyAction) -> AnyAction:
+    """Return the action so that it runs only if etcd has lost one of its keys."""
     of_etcd, *_ = repair_files.certificate_places(n.node)
-    return replace(command, argv=("sh", "-c", scripts.WITHOUT_KEY, "runbook", of_etcd, *command.argv))
+    return guarded(action, scripts.WITHOUT_KEY, of_etcd)
 
 
 def aside(n: Target, at: int) -> str:

@@ -126,7 +126,7 @@ class Retire(RepairStep, id="Retire"):
         return [
             _is_no_member(self, n),
             *editor(n).save_and_stop("etcd"),
-            editor(n).edit_etcd(),
+            *editor(n).edit_etcd(),
             editor(n).retire(),
             aside,
         ]
@@ -154,7 +154,7 @@ class SetDataAside(RepairStep, id="SetDataAside"):
         aside = host.move_data(n, scripts.SET_ASIDE, self.at, self.marker(n))
         # Somebody may have put etcd.yaml back during a halt, and data never moves while etcd may run.
         stop = (_is_no_member(self, n), *editor(n).save_and_stop("etcd"))
-        return [*stop, editor(n).edit_etcd(repair_files.joining(n.plan, self.at)), aside]
+        return [*stop, *editor(n).edit_etcd(repair_files.joining(n.plan, self.at)), aside]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)

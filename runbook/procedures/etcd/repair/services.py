@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.model.services import COMPONENTS
-from runbook.model.step import NOTHING, Action, Command, Probe, Target
+from runbook.model.step import NOTHING, Action, Probe, Target
 from runbook.procedures.etcd.repair import host
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.supervisors.registry import editor, editors, supervisor
@@ -26,7 +26,7 @@ class MendManifest(RepairStep, id="MendManifest"):
     def do(self, n: Target) -> Sequence[Action]:
         return [
             host.with_data(n, one)
-            for one in (*editor(n).save_and_stop("etcd"), editor(n).edit_etcd(), supervisor(n).start("etcd"))
+            for one in (*editor(n).save_and_stop("etcd"), *editor(n).edit_etcd(), supervisor(n).start("etcd"))
         ]
 
     def done(self, n: Target) -> Probe:
@@ -68,18 +68,18 @@ class MendForRestore(MendManifest, id="MendForRestore"):
 
     changes_short = "how etcd may start"
 
-    def do(self, n: Target) -> Sequence[Command]:
+    def do(self, n: Target) -> Sequence[Action]:
         return _mend(n)
 
     def done(self, n: Target) -> Probe:
         return editor(n).etcd_mended(_alone(n))
 
 
-def _mend(n: Target) -> list[Command]:
+def _mend(n: Target) -> list[Action]:
     return [
         *editor(n).save_and_stop("etcd"),
-        editor(n).edit_etcd(),
-        host.without_data(n, editor(n).edit_etcd(_alone(n))),
+        *editor(n).edit_etcd(),
+        *(host.without_data(n, one) for one in editor(n).edit_etcd(_alone(n))),
         supervisor(n).start("etcd"),
     ]
 

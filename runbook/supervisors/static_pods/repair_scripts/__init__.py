@@ -9,15 +9,14 @@ def _script(name: str, functions: str = "") -> Script:
     return Script(f"repair.{name}", functions + load(__file__, name))
 
 
-EDITED = load(__file__, "edit_joining")
 SOURCE_OF = load(__file__, "repair_sources")
 
 ARE_BACK = _script("ARE_BACK")
-EDIT = _script("EDIT", EDITED)
 FORGET_RETIRED = _script("FORGET_RETIRED")
 HIDE = _script("HIDE")
+IF_SAVED = _script("IF_SAVED")
 KEEP = _script("KEEP", SOURCE_OF)
-MENDED = _script("MENDED", EDITED)
+MENDED = _script("MENDED")
 PUT_BACK = _script("PUT_BACK")
 RETIRE = _script("RETIRE")
 RUNTIME = _script("RUNTIME")

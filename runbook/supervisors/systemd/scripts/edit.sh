@@ -1,11 +1,12 @@
 # Arguments: saved copies, unit, the members to join or "". Edits the files of a unit that this run holds; see
-# edited.sh. Their first versions stay in the run's directory, below ``UNIT.before``.
+# edited.sh. Their first versions stay in the run's directory, below ``UNIT.before``. etcd's configuration file
+# has been edited by then.
 # shellcheck disable=SC2154 # units.sh sets `unit`
 
 saved=$1
 look_at "$2"
 [ -e "$saved/.$unit.held" ] || exit 0
-all_files | while IFS= read -r named; do
+own_files | while IFS= read -r named; do
   file=$(readlink -e -- "$named") || continue
   text=$(edited "$3" < "$file") || exit 1
   [ "$text" != "$(cat -- "$file")" ] || continue
@@ -19,7 +20,8 @@ all_files | while IFS= read -r named; do
 done || exit 1
 systemctl daemon-reload || exit 1
 look_at "$2"
-if [ -n "$3" ] && ! { settings | grep -qF -- "$3" && settings | grep -qi 'initial.cluster.state.*existing'; }; then
+if [ -n "$3" ] && [ -z "$(config_file)" ] &&
+  ! { own_text | grep -qF -- "$3" && own_text | grep -qi 'initial.cluster.state.*existing'; }; then
   echo "the files of $unit do not set initial-cluster and initial-cluster-state, so etcd might start a new cluster" >&2
   exit 1
 fi

@@ -5,7 +5,7 @@
 say() { printf 'unit-%s %s %s\n' "$1" "$(printf '%s' "$2" | base64 -w 0)" "$(head -c 1048576 | base64 -w 0)"; }
 files() {
   while IFS= read -r file; do
-    if [ -f "$file" ] && [ -r "$file" ]; then shown < "$file" | say "$1" "$file"; else say "$2" "$file" < /dev/null; fi
+    if [ -f "$file" ] && [ -r "$file" ]; then shown "$1" < "$file" | say "$1" "$file"; else say "$2" "$file" < /dev/null; fi
   done
 }
 starting() {

@@ -38,6 +38,10 @@ config_files() {
   { fact ExecStart; fact Environment; variable_files | while IFS= read -r file; do grep -v '^[#;]' -- "$file"; done; } \
     2> /dev/null | tr -d "\"'" | grep -Eo '(-config-file[= ]+|ETCD_CONFIG_FILE *= *)/[^ ]+' | sed 's|^[^/]*||' | sort -u
 }
+# The one that a repair edits. Its check refuses the plan if another one counts.
+config_file() { config_files | while IFS= read -r file; do [ ! -f "$file" ] || printf '%s\n' "$file"; done | head -n 1; }
+own_files() { unit_files; variable_files; }
+own_text() { own_files | while IFS= read -r file; do cat -- "$file" 2> /dev/null; echo; done; }
 all_files() { unit_files; variable_files; config_files; }
 settings() { all_files | while IFS= read -r file; do printf '# %s\n' "$file"; cat -- "$file" 2> /dev/null; echo; done; }
 unchanged() { settings | cmp -s - "$saved/$unit"; }

@@ -1,0 +1,7 @@
+# Arguments: manifest directory, where etcd.yaml was moved or "", etcd's configuration file or "". Prints etcd.yaml and
+# the configuration file. A line `#runbook` ends each of the two.
+
+manifest=$(source_of "$1" etcd.yaml "$2") || exit 3
+cat -- "$manifest" && printf '\n#runbook\n' || exit 1
+[ -z "$3" ] || cat -- "$3" || exit 1
+printf '\n#runbook\n'

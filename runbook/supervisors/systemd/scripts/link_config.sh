@@ -1,0 +1,8 @@
+# Arguments: saved copies, unit, a path in the run's directory. If this run holds the unit, and etcd has a configuration
+# file, makes the path a link to that file. No plan names the file, so it is edited through the link.
+# shellcheck disable=SC2154 # units.sh sets `unit`
+
+look_at "$2"
+rm -f -- "$3" || exit 1
+file=$(config_file)
+[ ! -e "$1/.$unit.held" ] || [ -z "$file" ] || ln -s -- "$file" "$3"
