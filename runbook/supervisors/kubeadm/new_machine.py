@@ -135,7 +135,7 @@ def empty_kubelet(n: Target) -> Command:
 
 def start_other_pods(n: Target) -> Command:
     """Put their manifests in place."""
-    return script(pods.START, *_places(n), n.bound.run, "", *other_pods(n.plan), timeout=n.plan.timeouts.command)
+    return script(pods.START, *_places(n), n.bound.run, "", "", *other_pods(n.plan), timeout=n.plan.timeouts.command)
 
 
 def other_pods_enabled(n: Target) -> Probe:
