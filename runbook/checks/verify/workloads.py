@@ -18,6 +18,7 @@ from runbook.checks.scripts import shell
 from runbook.cluster import etcd, kubernetes, node_listing
 from runbook.cluster.clients import kubectl, kubectl_words
 from runbook.cluster.tools import with_crictl
+from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.network_address import url_address
@@ -277,6 +278,8 @@ class _Objects(OnCluster):
 
     def of(self, n: Target) -> Sequence[Command]:
         """Return one request per object. The host reports only whether the object could be read."""
+        if n.name in repair_order.fenced(n.plan.repair):
+            return ()
         gets = (kubectl(n, "get", "--raw", path, timeout=QUICK) for path in self.named(n.plan).values())
         return [script(THERE, *get.words(), timeout=QUICK + 2) for get in gets]
 
