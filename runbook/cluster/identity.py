@@ -79,6 +79,28 @@ class Identity:
     created: int = 0
 
 
+@dataclass(frozen=True)
+class Marks:
+    """What a database shows of its cluster. ``set_up``: it has the object of its :class:`Setup`."""
+
+    uid: str = ""
+    """The UID of kube-system, or a hash that stands for it if it is encrypted; "" if neither is known."""
+    set_up: bool = False
+    workloads: bool = False
+    revision: int = 0
+
+    @property
+    def real_uid(self) -> str:
+        """The UID, unless the cluster may be an empty one."""
+        return self.uid if self.set_up or self.workloads else ""
+
+
+def is_workload(key: bytes) -> bool:
+    """Return True for the key of a Deployment, DaemonSet or StatefulSet. Every cluster in use has one, for its DNS."""
+    kind = key.rsplit(b"/", 2)[0]
+    return kind.endswith((b"/deployments", b"/daemonsets", b"/statefulsets"))
+
+
 class Stage(IntEnum):
     """How much of a cluster the data has."""
 

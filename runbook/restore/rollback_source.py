@@ -16,7 +16,8 @@ from runbook.snapshots.format.position import Position
 from runbook.snapshots.recovery import databases
 from runbook.snapshots.recovery.candidate import Candidate
 from runbook.snapshots.recovery.disks import Disk
-from runbook.snapshots.recovery.election import Election, Standing, elect, is_wiped
+from runbook.snapshots.recovery.election import APART, Election, Standing, gather, undisputed
+from runbook.snapshots.recovery.emptiness import is_wiped
 from runbook.snapshots.recovery.kept_disk import KeptDisk
 from runbook.snapshots.recovery.sources import in_order
 
@@ -72,8 +73,13 @@ class KeptData:
         first: Election | None = None
         ends = {disk.name: disk.candidate().log_end for disk in self.disks}
         while True:
-            chosen = elect(self.candidates(), named or FRESHEST)
+            chosen = undisputed(self.candidates(), named or FRESHEST)
             first = first or chosen
+            if first.standing[chosen.winner] in APART or (
+                first.standing[chosen.winner] is Standing.BEHIND and not any(ends[first.winner])
+            ):
+                said = f"the data of {first.winner} cannot be restored, and that of {chosen.winner} is no substitute"
+                raise Refused(said, reference="members-disagree")
             if first.complete and ends[chosen.winner] == ends[first.winner]:
                 chosen = replace(chosen, complete=True, committed=first.committed)
             usable = [disk for disk in self.disks if disk.name not in self.unusable]
@@ -107,7 +113,9 @@ def read(hosts: Hosts, nodes: Sequence[Target]) -> Iterator[KeptData]:
             disks.append(held.enter_context(contextlib.closing(disk)))
             disk.read_position()
             disk.read_log()
-        yield KeptData(disks, [disk.name for disk in disks if is_wiped(disk.candidate())])
+        gather(disks)
+        wiped = [d.name for d in disks if is_wiped(d.candidate()) and not (d.marks and d.marks.workloads)]
+        yield KeptData(disks, wiped)
 
 
 def _verified(ordered: Sequence[Disk], chosen: Election, *, named: bool) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from runbook.base.errors import NextStep
+from runbook.base.text import listed
 from runbook.checks.commands import ssh_command
 from runbook.triage.decision import to_investigate
 from runbook.triage.facts import KUBELET, Cluster
@@ -18,12 +19,22 @@ def by_hand(work: str) -> NextStep:
 
 def investigation(c: Cluster) -> Iterator[NextStep]:
     """Yield the commands that show the logs, and the remedies."""
+    if c.dispute:
+        rivals = " or that of ".join(listed(history) for history in c.histories)
+        yield by_hand(f"start and replace no member; decide which data is right: that of {rivals}")
+        yield by_hand("each history has a restore plan, whose `preview --check` shows what it has and what it loses")
+        if sum(any(m.serves and m.name in history for m in c.members) for history in c.histories) > 1:
+            yield by_hand("several clusters serve now: stop etcd and the API server on the hosts with the wrong data")
     if c.disputed:
         yield by_hand("replace and restart no member; name every host with --host, so that a majority can be compared")
         yield by_hand("otherwise save a snapshot of each member, and compare them with `runbook snapshot diff`")
+    if c.began_empty and not c.snapshot.url:
+        yield by_hand("add --snapshot with any backup of this cluster: it shows whether this is the same cluster")
     for found in to_investigate(c):
         m = found.member
-        if found.log == KUBELET:
+        if m.unexamined and m.unexamined.command:
+            yield NextStep(m.unexamined.command, m.unexamined.does)
+        elif found.log == KUBELET:
             yield NextStep(
                 ssh_command(m.node, "journalctl", "-u", KUBELET, "-n", "50", "--no-pager"), "shows the kubelet's log"
             )

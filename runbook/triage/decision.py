@@ -77,7 +77,7 @@ class Way:
 def decide(cluster: Cluster) -> list[Way]:
     """Return all ways: the recommended one, the other open ones, then the closed ones."""
     judges = (_nothing, _fence, _renew, _alarm, _restart, _replace, _investigate, _survivor, _point, _snapshot)
-    ways = {way.id: way for way in (judge(cluster) for judge in judges)}
+    ways = {way.id: way for way in (_unless_in_doubt(cluster, judge(cluster)) for judge in judges)}
     if cluster.runs_elsewhere:
         why = f"etcd runs on {listed(one.host for one in cluster.runs_elsewhere)}: a restore would leave two clusters"
         ways |= {kind: Way(kind, False, why) for kind in RESTORES}
@@ -110,6 +110,16 @@ def _unread(c: Cluster) -> str:
     """Return which disks may have newer data than a snapshot, as a sentence; "" if all were judged."""
     unread = [m for m in c.members if m.data is Data.UNKNOWN]
     return f"the data of {names(unread)} was not verified, and may be newer than any snapshot" if unread else ""
+
+
+def _unless_in_doubt(c: Cluster, way: Way) -> Way:
+    """Close a way that would choose data while the disks compete, or while one of them was not examined."""
+    if c.dispute and way.id is not Kind.INVESTIGATE:
+        return Way(way.id, False, "a person must first choose between the histories")
+    unexamined = [m for m in c.members if m.unexamined]
+    if unexamined and way.id in (Kind.NOTHING, Kind.SURVIVOR, Kind.POINT, Kind.SNAPSHOT):
+        return Way(way.id, False, f"the data of {names(unexamined)} may be elsewhere than etcd looks for it")
+    return way
 
 
 def _order(c: Cluster, point: Way) -> list[Kind]:
@@ -146,7 +156,7 @@ def _may_be_empty(c: Cluster) -> str:
         return f"it has no {c.setup.name}, and is behind the snapshot"
     if behind and c.quorum and c.setup is not BY_KUBEADM:
         return "it is behind the snapshot"
-    return f"it has never had a {c.setup.name}; a newer --snapshot would show that" * (c.quorum and c.began_empty)
+    return f"it has never had a {c.setup.name}" if c.quorum and c.began_empty else ""
 
 
 def _nothing(c: Cluster) -> Way:
@@ -242,7 +252,7 @@ def _restart(c: Cluster) -> Way:
 
 def to_investigate(c: Cluster) -> list[Diagnosis]:
     """Return the faults that only a person can correct. Without a majority's data, only those that block a restore."""
-    return [found for found in diagnose(c) if found.remedy and (c.viable or found.of_host)]
+    return [found for found in diagnose(c) if found.remedy and ((c.viable and not c.dispute) or found.of_host)]
 
 
 def _investigate(c: Cluster) -> Way:
@@ -250,7 +260,9 @@ def _investigate(c: Cluster) -> Way:
     if c.disputed:
         hashes = listed(f"{m.name} has {m.hash}" for m in c.members if m.hash is not None)
         evidence.insert(0, f"the members' hashes differ at revision {c.compared}, and no majority agrees: {hashes}")
-    if why := _may_be_empty(c):
+    if c.dispute:
+        evidence.insert(0, f"{c.dispute}; nothing shows which data is right")
+    elif why := _may_be_empty(c):
         evidence.append(f"the cluster may have started empty: {why}")
     if not evidence:
         return Way(Kind.INVESTIGATE, False, "no fault was found that the other ways leave open")
@@ -369,6 +381,18 @@ def _survivor(c: Cluster) -> Way:
     return _restore(c, Way(Kind.SURVIVOR, True, why, later, loses, source=source, losses=losses))
 
 
+def choices(c: Cluster) -> dict[tuple[str, ...], Way]:
+    """Return the restore of each competing history, by its members. None of them is ever recommended."""
+    found = {}
+    for history in c.histories:
+        others = tuple(name for other in c.histories if other != history for name in other)
+        why = f"this puts the data of {history[0]} on all hosts"
+        way = Way(Kind.SURVIVOR, True, why, loses=f"what is only in the data of {listed(others)}")
+        source = f"member://{history[0]}?force=true"
+        found[history] = _restore(c, replace(way, source=source, losses=(Loss("other-cluster", others),)))
+    return found
+
+
 def with_option(url: str, option: str) -> str:
     """Add ``NAME=VALUE`` to a source's URL."""
     return f"{url}{'&' if '?' in url else '?'}{option}"
@@ -449,6 +473,8 @@ def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
         yield "two-voters", "the cluster has two voters, and stops if either fails: add a third member soon"
     for m in c.members:
         yield from (("flag-destroys-data", f"{m.settings_file} on {m.name}: {danger}") for danger in m.dangers)
+        if m.misplaced:
+            yield "data-misplaced", m.misplaced
         if abs(m.clock) > CLOCKS_AGREE:
             yield "clock-differs", clock_of(m)
         if m.full and m.serves:

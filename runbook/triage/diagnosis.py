@@ -79,6 +79,8 @@ def clock_of(m: Member) -> str:
 
 
 def _host(m: Member) -> Diagnosis | None:
+    if m.unexamined:
+        return Diagnosis(m, m.unexamined.id, m.unexamined.says, m.unexamined.remedy, of_host=True)
     if m.lost_addresses:
         lost = listed(m.lost_addresses)
         says = f"{m.settings_file} on {m.name} listens on {lost}, but the host does not have that address"

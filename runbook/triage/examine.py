@@ -11,7 +11,7 @@ from runbook.base.errors import HostLocked
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.preflight.members import statuses
-from runbook.cluster import etcd
+from runbook.cluster import data_location, etcd
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import setup_of
 from runbook.discovery.draft import Draft
@@ -33,6 +33,7 @@ from runbook.triage import (
     member_data,
     membership,
     other_data,
+    unexamined,
     unnamed_hosts,
 )
 from runbook.triage.facts import ETCD, Cluster, Data, Listed, Member
@@ -80,12 +81,16 @@ def examine(
         cluster = replace(cluster, stacked=plan.is_stacked, clients=clients, setup=setup_of(plan))
         tell(f"the logs and databases of {listed(hosts_of)}")
         with host_disks(nodes) as disks:
+            places = {name: data_location.answered(answers[name]["location"], s.member) for name, s in hosts_of.items()}
+            for disk in disks:
+                disk.detached = bool(places[disk.name].running_on)
             in_parallel(disks, Disk.read_log)
             # This makes a disk copy its file: a member that runs without quorum would never send a snapshot.
             waiting = {m.name for m in members if not m.serves and ETCD not in m.stopped}
             in_parallel([disk for disk in disks if disk.name in waiting], lambda disk: disk.has_quorum())
             said = {name: a["config"] for name, a in answers.items() if "config" in a and a["config"].ok}
-            cluster = member_data.judge(cluster, disks, {name: bool(r.out.strip()) for name, r in said.items()}, since)
+            configured = {name: bool(result.out.strip()) for name, result in said.items()}
+            cluster = member_data.judge(cluster, disks, configured, since, other_data.marks_of_snapshot(cluster, disks))
             ours = [m.name for m in cluster.members if m.data not in _APART]
             views = [answers[name] for name in ours]
             cluster = membership.completed(cluster, plan, draft, seen, _member_list(views))
@@ -100,7 +105,7 @@ def examine(
             if any(deletion.revision <= cluster.compacted for deletion in cluster.deletions):
                 cluster = replace(cluster, saved_since=kept_history.first_revision(nodes, disks, cluster.logged))
             found = {name: a["set aside"] for name, a in answers.items()}
-            return other_data.search(cluster, nodes, disks, found, since)
+            return unexamined.marked(other_data.search(cluster, nodes, disks, found, since), places)
 
 
 def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, Answers]:
@@ -120,6 +125,8 @@ def _look(
     tell(f"etcd, the API server and the kubelet on {listed(seen)}")
     before = time.time()
     asked = {n.name: host_state.first_questions(n, seen[n.name]) | {"set aside": other_data.question(n)} for n in nodes}
+    for n in nodes:
+        asked[n.name]["location"] = data_location.question(n.node)
     first = _ask(hosts, asked)
     between = (before, time.time())
     running = sum(host_state.may_run_etcd(n, first[n.name]) for n in nodes)
@@ -168,7 +175,7 @@ def _with_etcds_hashes(
 ) -> Cluster:
     """Ask etcd if a member serves whose disk could not be compared, such as one without a login."""
     serving = [m for m in cluster.members if m.serves and not m.broken]
-    known = cluster.disputed or any(m.data is Data.CORRUPT for m in cluster.members)
+    known = cluster.dispute or cluster.disputed or any(m.data is Data.CORRUPT for m in cluster.members)
     if known or len(serving) < 2 or all(m.hash is not None for m in serving) or not cluster.sound:
         return cluster
     n = next(n for n in nodes if n.name == cluster.sound[0].name)
@@ -192,7 +199,7 @@ def _with_etcds_view(cluster: Cluster, answers: Sequence[Answers]) -> Cluster:
     cleared = compared if sum(not m.learner for m in compared) >= cluster.majority else []
     everyone = (0, "CORRUPT") in alarms
     blamed = [m for m in cluster.members if (m.id and (m.id, "CORRUPT") in alarms) or (everyone and m not in cleared)]
-    if not blamed or cluster.disputed or any(m.data is Data.CORRUPT for m in cluster.members):
+    if not blamed or cluster.dispute or cluster.disputed or any(m.data is Data.CORRUPT for m in cluster.members):
         return cluster
     members = tuple(
         replace(m, blamed=True, data=m.data if m.silent else Data.CORRUPT) if m in blamed else m

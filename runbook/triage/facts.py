@@ -62,6 +62,17 @@ class Unnamed:
 
 
 @dataclass(frozen=True)
+class Unexamined:
+    """Why a member's data may be elsewhere. A person runs the ``command``, if there is one, and then the ``remedy``."""
+
+    id: str
+    says: str
+    remedy: str
+    command: str = ""
+    does: str = ""
+
+
+@dataclass(frozen=True)
 class Member:
     """One control plane. ``why`` says what is wrong with its data, or why that is unknown.
 
@@ -88,6 +99,9 @@ class Member:
     """Where its etcd.yaml was moved."""
     blamed: bool = False
     """Whether a CORRUPT alarm applies to it. This is known even if its disk was not read."""
+    unexamined: Unexamined | None = None
+    misplaced: str = ""
+    """What such a finding says, if it hides no data that the cluster needs."""
     fault: str = ""
     """The ID of what ``why`` says, if the verification or etcd's log names it."""
     unverified: bool = False
@@ -275,6 +289,9 @@ class Cluster:
     began_empty: bool = False
     """Whether its whole log lacks that object too, while no other data shows that it has replaced another cluster."""
     setup: Setup = BY_KUBEADM
+    dispute: str = ""
+    """Why the election supports none of the ``histories``. Each of these lists its members, the best one first."""
+    histories: tuple[tuple[str, ...], ...] = ()
     compared: int = 0
     """The revision at which the members' hashes were taken; 0 if fewer than two members have one."""
     set_aside: tuple[SetAside, ...] = ()

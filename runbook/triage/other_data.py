@@ -12,6 +12,7 @@ from urllib.parse import quote, unquote, urlsplit
 from runbook.base.errors import Refused
 from runbook.base.shell import load
 from runbook.checks.commands import script
+from runbook.cluster.identity import Marks
 from runbook.discovery.draft import Source
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Recovery
@@ -21,9 +22,12 @@ from runbook.model.step import Command, Result, Target
 from runbook.snapshots import scratch
 from runbook.snapshots.download import UNAVAILABLE, downloaded
 from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.recovery.candidate import started_empty
 from runbook.snapshots.recovery.disks import Disk, HostDisk, State, in_parallel
-from runbook.snapshots.recovery.election import Standing, elect, started_empty
+from runbook.snapshots.recovery.election import Standing, undisputed
 from runbook.snapshots.recovery.history import events
+from runbook.snapshots.recovery.keyspace import Keyspace
+from runbook.snapshots.recovery.rebuild import opened, readable
 from runbook.snapshots.recovery.sources import from_snapshot
 from runbook.triage.decision import with_option
 from runbook.triage.deletions import deletions
@@ -40,10 +44,24 @@ def question(n: Target) -> Command:
     return script(FIND, n.node.paths.data_dir)
 
 
+def marks_of_snapshot(cluster: Cluster, disks: Sequence[HostDisk]) -> Marks | None:
+    """Read which cluster the snapshot holds, if that can decide whether a member's data is empty. Raises OSError."""
+    taken = cluster.snapshot.revision or 0
+    suspects = (one for one in map(Disk.candidate, disks) if started_empty(one))
+    if not any(one.marks and (one.marks.workloads or one.reach >= taken) for one in suspects):
+        return None
+    with contextlib.suppress(Refused, SourceTrouble), contextlib.ExitStack() as held, readable():
+        if file := _opened(cluster.snapshot, disks, held):
+            return Keyspace(opened(file), held.enter_context(scratch.room(0))).marks(cluster.setup)
+    return None
+
+
 def search(
     cluster: Cluster, nodes: Sequence[Target], disks: Sequence[HostDisk], found: Mapping[str, Result], since: float
 ) -> Cluster:
     """Add the other data, if a restore may be needed. ``found`` has the answers to :func:`question`. Raises OSError."""
+    if cluster.dispute:
+        return cluster
     if cluster.viable and (cluster.quorum or cluster.survivor) and not cluster.unconfigured:
         return cluster
     with contextlib.ExitStack() as held:
@@ -75,7 +93,7 @@ def _with_set_aside(
     alike = [disk for disk in judged if judged[disk].directory == data.directory]
     with contextlib.suppress(Refused):  # a database lags behind its log, so only the election finds the freshest
         if len(alike) > 1 and all(disk in usable for disk in alike):
-            elect([disk.candidate() for disk in alike])
+            undisputed([disk.candidate() for disk in alike])
             url = f"member://{FRESHEST}?dir={quote(data.directory)}"
     loses = "every change since that data was set aside" if best.log else NO_LOG_LOSES.format(data.revision)
     if best.log:
@@ -92,7 +110,7 @@ def _unusable(cluster: Cluster, disk: Disk) -> str:
     if not any(peer.name == n.name or peer.peer_urls & set(n.peer_urls) for peer in peers for n in own):
         return "it is of another cluster"
     disk.read_log()
-    if started_empty(disk.candidate()):
+    if started_empty(disk.candidate()) and not (disk.marks and disk.marks.workloads):
         return "it is of a cluster that started empty"
     verdict = disk.verify()
     return verdict.why if verdict.state is State.UNKNOWN or verdict.fault == "database-damaged" else ""
@@ -106,7 +124,7 @@ def _is_better(cluster: Cluster, aside: Disk, disks: Sequence[Disk]) -> bool:
     own = [disk.candidate() for disk in disks if disk.log and disk.name not in empty]
     other = replace(aside.candidate(), name="set aside")
     with contextlib.suppress(Refused):
-        chosen = elect([*own, other])
+        chosen = undisputed([*own, other])
         ahead = all(other.log_end > one.log_end for one in own)
         return ahead and chosen.winner == other.name and Standing.OTHER not in chosen.standing.values()
     return False

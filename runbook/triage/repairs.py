@@ -187,6 +187,8 @@ def keeping_history(c: Cluster, repairs: Sequence[Repair]) -> Sequence[Repair]:
 
 def after_investigation(c: Cluster) -> Work:
     """Once a person has corrected why a pod fails, a restart ends the kubelet's back-off."""
+    if c.dispute or any(m.unexamined for m in c.members):  # triage must see the data first
+        return Work()
     failing = (found.member for found in to_investigate(c) if found.member.exits and not c.disputed)
     return Work([_entry(Verb.RESTART, m) for m in failing if not (m.broken or m.kubelet_certificate)])
 

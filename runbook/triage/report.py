@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from runbook.base.errors import NextStep
@@ -38,6 +38,8 @@ class Report:
     cluster: Cluster
     ways: tuple[Way, ...]
     warnings: tuple[tuple[str, str], ...]
+    histories: Mapping[tuple[str, ...], Way] = field(default_factory=dict)
+    """In a dispute, the restore of each history, by its members."""
 
     def document(self) -> dict[str, Any]:
         """Return the report for programs."""
@@ -51,6 +53,7 @@ class Report:
             "unnamed_hosts": to_name(c),
             "compared_revision": c.compared,
             "set_aside": [asdict(data) | {"url": data.url} for data in c.set_aside],
+            "histories": [{"hosts": hosts} | _way_document(way) for hosts, way in self.histories.items()],
             "deletions": [asdict(deletion) for deletion in c.deletions],
             "ways": [_way_document(way) for way in self.ways],
             "warnings": [{"id": id_, "text": text} for id_, text in self.warnings],
@@ -65,6 +68,8 @@ class Report:
             lines += screen.wrapped(f"{TITLES[way.id]}: {printable(way.why)}", "  ", "    ")
         for way in reversed([way for way in others if way.open]):
             lines += _way("Also possible", way, screen)
+        for hosts, way in self.histories.items():
+            lines += _way(f"If the data of {listed(hosts)} is right", way, screen)
         lines += _way("Recommended", first, screen)
         lines += [""] * bool(self.warnings)
         for _, text in self.warnings:

@@ -24,7 +24,7 @@ from runbook.triage.repair_plans import Writer
 from runbook.triage.repairs import before_restore, let_start
 
 
-def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey]) -> Way:
+def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey], stem: str = "") -> Way:
     """Add the steps, and write the plan under a free name. Raises Refused and UsageError.
 
     If the hosts must be prepared first, that repair is the way's ``plan``, because it is the one that can run now.
@@ -58,7 +58,7 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     kept = {
         word: s for word, s in kept.items() if s.member or s.place.host in apis or not (s.api or s.place.host in gone)
     }
-    file = (out or Path()) / f"{way.id}.yaml"
+    file = (out or Path()) / f"{stem or way.id}.yaml"
     file = free_name(file) if os.path.lexists(file) else file
     # While the cluster serves, a kubelet must prove that it starts before anything is stopped.
     idle = any(KUBELET in m.stopped and not m.bare for m in (*cluster.members, *cluster.clients))

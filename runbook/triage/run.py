@@ -13,7 +13,7 @@ from runbook.discovery.init import Request, ask_hosts, plan_from
 from runbook.planfile import load as planfile
 from runbook.triage import membership, restores, unnamed_hosts
 from runbook.triage.by_hand import investigation
-from runbook.triage.decision import Kind, Way, decide, warnings, with_fence_first
+from runbook.triage.decision import Kind, Way, choices, decide, warnings, with_fence_first
 from runbook.triage.deletions import to_undo
 from runbook.triage.examine import examine, refuse_locked
 from runbook.triage.facts import Cluster
@@ -78,7 +78,11 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     if not stops_empty_cluster(cluster, ways[0]):
         ways = with_fence_first(ways)
     notes += _extraction(cluster, ways)
-    return Report(cluster, tuple(ways), tuple(notes))
+    histories = {
+        hosts: restores.with_plan(way, writer, asked, seen, f"history-{hosts[0]}")
+        for hosts, way in choices(cluster).items()
+    }
+    return Report(cluster, tuple(ways), tuple(notes), histories)
 
 
 def _again(asked: Request, cluster: Cluster, user: str, out: Path | None) -> NextStep:

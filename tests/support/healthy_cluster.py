@@ -51,7 +51,7 @@ from runbook.checks.preflight import (
 from runbook.checks.runner import inspect
 from runbook.checks.static_pods import kubelets, listeners, manifest_links, new_directory
 from runbook.checks.verify import etcd, workloads
-from runbook.cluster import add_ons, identity, member_database, outside_members, tools
+from runbook.cluster import add_ons, data_location, identity, member_database, outside_members, tools
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd as parse
 from runbook.cluster.key_listing import LIST
@@ -284,6 +284,7 @@ def _script(n: Target, text: str) -> str:
         *(
             api_servers.ADDRESSES,
             connectivity.RESOLVE,
+            data_location.LOOK,
             member_database.NAMED,
             outside_members.ASK,
             outside_members.LISTS,

@@ -11,6 +11,7 @@ from runbook.checks.preflight.client_access import ClientCertificate, StepComman
 from runbook.checks.preflight.cluster_token import Token
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
 from runbook.checks.preflight.data_directory import DataDirectory
+from runbook.checks.preflight.data_disk import DataDisk
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.checks.preflight.distribution import Distribution
@@ -102,6 +103,7 @@ PREFLIGHT = CheckList(
         SameCertificates(),
         Chain(),
         SnapshotsCluster(),
+        DataDisk(),
         DataDirectory(),
         HostPath(),
         OldDirectory(),

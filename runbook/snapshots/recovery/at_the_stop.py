@@ -15,7 +15,7 @@ from runbook.snapshots.format.object_names import RESTLESS
 from runbook.snapshots.format.protobuf import job_ended
 from runbook.snapshots.recovery.candidate import Candidate, started_empty
 from runbook.snapshots.recovery.disks import Disk, in_parallel
-from runbook.snapshots.recovery.election import Election, Standing, elect
+from runbook.snapshots.recovery.election import Election, Standing, undisputed
 from runbook.snapshots.recovery.keyspace import Change, Keyspace
 from runbook.snapshots.recovery.rebuild import LogToApply, opened, readable, replay
 from runbook.snapshots.wal.records import MOST
@@ -139,7 +139,7 @@ def _elected(disks: Sequence[Disk], rest: Sequence[Disk]) -> Election | None:
     best = max(rest, key=lambda disk: disk.revision, default=None)
     for member in (), (best.name,) if best else ():
         try:
-            return elect(candidates, *member)
+            return undisputed(candidates, *member)
         except Refused:
             continue
     return None

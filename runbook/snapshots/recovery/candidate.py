@@ -37,6 +37,29 @@ class Candidate:
     shortened: bool = False
     """The log may have been cut, so it is no part of a majority."""
     setup: identity.Setup = identity.BY_KUBEADM
+    marks: identity.Marks | None = None
+    """None if the database's keys were not read."""
+    serves: bool = False
+    """Whether an etcd is known to run on this data, with a leader."""
+    shows_setup: bool | None = None
+    """Whether that etcd has the object of ``setup``; None if it has not answered."""
+    vouched: bool = False
+    """Whether other data shows that this is a real cluster."""
+
+    @property
+    def is_set_up(self) -> bool:
+        """Whether anything shows that its cluster was set up. A member that lost its log begins a new one."""
+        return bool(self.vouched or self.shows_setup or (self.marks and self.marks.set_up) or self.configured)
+
+    @property
+    def takes_writes(self) -> bool:
+        """Whether it serves writes. With a new log, etcd applies none until that log reaches its database's index."""
+        return self.serves and not (self.log and self.log_end[1] < self.database.applied)
+
+    @property
+    def reach(self) -> int:
+        """An upper bound for its revision. Without a database, it holds only for a cluster that was never restored."""
+        return self.highest_revision or self.log_end[1]
 
     @property
     def log_end(self) -> tuple[int, int]:
@@ -90,7 +113,7 @@ def started_empty(candidate: Candidate) -> bool:
     log = candidate.log
     if not log or not candidate.intact or log.first_index != 1 or log.restored:
         return False
-    return not candidate.configured
+    return not candidate.is_set_up
 
 
 def membership(candidate: Candidate) -> records.Members:

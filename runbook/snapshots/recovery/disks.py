@@ -33,7 +33,7 @@ from runbook.snapshots.format.position import Position, is_blank, position_of
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.format.verification import verified_changes
 from runbook.snapshots.recovery import comparison
-from runbook.snapshots.recovery.candidate import Candidate
+from runbook.snapshots.recovery.candidate import Candidate, started_empty
 from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import opened, readable
@@ -69,16 +69,12 @@ class State(StrEnum):
 
 @dataclass(frozen=True)
 class Verdict:
-    """Whether etcd can start on a disk, with all of its data. ``fault`` is an ID, and ``why`` its explanation.
-
-    ``cluster`` is the UID of the Kubernetes cluster in a verified database, also if the log is lost; "" if unknown.
-    """
+    """Whether etcd can start on a disk, with all of its data. ``fault`` is an ID, and ``why`` its explanation."""
 
     state: State
     fault: str = ""
     why: str = ""
     fingerprint: Fingerprint | None = None
-    cluster: str = ""
 
 
 class Disk(ABC):
@@ -99,6 +95,10 @@ class Disk(ABC):
         self.log: Log | None = None
         self.entries = Entries()
         self.old_damage, self.shortened = "", False
+        self.marks: identity.Marks | None = None
+        self.serves = False
+        self.detached = False
+        """Whether no running etcd uses these files, so that none may be asked about them."""
         self._file = "db"
 
     @property
@@ -118,7 +118,17 @@ class Disk(ABC):
 
     def candidate(self) -> Candidate:
         """Return what was read, for the election."""
-        return Candidate(self.name, self.log, self.entries, self.position, self.why, self.shortened, self.setup)
+        read = Candidate(self.name, self.log, self.entries, self.position, self.why, self.shortened, self.setup)
+        return replace(read, marks=self.marks, serves=self.serves)
+
+    def read_marks(self) -> None:
+        """Read which cluster the database holds, if it can be read. That takes a copy of it."""
+        if self.marks or self.silent or self.revision <= 1:
+            return
+        unreadable = contextlib.suppress(Refused, Unreadable, SourceTrouble, OSError)
+        with unreadable, scratch.room(0) as copy, scratch.room(0) as spool, readable():
+            self._copy_without_quorum(copy)
+            self.marks = Keyspace(opened(copy), spool).marks(self.setup)
 
     def has_grown(self, applied: int) -> bool:
         """Return True if a copy that ends at this entry shows that a running etcd went on since the first look."""
@@ -152,6 +162,11 @@ class Disk(ABC):
 
     def read_log(self, after: int = 0) -> None:
         """Read the log, without files that end before the entry ``after``. Raises OSError for this machine's disk."""
+        self._read_log(after)
+        if started_empty(self.candidate()):  # the database may be older than the log
+            self.read_marks()
+
+    def _read_log(self, after: int) -> None:
         damage, damaged_after = "", 0
         for _ in range(0 if self.silent else ATTEMPTS):
             try:
@@ -198,14 +213,14 @@ class Disk(ABC):
         try:
             if self.silent:
                 raise Unanswered(self.why)
-            applied, fingerprint, cluster = self._verified_database(horizon)
+            applied, fingerprint = self._verified_database(horizon)
         except Changing as error:
             return Verdict(State.UNKNOWN, "changed-while-read", str(error))
         except (Unreadable, SourceTrouble) as error:
             return Verdict(State.UNKNOWN, "not-read", str(error))
         except Refused as error:
             return Verdict(State.DAMAGED, "database-damaged", error.message)
-        return replace(self._judge_log(applied, fingerprint), cluster=cluster)
+        return self._judge_log(applied, fingerprint)
 
     def _judge_log(self, applied: int, fingerprint: Fingerprint | None) -> Verdict:
         log = self.log
@@ -220,21 +235,22 @@ class Disk(ABC):
             return Verdict(State.DAMAGED, "database-behind-snap-file", why)
         return Verdict(State.VERIFIED, fingerprint=fingerprint)
 
-    def _verified_database(self, horizon: int | None) -> tuple[int, Fingerprint | None, str]:
-        """Return the index of its last entry, its fingerprint, and its cluster's UID. Raises Refused for damage."""
+    def _verified_database(self, horizon: int | None) -> tuple[int, Fingerprint | None]:
+        """Return the index of its last entry and its fingerprint, and keep its marks. Raises Refused for damage."""
         with scratch.room(0) as copy, scratch.room(0) as spool, readable():
             self.copy_database(copy)
             database = opened(copy)
             comparison.has_a_logged_term(database, self.log)
             if database.asks_for_a_login():  # then the log does not show which requests were refused
                 collections.deque(verified_changes(database), 0)
-                return database.applied(), None, ""
+                return database.applied(), None
             keyspace = Keyspace(database, spool, horizon)
             if self.log and database.term() <= self.log.last_term:
                 comparison.ends_as_the_log(keyspace, self.entries, grown=self.has_grown(keyspace.applied))
                 comparison.has_the_logged_values(keyspace, self.entries)
             fingerprint = None if horizon is None else keyspace.fingerprint(horizon)
-            return database.applied(), fingerprint, keyspace.cluster_uid(self.setup)
+            self.marks = keyspace.marks(self.setup)
+            return database.applied(), fingerprint
 
     def _read(self, names: Sequence[str]) -> Log:
         self.entries.truncate(0)
@@ -285,6 +301,10 @@ class Disk(ABC):
     def has_quorum(self) -> bool:
         """Return True if the member runs, and its cluster commits."""
         return False
+
+    def _copy_without_quorum(self, out: IO[bytes]) -> None:
+        """Copy the database of a member that may have no quorum."""
+        self.copy_database(out)
 
     @abstractmethod
     def copy_database(self, out: IO[bytes]) -> None:
@@ -355,7 +375,7 @@ class HostDisk(Disk):
         self.setup = identity.setup_of(n.plan)
         self._target, self._paths, self._no_quorum = n, n.node.paths, False
         self._link = Link(Address.to(n.name, n.node.host, n.node.ssh), window)
-        self._set_aside, member = bool(member_dir), member_dir or f"{self._paths.data_dir}/member"
+        self.detached, member = bool(member_dir), member_dir or f"{self._paths.data_dir}/member"
         self._snap = f"{member}/snap"
         self._logs = (wal_dir if member_dir else self._paths.wal_dir) or f"{member}/wal"
 
@@ -366,7 +386,7 @@ class HostDisk(Disk):
 
     def has_quorum(self) -> bool:
         """A linearizable read needs quorum. Unlike `endpoint health`, it also works during an alarm."""
-        if self._set_aside:
+        if self.detached:
             return False
         self._no_quorum = not self.ask(etcdctl(self._target, "get", "health", "--keys-only", timeout=4, early=True)).ok
         return not self._no_quorum
@@ -383,8 +403,12 @@ class HostDisk(Disk):
         Without quorum the file comes first: a member that started without quorum accepts a request, but never answers.
         """
         ways = (self._copied, self._streamed) if self._no_quorum else (self._streamed, self._copied)
-        if not (self._copied(out) if self._set_aside else any(way(out) for way in ways)):
+        if not (self._copied(out) if self.detached else any(way(out) for way in ways)):
             raise Changing("etcd writes to its database, and gives no snapshot; use a snapshot with until=")
+
+    def _copy_without_quorum(self, out: IO[bytes]) -> None:
+        if not self._copied(out):
+            self.copy_database(out)
 
     def _copied(self, out: IO[bytes]) -> bool:
         for _ in range(ATTEMPTS):

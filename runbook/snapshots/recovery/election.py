@@ -1,217 +1,218 @@
-"""The one election: which member's data is the truth. For ``member://``, rollback and triage. No host is asked.
+"""The one election: which member's data is the truth. For ``member://``, rollback and triage.
 
-Within one history, the winner is the log that would win Raft's election: the last entry's term, then its index.
-Between histories, terms and indexes mean nothing. A member that started alone and empty is left out. Any other
-competition is refused, and a person must name the member.
+Empty clusters are left out (``emptiness``), and the others are counted by their logs (``raft_order``). What the members
+serve, and which cluster each database holds, can settle a dispute of that count, or raise one. A dispute is a result:
+triage shows it, and a restore or a rollback refuses until a person names the member.
 """
 
 from __future__ import annotations
 
-import itertools
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from enum import StrEnum
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
 from runbook.base.errors import Refused
+from runbook.base.text import listed
+from runbook.cluster.identity import BY_KUBEADM, Marks
 from runbook.model.recovery_url import FRESHEST
+from runbook.snapshots.recovery import emptiness
 from runbook.snapshots.recovery.account import RecoveryReport
-from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, memberships, relation, started_empty
-from runbook.snapshots.recovery.disks import Disk
+from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, relation
+from runbook.snapshots.recovery.disks import Disk, in_parallel
+from runbook.snapshots.recovery.raft_order import Election, Standing, count, figures
 
-__all__ = ["Election", "Standing", "choose", "elect", "figures", "is_wiped", "started_empty"]
+__all__ = ["APART", "NO_SNAPSHOT", "Election", "Standing", "choose", "elect", "field_of", "gather", "undisputed"]
 
-
-class Standing(StrEnum):
-    """How a member's data is related to the winner's."""
-
-    SAME = "same"
-    BEHIND = "behind"
-    """The logs share no entry, but this one can be an older state of the winner's history. It proves nothing."""
-    EMPTY = "empty"
-    OTHER = "other"
-    NO_LOG = "no-log"
-    """There is no log, or too little of a damaged one to compare it."""
+APART = (Standing.EMPTY, Standing.OTHER)
+NO_SNAPSHOT = Marks()
 
 
 @dataclass(frozen=True)
-class Election:
-    """``winner`` and ``best`` are names; they differ if a member was named whose log is not the newest of its history.
+class Field:
+    """The candidates, and the names of those that look like an empty cluster: with proof, and without."""
 
-    ``complete``: the winner's log has every acknowledged write. Entries above ``committed`` are uncertain. ``empty``:
-    the winner itself started alone and empty. ``voters`` and ``learners`` are member IDs.
+    candidates: Sequence[Candidate]
+    emptied: frozenset[str]
+    suspected: frozenset[str]
+
+    @property
+    def running(self) -> list[Candidate]:
+        """The candidates that are not left out as empty."""
+        return [one for one in self.candidates if one.name not in self.emptied]
+
+    def count(self, member: str) -> Election:
+        """Choose by the figures alone. Raises Refused if there is no data."""
+        return count(self.candidates, member, self.emptied)
+
+
+def field_of(candidates: Sequence[Candidate], snapshot: Marks = NO_SNAPSHOT) -> Field:
+    """Tell the empty clusters from the others. A snapshot of the cluster is further evidence."""
+    candidates = emptiness.with_witnesses(candidates, snapshot)
+    suspects = [one for one in candidates if emptiness.looks_empty(one, candidates)]
+    emptied = frozenset(one.name for one in suspects if emptiness.is_proven(one, candidates, snapshot))
+    return Field(candidates, emptied, frozenset(one.name for one in suspects) - emptied)
+
+
+def elect(candidates: Sequence[Candidate], member: str = FRESHEST, snapshot: Marks = NO_SNAPSHOT) -> Election:
+    """Choose among all members, also those that could not be read. ``member``: a name, or ``freshest``. Pure.
+
+    A member that is named wins without a dispute. Raises Refused (``member-data-unreadable``) if there is no data.
     """
+    field = field_of(candidates, snapshot)
+    chosen = field.count(member)
+    if member == FRESHEST and chosen.dispute:
+        chosen = _prevailing(field) or _database_ahead(field) or chosen
+    strangers = _of_other_clusters(field, chosen)
+    dispute = ""
+    if member == FRESHEST:
+        dispute = _serving_in_doubt(field) or chosen.dispute or _two_clusters(field, chosen, strangers)
+    standing = {**chosen.standing, **dict.fromkeys(strangers, Standing.OTHER)}
+    return replace(chosen, standing=standing, dispute=dispute, histories=_histories(field) if dispute else ())
 
-    winner: str
-    best: str
-    standing: Mapping[str, Standing]
-    voters: frozenset[int]
-    learners: frozenset[int]
-    complete: bool
-    committed: int
-    empty: bool
+
+def undisputed(candidates: Sequence[Candidate], member: str = FRESHEST) -> Election:
+    """Like :func:`elect`, for those who act on the result. Raises Refused (``members-disagree``) after a dispute."""
+    chosen = elect(candidates, member)
+    if chosen.dispute:
+        raise Refused(f"{chosen.dispute}; {figures(candidates)}", reference="members-disagree")
+    return chosen
 
 
-def elect(candidates: Sequence[Candidate], member: str = FRESHEST) -> Election:
-    """Choose among all members, also those that could not be read. ``member``: a name, or ``freshest``.
+def gather(disks: Sequence[Disk]) -> None:
+    """Ask what each member serves and holds, unless the logs, which were read, already show one history."""
+    field = field_of([disk.candidate() for disk in disks])
+    rivals = {one.name for one in field.running if one.log or one.database.applied}
+    if len(rivals) < 2:
+        return
+    standing = field.count(FRESHEST).standing
+    if any(standing[name] is not Standing.SAME for name in rivals):
+        in_parallel([disk for disk in disks if disk.name in rivals], _ask)
 
-    Raises Refused: ``members-disagree`` if the evidence supports no choice, ``member-data-unreadable`` without data.
-    """
-    named = [c for c in candidates if member in (c.name, FRESHEST)]
-    usable = [c for c in named if c.log] or [c for c in named if c.database.applied]
-    if member == FRESHEST and len(candidates) > 1:
-        usable = [c for c in usable if not is_wiped(c)] or [c for c in named if c.database.applied and not c.log]
-    if not usable:
-        raise Refused(f"found no usable data of a member; {figures(candidates)}", reference="member-data-unreadable")
-    winner = _best(usable)
-    later = [c for c in named if _continues(c, winner, candidates)]
-    passed = _history(winner, candidates) if later else []
-    winner = _best(later) if later else winner
-    history = _history(winner, candidates)
-    standing = {c.name: Standing.BEHIND if c in passed else _standing(c, history) for c in candidates}
-    best = _best(history)
-    members = membership(max(history, key=lambda c: (c.intact, c.log_end, c.database.applied)))
-    leads = winner.log_end == best.log_end
-    majority = _has_majority(history, winner)
-    if member == FRESHEST and (why := _objection(candidates, history, standing, majority)):
-        raise Refused(f"{why}; {figures(candidates)}", reference="members-disagree")
-    # A cluster of one may have been started beside the real one, whose hosts were not read.
-    complete = leads and majority and (len(members.voters) > 1 or len(candidates) == 1)
-    # Another member's commit says nothing about a log that it has overtaken.
-    known = max(_known_commit(c, winner) for c in (history if leads else [winner]))
-    committed = winner.log_end[1] if complete else min(known, winner.log_end[1])
-    empty = is_wiped(winner)
-    return Election(winner.name, best.name, standing, members.voters, members.learners, complete, committed, empty)
+
+def _ask(disk: Disk) -> None:
+    disk.serves = disk.has_quorum()
+    disk.read_marks()
 
 
 def choose(disks: Sequence[Disk], member: str, account: RecoveryReport) -> Election:
     """Hold the election among disks that were read, and enter its result in the account. Raises Refused."""
-    chosen = elect([disk.candidate() for disk in disks], member)
+    gather(disks)
+    chosen = undisputed([disk.candidate() for disk in disks], member)
     account.member, account.complete = chosen.winner, chosen.complete
     return chosen
 
 
-def figures(candidates: Sequence[Candidate]) -> str:
-    """Return each host's figures."""
-    return "; ".join(f"{c.name}: {c.described()}" for c in candidates)
+def _prevailing(field: Field) -> Election | None:
+    """Choose the history that prevails over the others, if one does."""
+    for one in field.running:
+        if one.log and _prevails(chosen := field.count(one.name), field):
+            return field.count(chosen.best)
+    return None
 
 
-def is_wiped(candidate: Candidate) -> bool:
-    """Return True for a member that started empty, and either never had a peer or never took a write."""
-    log = candidate.log
-    if not log or (len(log.changes) > 1 and any(data for _, data in candidate.entries.between(0, log.last_index))):
+def _prevails(chosen: Election, field: Field) -> bool:
+    """Return True if most hosts serve this history or were restored to it, and none serves another."""
+    half = len(field.candidates) // 2
+    fitting = [one for one in field.running if chosen.standing[one.name] not in APART]
+    ours = [one for one in fitting if chosen.standing[one.name] is Standing.SAME or one.takes_writes]
+    others = [one for one in field.running if one.log and one not in ours]
+    if len(ours) <= half or any(one.takes_writes for one in others):
         return False
-    return started_empty(candidate)
-
-
-def _best(candidates: Sequence[Candidate]) -> Candidate:
-    def rank(c: Candidate) -> tuple[object, ...]:
-        end = c.log_end if c.log else (c.database.term, c.database.applied)
-        return end, c.intact, bool(c.log and c.log.first_index <= c.log.last_index)
-
-    return max(sorted(candidates, key=lambda c: c.name), key=rank)
-
-
-def _continues(candidate: Candidate, logged: Candidate, candidates: Sequence[Candidate]) -> bool:
-    """Return True for a database without a log that has a later term of the history of the best log, ``logged``.
-
-    That log is then a deposed leader's. A disk from before a restore by hand also has a later term, so the log's own
-    database must show that it was never restored: only then has each of its revisions an entry.
-    """
-    log, own, theirs = logged.log, candidate.database, logged.database
-    if candidate.log or not log or log.restored or not 0 < theirs.revision <= theirs.applied:
+    if sum(one.takes_writes for one in ours) > half:
+        return True
+    revision = max(one.database.revision for one in ours)
+    if any(one.database.revision > max(own.reach for own in ours) for one in field.running):
         return False
-    history = _history(logged, candidates)
-    return (
-        own.term > log.last_term
-        and len(own.members) > 1
-        and own.members.keys() == theirs.members.keys()
-        and all(own.applied >= c.log.known_commit and own.revision >= c.database.revision for c in history if c.log)
-        and own.applied - own.revision >= theirs.applied - theirs.revision
-        and candidate.configured >= logged.configured
-        and not _has_majority(history, logged)
+    return any(one.log and one.log.restored for one in ours) and all(
+        one.log and not one.log.restored and len(one.database.members) > 1 and one.database.revision < revision
+        for one in others
     )
 
 
-def _history(winner: Candidate, candidates: Sequence[Candidate]) -> list[Candidate]:
-    """Return the winner, and all whose logs share its history, also by way of a third log."""
-    found = [winner]
-    for known in found:
-        for other in candidates:
-            relations = {} if other in found else {c.name: relation(c, other) for c in found}
-            if relations.get(known.name) is Relation.SAME and Relation.DIFFERENT not in relations.values():
-                found.append(other)
-    return found
+def _database_ahead(field: Field) -> Election | None:
+    """Choose a database without a log, if no member takes writes and all other data is an earlier state of it."""
+    best = max(field.running, key=lambda one: (one.database.applied, not one.log), default=None)
+    if not best or best.log or not best.database.applied or any(one.takes_writes for one in field.running):
+        return None
+    others = [one for one in field.running if one is not best and (one.log or one.database.applied)]
+    if not all(_precedes(one, best) for one in others):
+        return None
+    chosen = field.count(best.name)
+    behind = {one.name: Standing.BEHIND for one in others if chosen.standing[one.name] is Standing.OTHER}
+    return replace(chosen, standing={**chosen.standing, **behind})
 
 
-def _standing(candidate: Candidate, history: Sequence[Candidate]) -> Standing:
-    if candidate in history:
-        return Standing.SAME
-    if candidate.log and is_wiped(candidate):
-        return Standing.EMPTY
-    if any(relation(candidate, known) is Relation.DIFFERENT for known in history):
-        return Standing.OTHER
-    if not candidate.intact:
-        return Standing.NO_LOG
-    return Standing.BEHIND if _may_precede(candidate, history) else Standing.OTHER
+def _precedes(one: Candidate, later: Candidate) -> bool:
+    """Return True if the first member's data can only be an earlier state of the second one's database.
+
+    A restore by hand begins a new history with the same IDs. Without one, each revision has an entry.
+    Without a database, only a whole log with kubeadm's setup shows that there was no restore.
+    """
+    own, theirs = one.database, later.database
+    if own.members:
+        ids, spare = frozenset(own.members), own.applied - own.revision
+        earlier = 0 < own.revision <= theirs.revision and 0 <= spare <= theirs.applied - theirs.revision
+    else:
+        ids = membership(one).voters
+        whole = bool(one.log and one.log.first_index == 1) and one.intact and not one.shortened
+        earlier = whole and len(ids) > 1 and one.configured
+    return (
+        earlier
+        and not (one.log and one.log.restored)
+        and len(theirs.members) > 1
+        and ids <= {*theirs.members, *theirs.removed}
+        and max(own.term, one.log_end[0]) <= theirs.term
+        and max(own.applied, one.log_end[1]) <= theirs.applied
+    )
 
 
-def _may_precede(candidate: Candidate, history: Sequence[Candidate]) -> bool:
-    """Return True if nothing speaks against a member that was merely down while the others purged their logs."""
-    best, log = _best(history), candidate.log
-    if not log or not best.log or log.last_term > best.log.last_term or log.known_commit > best.log.last_index:
-        return False
-    if candidate.database.revision > (_highest_revision(history) or candidate.database.revision):
-        return False
-    ever = {id_ for c in history for id_ in (*c.database.members, *c.database.removed, *membership(c).voters)}
-    own = membership(candidate).voters
-    if not own <= ever or (len(own) == 1 and (log.restored or len(membership(best).voters) > 1)):
-        return False
-    # A restore by hand keeps the IDs and begins a new log. Only a majority shows that it was the earlier event.
-    return not log.restored or _has_majority(history, best)
+def _serving_in_doubt(field: Field) -> str:
+    """Return why the cluster that serves must not overrule another disk; "" if it may.
 
-
-def _objection(
-    candidates: Sequence[Candidate], history: Sequence[Candidate], standing: Mapping[str, Standing], majority: bool
-) -> str:
-    """Return why the winner's history cannot be taken without a person's choice; "" if it can."""
-    winner = history[0]
-    if others := [name for name, stands in standing.items() if stands is Standing.OTHER]:
-        return f"{others[0]} and {winner.name} do not show one history"
-    # A majority that lacks the winner's first entry could not have committed it.
-    voters, begins = membership(winner).voters, winner.log.first_index if winner.log else 0
-    behind = [c.log for c in candidates if standing[c.name] is Standing.BEHIND and c.log]
-    if len({log.node_id for log in behind if log.last_index < begins - 1} & voters) * 2 >= len(voters) > 0:
-        return f"the logs of most members end before that of {winner.name} begins, so they may be another history"
-    highest = _highest_revision(history)
-    end = winner.log_end if winner.log else (winner.database.term, winner.database.applied)
-    for c in (c for c in candidates if standing[c.name] is Standing.NO_LOG and c.database.applied):
-        # A damaged disk may claim anything. It cannot overrule a majority of intact logs.
-        if (c.is_newer_than(end) or c.database.revision > highest > 0) and not (c.log and majority):
-            return f"{c.name} has no usable log, but its database is newer than the data of {winner.name}"
-    alone = [c for c in candidates if c.database.members and (c is winner or not c.log)] if not winner.log else []
-    if any(not a.database.members.keys() & b.database.members.keys() for a, b in itertools.combinations(alone, 2)):
-        return "the databases are of different clusters"
+    A cluster that started empty may have purged the log that shows it, and anybody may write a Deployment into it.
+    Only kubeadm's ConfigMap, or a restore, shows that somebody has chosen the data that serves.
+    """
+    ours = [one for one in field.running if one.serves and one.log]
+    if not ours or any(one.setup is BY_KUBEADM and one.is_set_up and not one.vouched for one in ours):
+        return ""
+    restored = any(one.log and one.log.restored for one in ours)
+    for one in (one for one in field.running if not one.serves):
+        relations = {relation(one, other) for other in ours}
+        ahead = (one.database.revision or one.log_end[1]) > max(other.reach for other in ours)
+        if Relation.SAME not in relations and (ahead or (Relation.DIFFERENT in relations and not restored)):
+            serving = listed(other.name for other in ours)
+            return f"{one.name} has another history than the cluster on {serving}, which may have started empty"
     return ""
 
 
-def _highest_revision(history: Sequence[Candidate]) -> int:
-    """An upper bound for the revision at the end of the history; 0 if no database was read."""
-    last = _best(history).log_end[1]
-    return max((c.highest_revision + max(0, last - c.log_end[1]) for c in history if c.database.revision), default=0)
+def _uids(field: Field) -> dict[str, str]:
+    return {one.name: one.marks.real_uid for one in field.running if one.marks and one.marks.real_uid}
 
 
-def _has_majority(history: Sequence[Candidate], winner: Candidate) -> bool:
-    """Return True if the intact logs include one of every quorum that can have acknowledged a write.
+def _of_other_clusters(field: Field, chosen: Election) -> list[str]:
+    """Return the members whose figures fit the winner's, although they hold another Kubernetes cluster.
 
-    A change of the members takes effect when a member applies it, so those before and after it both count.
+    A cluster that is built anew has the old IDs, and any figures in time. Only the data shows that it is another.
     """
-    intact = {c.log.node_id for c in history if c.log and c.intact and not c.shortened}
-    informed = [c for c in history if c.log_end == winner.log_end and c.intact] or [winner]
-    newest = max(informed, key=lambda c: (bool(c.database.members), c.database.applied))
-    return all(len(intact & members.voters) > len(members.voters) // 2 for members in memberships(newest))
+    uids = _uids(field)
+    own = {uid for name, uid in uids.items() if chosen.standing[name] is Standing.SAME}
+    return [name for name, uid in uids.items() if own and uid not in own and chosen.standing[name] not in APART]
 
 
-def _known_commit(candidate: Candidate, winner: Candidate) -> int:
-    """A database of a later term has other entries than the winner's log at the same indexes."""
-    applied = candidate.database.applied if candidate.database.term <= winner.log_end[0] else 0
-    return max(applied, candidate.log.known_commit if candidate.log else 0)
+def _two_clusters(field: Field, chosen: Election, strangers: Sequence[str]) -> str:
+    """Return the dispute between two Kubernetes clusters; "" if there is one, or if a restore shows the choice."""
+    if not strangers or any(one.name == chosen.winner and one.log and one.log.restored for one in field.running):
+        return ""
+    uids = listed(f"{uid} on {name}" for name, uid in _uids(field).items())
+    return f"the databases are of different Kubernetes clusters: kube-system has the UID {uids}"
+
+
+def _histories(field: Field) -> tuple[tuple[str, ...], ...]:
+    """Group the members whose logs show one history. A database without a log stands alone."""
+    left = sorted(one.name for one in field.running if one.log or one.database.applied)
+    found = []
+    while left:
+        chosen = field.count(left[0])
+        same = [name for name in left if chosen.standing[name] is Standing.SAME]
+        found.append(tuple(sorted(same, key=lambda name: name != chosen.best)))
+        left = [name for name in left if name not in same]
+    return tuple(found)

@@ -24,7 +24,7 @@ def note(chosen: Election, disks: Sequence[Disk], member: str, account: Recovery
             saw = f"{disk.name} has another history, up to revision {disk.revision}; its writes are not restored"
             account.note("other-history", saw, "no action needed if it started with an empty disk", name=disk.name)
     if chosen.empty and len(disks) > 1:
-        saw = f"{winner.name} started alone on an empty disk, and its cluster never had a {winner.setup.name}"
+        saw = f"{winner.name} started on an empty disk, and its cluster never had a {winner.setup.name}"
         account.note("empty", saw, "this is what a wiped node looks like; use another member, or a snapshot")
     if winner.shortened and not chosen.complete:
         saw = f"the log of {winner.name} may have been cut after entry {winner.entries.last}: its last file lacks the "

@@ -6,6 +6,7 @@ Sources: etcd's server/etcdserver/apply.go (since 3.6: apply/, txn/), mvcc/kvsto
 
 from __future__ import annotations
 
+import hashlib
 import operator
 import os
 import re
@@ -16,7 +17,7 @@ from collections.abc import Callable, Iterator
 from typing import IO, NamedTuple
 
 from runbook.base.errors import Refused
-from runbook.cluster.identity import KUBE_SYSTEM, Setup
+from runbook.cluster.identity import KUBE_SYSTEM, Marks, Setup, is_workload
 from runbook.snapshots.format.bolt import Database
 from runbook.snapshots.format.identity_keys import identity_of
 from runbook.snapshots.format.protobuf import varint
@@ -25,6 +26,7 @@ from runbook.snapshots.recovery.fingerprint import Checksums, Fingerprint
 from runbook.snapshots.wal import requests as pb
 from runbook.snapshots.wal.records import MOST, sparse
 
+ENCRYPTED = b"k8s:enc:"
 _LONGEST_TTL = 9_000_000_000
 _SHORT_TTL = 10
 """etcd stores at least one and a half election timeouts for a lease, whatever the log asks for."""
@@ -169,12 +171,20 @@ class Keyspace:
             for kind, request in operations
         )
 
-    def cluster_uid(self, setup: Setup) -> str:
-        """Return the UID of the namespace kube-system; "" if it cannot be read, or the cluster was not set up."""
-        if not any(map(setup.is_shown_by, self._live)):
-            return ""
+    def marks(self, setup: Setup) -> Marks:
+        """Return what identifies the cluster.
+
+        An encrypted kube-system that was written only once has the same bytes in every copy of its cluster, and in no
+        other cluster.
+        """
         end = KUBE_SYSTEM.encode()
-        return identity_of({key: self._get(key).value for key in self._live if key.endswith(end)}).uid
+        key = min((key for key in self._live if key.endswith(end)), key=len, default=b"")
+        namespace = self._get(key)
+        uid = identity_of({key: namespace.value}).uid
+        if namespace.value.startswith(ENCRYPTED) and namespace.version == 1:
+            uid = f"encrypted-{hashlib.sha256(namespace.value).hexdigest()[:16]}"
+        set_up, workloads = any(map(setup.is_shown_by, self._live)), any(map(is_workload, self._live))
+        return Marks(uid, set_up, workloads, self.revision)
 
     def leases(self) -> dict[int, int]:
         """Return the seconds of each lease that exists now."""

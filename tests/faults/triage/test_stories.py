@@ -151,7 +151,7 @@ def test_a_wrong_value_on_a_host_without_a_login_is_found_by_etcds_hash(up: Up) 
     assert [m["data"] for m in found["members"]] == ["intact", "intact", "corrupt"]
 
 
-def test_a_member_that_was_restored_by_hand_beside_old_disks_is_refused(up: Up) -> None:
+def test_a_member_that_was_restored_by_hand_beside_old_disks_is_left_to_a_person(up: Up) -> None:
     desk = up()
     do(desk, "settle m1", "stop m1 m2 m3", "wipe m1")
     peer = "--initial-cluster=m1=https://10.0.1.10:2380 --initial-advertise-peer-urls=https://10.0.1.10:2380"
@@ -159,7 +159,10 @@ def test_a_member_that_was_restored_by_hand_beside_old_disks_is_refused(up: Up) 
     desk.lab.exec("m1", ["sh", "-c", f"{restore} && mv /root/new/member /var/lib/etcd"], check=True)
     do(desk, "start m1")
     takes_writes(desk, "m1")
-    assert desk.triage(code=3)["reference"] == "members-disagree"
+    found = desk.triage()
+    assert found["recommended"] == "investigate"
+    assert [sorted(history["hosts"]) for history in found["histories"]] == [["m1"], ["m2", "m3"]]
+    assert all(history["plan"] for history in found["histories"])
 
 
 def test_an_empty_cluster_stops_before_the_survivors_certificates_are_renewed(up: Up) -> None:

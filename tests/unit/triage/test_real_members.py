@@ -262,5 +262,24 @@ def test_a_database_without_its_log_is_not_taken_for_a_cluster_that_was_built_an
         members[0].wait()
         fill(members[:2], "new-uid", new)
         with pytest.raises(Refused) as caught:
-            judged(members, states, setup, **dict.fromkeys(("m1", "m2") * states.startswith("up"), True))
+            real.recover(members)
+        c = judged(members, states, setup, **dict.fromkeys(("m1", "m2") * states.startswith("up"), True))
     assert caught.value.reference == "members-disagree"
+    assert [set(history) for history in c.histories] == [{"m1", "m2"}, {"m3"}]
+    assert [way.id for way in decide(c) if way.open] == [Kind.INVESTIGATE]
+
+
+def test_a_database_beside_a_new_log_is_not_empty() -> None:
+    with real.cluster(1) as (m,):
+        m.put(CONFIG)
+        m.put("/precious")
+        stop(m)
+        shutil.rmtree(m.data / "member/wal")
+        m.start([m])
+        m.wait()
+        # Etcd drops each write until the new log has reached the database's index.
+        lease = real.b64("/registry/masterleases/a")
+        eventually("a write", lambda: "header" in m.call("kv/put", key=lease, value=lease))
+        stop(m)
+        c = judged([m], "killed")
+        assert (c.members[0].data, decide(c)[0].id) == (Data.INTACT, Kind.RESTART)

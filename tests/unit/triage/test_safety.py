@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from runbook.base.errors import Refused
 from runbook.model.step import Result
 from runbook.procedures.etcd.repair.sequence import procedure
 from runbook.snapshots.recovery.disks import CopiedDisk
@@ -39,6 +38,6 @@ def test_an_empty_majority_does_not_replace_the_last_good_disk(tmp_path: Path, o
             disk.log = replace(Reader().log(), cluster_id=cluster_id, last_index=revision)
             disk.position = replace(disk.position, revision=revision)
         assert judge(cluster("up up stopped"), disks, {"m1": True, "m2": True}, 0).quorum
-        with pytest.raises(Refused) as caught:
-            judge(cluster("up up stopped"), disks, {"m1": False, "m2": False}, 0)
-    assert caught.value.reference == "members-disagree"
+        c = judge(cluster("up up stopped"), disks, {"m1": False, "m2": False}, 0)
+    assert c.dispute
+    assert [way.id for way in decide(c) if way.open] == [Kind.INVESTIGATE]

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from runbook.base.errors import Refused
 from runbook.cluster.identity import BY_WORKLOADS
 from runbook.discovery.draft import Source
 from runbook.snapshots.format.position import Position
@@ -83,9 +82,8 @@ def test_a_majority_never_overrules_a_disk_that_may_be_the_real_cluster(left: st
     if left == "database" and not configured:
         assert way("up up killed", *disks).id is Kind.SURVIVOR
         return
-    with pytest.raises(Refused) as caught:
-        way("up up killed", *disks)
-    assert (caught.value.reference, "kubeadm" in caught.value.message) == ("members-disagree", False)
+    first = way("up up killed", *disks)
+    assert (first.id, "m3" in first.why, "kubeadm" in first.why) == (Kind.INVESTIGATE, True, False)
 
 
 def test_a_member_that_has_only_lost_its_log_is_replaced() -> None:

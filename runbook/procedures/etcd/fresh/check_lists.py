@@ -10,6 +10,7 @@ from runbook.checks.newer_versions import NewerVersions
 from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
 from runbook.checks.preflight.cluster_token import Token
 from runbook.checks.preflight.connectivity import Clocks, Reachable
+from runbook.checks.preflight.data_disk import DataDisk
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.checks.preflight.etcd_tools import EtcdTools
@@ -30,7 +31,7 @@ PREFLIGHT = CheckList(
     (
         *(Reachable(), Locks(), Clocks(), NewMachines(), MachinePrograms(), EtcdTools(), PeerPorts(), OldClusterGone()),
         *(FollowedLogEnd(), SnapshotChoice(), SnapshotWhole(), SnapshotContent(), KnownObjects(), BundleFits()),
-        *(Token(), Bump(), WhatIsLost(), DiskSpace(), WorkspaceOwner(), Webhooks(), NewerVersions()),
+        *(Token(), Bump(), WhatIsLost(), DataDisk(), DiskSpace(), WorkspaceOwner(), Webhooks(), NewerVersions()),
         *(Peers(), EndpointServed(), AdmissionWebhooks(), WorkspacePrograms()),
     ),
 )

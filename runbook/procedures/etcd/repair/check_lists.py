@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from runbook.checks.newer_versions import NewerVersions
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
+from runbook.checks.preflight.data_disk import DataDisk
 from runbook.checks.preflight.host_locks import Locks
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
@@ -35,6 +36,7 @@ REPAIR = CheckList(
         SameData(),
         NewerData(),
         Renewal(),
+        DataDisk(),
         RepairRoom(),
         WorkspaceOwner(),
         WorkspacePrograms(),

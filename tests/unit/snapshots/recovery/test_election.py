@@ -10,7 +10,7 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.snapshots.format.position import Peer, Position
 from runbook.snapshots.recovery.candidate import Candidate
-from runbook.snapshots.recovery.election import Standing, elect
+from runbook.snapshots.recovery.election import Standing, elect, undisputed
 from runbook.snapshots.wal import records
 from runbook.snapshots.wal.reader import Reader
 from runbook.snapshots.wal.summary import Tail
@@ -77,7 +77,7 @@ def corrupt(candidate):
 
 def refused(*candidates):
     with pytest.raises(Refused) as error:
-        elect(candidates)
+        undisputed(candidates)
     assert all(candidate.name in error.value.message for candidate in candidates), "each host's figures are shown"
     return error.value.reference
 

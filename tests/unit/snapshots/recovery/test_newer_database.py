@@ -6,13 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.base.errors import Refused
 from runbook.snapshots.format.position import Position
-from runbook.triage import member_data
+from runbook.snapshots.recovery.election import elect, undisputed
 from tests.unit.snapshots.recovery.test_election import member
-from tests.unit.triage.test_decision import cluster
-
-STOPPED = cluster("stopped stopped").members
 
 
 def hosts(**log):
@@ -21,7 +17,7 @@ def hosts(**log):
 
 
 def test_a_whole_log_of_the_cluster_gives_way() -> None:
-    assert member_data._elect(hosts(configured=True), STOPPED).winner == "m1"
+    assert undisputed(hosts(configured=True)).winner == "m1"
 
 
 @pytest.mark.parametrize(
@@ -30,6 +26,4 @@ def test_a_whole_log_of_the_cluster_gives_way() -> None:
     ids=str,
 )
 def test_a_log_that_may_be_of_a_later_history_does_not(log: dict) -> None:
-    with pytest.raises(Refused) as caught:
-        member_data._elect(hosts(**{"configured": True, **log}), STOPPED)
-    assert caught.value.reference == "members-disagree"
+    assert elect(hosts(**{"configured": True, **log})).histories == (("m1",), ("m2",))

@@ -1,0 +1,93 @@
+"""Find out whether a member's data directory is really where its data is.
+
+It is not if its disk is not mounted, if etcd's container does not get it, or if the running etcd has another one open.
+The data then looks lost or empty although it may be whole, and new data would land in the wrong place.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+from runbook.base.shell import load
+from runbook.base.text import printable
+from runbook.cluster import repair_files
+from runbook.cluster.commands import script
+from runbook.cluster.host_config import MemberConfig
+from runbook.model.network_address import host_and_port
+from runbook.model.plan import Node
+from runbook.model.step import Command, Result
+
+LOOK = load(__file__, "data_location", "data_location.LOOK")
+_PEER_PORT = 2380
+
+
+@dataclass(frozen=True)
+class Mount:
+    """A disk that ``file`` puts at ``point``, and that is not mounted. ``at_boot`` is False with ``noauto``."""
+
+    point: str
+    file: str
+    at_boot: bool = True
+
+    def __str__(self) -> str:
+        return f"{self.point} is in {self.file}, but is not mounted"
+
+
+@dataclass(frozen=True)
+class OpenDatabase:
+    """The running etcd's database: its link in /proc, and its path as that process sees it."""
+
+    link: str
+    path: str
+
+    def __str__(self) -> str:
+        return f"the running etcd has {self.path} open, which is not the file that its data directory has"
+
+
+@dataclass(frozen=True)
+class Location:
+    """What speaks against the data directory. ``unmounted`` is in the order in which the disks must be mounted."""
+
+    unmounted: tuple[Mount, ...] = ()
+    running_on: OpenDatabase | None = None
+    off_volume: str = ""
+    """The flag, with its value, that names a directory inside etcd's container."""
+    has_database: bool = False
+    unknown: str = ""
+    """Why the host could not be examined."""
+
+
+def question(node: Node) -> Command:
+    """Return the read-only question to a member's host."""
+    address = host_and_port(node.peer_urls[0], _PEER_PORT) if node.peer_urls else None
+    port = address[1] if address else _PEER_PORT
+    return script(LOOK, node.paths.data_dir, repair_files.wal(node), str(port), timeout=30, changes=False)
+
+
+def answered(result: Result, member: MemberConfig | None = None) -> Location:
+    """Parse the answer to :func:`question`. Only with etcd's settings is ``off_volume`` known."""
+    if not result.ok:
+        return Location(unknown=printable(result.tail(1)) or "no answer in time")
+    mounts: dict[str, Mount] = {}
+    other, uses_it, has_database = None, False, False
+    for line in result.out.splitlines():
+        match [printable(word) for word in line.split("\t")]:
+            case ["unmounted", point, file, when] if point.startswith("/"):
+                mounts.setdefault(point, Mount(point, file, when != "noauto"))
+            case ["open", _, _, "same"]:
+                uses_it = True
+            case ["open", link, path, "other"] if re.fullmatch(r"/proc/\d+/fd/\d+", link):
+                other = OpenDatabase(link, path)
+            case ["database"]:
+                has_database = True
+    off_volume = _off_volume(member, uses_it) if member else ""
+    return Location(tuple(mounts.values()), None if uses_it else other, off_volume, has_database)
+
+
+def _off_volume(member: MemberConfig, uses_data_directory: bool) -> str:
+    if member.unit or member.unclear:
+        return ""
+    if member.data_dir is None and not uses_data_directory:
+        return f"--data-dir={member.flag('data-dir', f'{member.name}.etcd')}"
+    return f"--wal-dir={member.flag('wal-dir')}" if member.wal_dir is None else ""
