@@ -49,18 +49,15 @@ def is_proven(one: Candidate, candidates: Sequence[Candidate], snapshot: Marks) 
     """Return True if data that looks empty cannot be a young cluster that never had the object of its setup."""
     peers = _peers(one, candidates)
     own = [peer.marks for peer in peers if peer.marks]
-    if one.setup is BY_KUBEADM and not any(marks.workloads for marks in own):
+    in_use = any(marks.workloads for marks in own)
+    if (one.setup is BY_KUBEADM and not in_use) or _is_apart_or_unused(one, candidates):
         return True
-    if _is_apart_or_unused(one, candidates):
-        return True
-    uids = {marks.uid for marks in own if marks.uid}
+    uids, reach = {marks.uid for marks in own if marks.uid}, max(peer.reach for peer in peers)
     others = [c for c in candidates if c not in peers and not (c.marks and c.marks.uid in uids)]
-    if one.setup is BY_KUBEADM and (snapshot.set_up or any(other.is_set_up for other in others)):
-        return True
-    revisions = [other.database.revision for other in others]
-    if snapshot.uid not in uids:
-        revisions.append(snapshot.revision)
-    return max(revisions, default=0) > max(peer.reach for peer in peers)
+    behind_snapshot = snapshot.uid not in uids and snapshot.revision > reach
+    if in_use:  # only data that has the setup shows that this cluster should have it too
+        return any(other.is_set_up for other in others) or (behind_snapshot and snapshot.set_up)
+    return behind_snapshot or any(other.database.revision > reach for other in others)
 
 
 def _is_apart_or_unused(one: Candidate, candidates: Sequence[Candidate]) -> bool:

@@ -197,7 +197,8 @@ def test_databases_without_a_log_are_preferred_to_the_log_of_a_member_that_fell_
             shutil.rmtree(member.data / "member/wal")
         c = judged(members, "killed killed killed")
         way = decide(c)[0]
-        assert (way.id, way.source, way.losses[0].revision) == (Kind.SURVIVOR, "member://m2", revision)
+        assert (way.id, way.source, way.losses[0].revision) == (Kind.SURVIVOR, "member://freshest", revision)
+        assert real.recover(members).revision == revision
         assert [m.data for m in c.members] == [Data.INTACT, Data.DAMAGED, Data.DAMAGED]
 
 
