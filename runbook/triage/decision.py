@@ -114,7 +114,7 @@ def _unread(c: Cluster) -> str:
 
 def _unless_in_doubt(c: Cluster, way: Way) -> Way:
     """Close a way that would choose data while the disks compete, or while one of them was not examined."""
-    if c.dispute and way.id is not Kind.INVESTIGATE:
+    if c.dispute and way.id not in (Kind.INVESTIGATE, Kind.FENCE):
         return Way(way.id, False, "a person must first choose between the histories")
     unexamined = [m for m in c.members if m.unexamined]
     if unexamined and way.id in (Kind.NOTHING, Kind.SURVIVOR, Kind.POINT, Kind.SNAPSHOT):
