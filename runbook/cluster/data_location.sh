@@ -31,7 +31,8 @@ unmounted_above() {
   printf '%s\n' "$mounts" | while IFS=$tab read -r point file source options; do
     point=${point%/}
     case $1/$real/ in */"${point##*/}"/*) ;; *) continue ;; esac
-    [ -n "$point" ] && point=$(readlink -m -- "$point") || continue
+    [ -n "$point" ] || continue
+    point=$(readlink -m -- "$point")
     case $real/ in "$point"/*) ;; *) continue ;; esac
     case $2,$options, in follow*,bind,* | follow*,rbind,*) unmounted_above "$source" no ;; esac
     case ,$options, in *,x-systemd.automount,*) when=auto ;; *,noauto,*) when=noauto ;; *) when=auto ;; esac

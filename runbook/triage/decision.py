@@ -435,7 +435,8 @@ def _snapshot(c: Cluster) -> Way:
     has_data = c.survivor or c.salvage or (c.viable and c.quorum)
     if has_data and not c.snapshot.url:
         return Way(Kind.SNAPSHOT, False, "no usable --snapshot was given, and a member still has data")
-    why = "a snapshot was given" if has_data else "no disk that was read has a database that can be trusted"
+    given = "a run has kept a snapshot" if c.snapshot is c.kept else "a snapshot was given"
+    why = given if has_data else "no disk that was read has a database that can be trusted"
     if c.replay:
         why += f"; {c.replay.what}"
         later = "the recommended way comes first"
@@ -484,6 +485,9 @@ def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
     if c.survivor and not c.quorum and (c.snapshot.revision or 0) > max(m.revision for m in c.members):
         yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"
     newest = max((m.revision for m in c.members if m.data is not Data.EMPTY), default=0)
+    if c.kept:
+        said = f"a run has kept a snapshot of revision {c.kept.revision}, {c.kept.url}"
+        yield "run-kept-snapshot", f"{said}; do not `finish` that run yet, and give any newer backup with --snapshot"
     for data in c.set_aside:
         if not c.salvage and data.revision > newest:
             said = f"{data.directory} on {data.member} has a higher revision than the members' data, {data.revision}"

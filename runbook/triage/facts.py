@@ -295,6 +295,8 @@ class Cluster:
     compared: int = 0
     """The revision at which the members' hashes were taken; 0 if fewer than two members have one."""
     set_aside: tuple[SetAside, ...] = ()
+    kept: Source | None = None
+    """The best snapshot that a run has kept on a host, if the members' own data does not suffice."""
     salvage: Salvage | None = None
     """Data that was set aside, or a database without a log, if that is better than the survivor."""
     replay: Salvage | None = None

@@ -1,4 +1,4 @@
-"""Look for better data than the members' own: directories that were set aside, and the snapshot with a member's log."""
+"""Look for better data than the members' own: what was set aside or kept by a run, and the snapshot with a log."""
 
 from __future__ import annotations
 
@@ -29,19 +29,22 @@ from runbook.snapshots.recovery.history import events
 from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import opened, readable
 from runbook.snapshots.recovery.sources import from_snapshot
+from runbook.triage import kept_snapshots
 from runbook.triage.decision import with_option
 from runbook.triage.deletions import deletions
 from runbook.triage.facts import Cluster, Data, Salvage, SetAside
 from runbook.triage.member_data import NO_LOG_LOSES
 
 FIND = load(__file__, "set_aside", "triage.SET_ASIDE")
+_DISCARDED = ".discarded/member"
+"""The end of a directory whose data a person has rolled back. It is listed, but never chosen."""
 VERIFIED = 6
 """The most directories that are copied and verified, those with the highest revisions."""
 
 
 def question(n: Target) -> Command:
     """Return the question for the directories that may have a member's data."""
-    return script(FIND, n.node.paths.data_dir)
+    return script(FIND, n.node.paths.data_dir, *kept_snapshots.workspaces(n.node))
 
 
 def marks_of_snapshot(cluster: Cluster, disks: Sequence[HostDisk]) -> Marks | None:
@@ -72,6 +75,9 @@ def search(
             if path.startswith("/") and path.isprintable() and ".." not in path.split("/")
         }
         cluster = _with_set_aside(cluster, places, disks, since)
+    if cluster.survivor and not cluster.began_empty:
+        return cluster
+    cluster = kept_snapshots.offered(cluster, disks, found)
     return cluster if cluster.survivor else replace(cluster, replay=_replay(cluster, disks))
 
 
@@ -86,6 +92,7 @@ def _with_set_aside(
     cluster = replace(cluster, set_aside=tuple(judged.values()))
     bare = {m.name for m in cluster.members if m.bare}
     usable = [disk for disk in judged if judged[disk].revision and disk.name not in bare]
+    usable = [disk for disk in usable if not judged[disk].directory.endswith(_DISCARDED)]
     if not usable or not _is_better(cluster, usable[0], disks):
         return cluster
     best, data = usable[0], judged[usable[0]]
@@ -96,6 +103,8 @@ def _with_set_aside(
             undisputed([disk.candidate() for disk in alike])
             url = f"member://{FRESHEST}?dir={quote(data.directory)}"
     loses = "every change since that data was set aside" if best.log else NO_LOG_LOSES.format(data.revision)
+    if data.directory.endswith(".old/member") and "/." in data.directory:
+        what += ", which an earlier run has replaced,"
     if best.log:
         logged, deleted = deletions(events(best), since)
         cluster = replace(cluster, compacted=best.compacted, logged=logged, deletions=deleted)
@@ -113,6 +122,8 @@ def _unusable(cluster: Cluster, disk: Disk) -> str:
     if started_empty(disk.candidate()) and not (disk.marks and disk.marks.workloads):
         return "it is of a cluster that started empty"
     verdict = disk.verify()
+    if not disk.log and disk.marks and disk.marks.uid and not disk.marks.real_uid:
+        return "it is of a cluster that started empty"
     return verdict.why if verdict.state is State.UNKNOWN or verdict.fault == "database-damaged" else ""
 
 

@@ -13,7 +13,7 @@ from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import partial
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import IO, TypeVar
 from urllib.parse import urlsplit
 
@@ -378,6 +378,11 @@ class HostDisk(Disk):
         self.detached, member = bool(member_dir), member_dir or f"{self._paths.data_dir}/member"
         self._snap = f"{member}/snap"
         self._logs = (wal_dir if member_dir else self._paths.wal_dir) or f"{member}/wal"
+        self._other_logs: list[str] = []
+        if member_dir and not wal_dir and self._paths.wal_dir:  # where a repair and a restore put a separate log
+            hidden = PurePosixPath(member_dir).parent
+            if hidden.name.startswith("."):
+                self._other_logs = [f"{hidden}/wal", f"{self._paths.wal_dir}/{hidden.name}"]
 
     def close(self) -> None:
         """Also drop the connection."""

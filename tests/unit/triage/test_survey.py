@@ -135,8 +135,8 @@ def test_the_kubelets_certificate_is_read_without_its_key(tmp_path: Path) -> Non
 
 
 def test_renamed_and_copied_directories_are_found(tmp_path: Path) -> None:
-    wanted = ["etcd/member.bak", "etcd/old/member", "etcd.orig/member", "old-etcd/member"]
-    for place in (*wanted, "etcd/member", "etcd/.run.old/member"):
+    wanted = ["etcd/member.bak", "etcd/old/member", "etcd.orig/member", "old-etcd/member", "etcd/.run.old/member"]
+    for place in (*wanted, "etcd/member", "etcd/.run.restored/member"):
         (tmp_path / place / "snap").mkdir(parents=True)
         (tmp_path / place / "snap/db").touch()
     own_places = other_data.FIND.replace(" /root /tmp /var/tmp /home/*", "")
