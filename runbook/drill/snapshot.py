@@ -17,6 +17,7 @@ from runbook.cluster.identity import described
 from runbook.drill import bundle
 from runbook.drill.record import Record
 from runbook.model.drill_plan import Drill
+from runbook.model.plan import Recovery
 from runbook.model.snapshot_url import Reference
 from runbook.snapshots import catalogue, scratch, zipped
 from runbook.snapshots.download import Coming, bring
@@ -131,7 +132,7 @@ def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, reco
             try:
                 with scratch.room(3 * found.plain_size) as file:
                     _fetch(store, found, keys, file)
-                    account = log.build(file, drill.until, out)
+                    account = log.build(file, Recovery(until=drill.until), out)
                 break
             except Refused as error:
                 if base is bases[-1] or error.reference not in restoring.TOO_NEW:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any, Literal, Self
@@ -194,6 +194,8 @@ class Recovery:
     """The URL names only a store. The moment decides the base, and its followed log is used if it has one."""
     member_dir: str = ""
     """A directory on the hosts with ``snap`` and ``wal``, for data that was set aside; "" for the data in place."""
+    decrypt: Callable[[bytes, bytes], bytes] | None = field(default=None, compare=False, repr=False)
+    """Returns the plain value for a key and its stored value, if the command has the API server's keys."""
 
 
 @dataclass(frozen=True)

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import TextIO
 
@@ -17,6 +18,7 @@ from runbook.planfile.builder import snapshot_of
 from runbook.planfile.locations import snapshot_url
 from runbook.restore import snapshot_supply
 from runbook.snapshots.changes import VERBS
+from runbook.snapshots.objects.encryption import EncryptionKey, decrypt
 
 
 @dataclass(frozen=True)
@@ -29,17 +31,24 @@ class Copy:
 
 @contextlib.contextmanager
 def built(
-    url: str, hosts: Plan | None, store: StoreLocation, identity_file: Path | None, stream: TextIO
+    url: str,
+    hosts: Plan | None,
+    store: StoreLocation,
+    identity_file: Path | None,
+    stream: TextIO,
+    keys: Sequence[EncryptionKey] = (),
 ) -> Iterator[Copy]:
     """Yield the copy until the block ends. ``store`` has the endpoint and the region. Raises UsageError and Refused.
 
-    Nothing is restored, so a cluster with quorum is no reason to refuse.
+    Nothing is restored, so a cluster with quorum is no reason to refuse. ``keys`` show when a deletion began.
     """
     if fault := snapshot_url(url):
         raise UsageError(masked(f"{url} {fault}"), reference="recovery-url-invalid")
     values = {"from": url, "store": {"endpoint": store.endpoint, "region": store.region}}
     source = snapshot_of(values | ({"identityFile": str(identity_file)} if identity_file else {}), Path.cwd())
-    source = replace(source, recovery=source.recovery and replace(source.recovery, force=True))
+    source = replace(
+        source, recovery=source.recovery and replace(source.recovery, force=True, decrypt=partial(decrypt, keys=keys))
+    )
     plan = RestorePlan(**(hosts or Plan("", ())).shared(), snapshot=source)
     _require_node(source, plan)
     with contextlib.ExitStack() as held:

@@ -34,7 +34,7 @@ def built(
     out, path = held.enter_context(scratch.held(0, runs.state_dir))
     if base and log:
         with base.path.open("rb") as file:
-            account = log.build(file, how.until, out)
+            account = log.build(file, how, out)
     elif how.directory:
         with contextlib.closing(CopiedDisk(Path(how.directory))) as disk:
             disk.read_position()

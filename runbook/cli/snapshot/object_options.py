@@ -113,7 +113,9 @@ class Request:
         elif "://" not in word:
             word = f"{Path(path).expanduser().resolve().as_uri()}{'/' if Path(path).is_dir() else ''}?{query}"
         hosts = planfile.load_hosts(plan) if plan else None
-        copy = held.enter_context(recovered_copy.built(word, hosts, source.place, self._identity_file(), sys.stderr))
+        copy = held.enter_context(
+            recovered_copy.built(word, hosts, source.place, self._identity_file(), sys.stderr, keys)
+        )
         for warning in copy.warnings:
             tell(f"warning: {warning}")
         return index_of(source.word, held.enter_context(copy.path.open("rb")), source, wanted, keys)

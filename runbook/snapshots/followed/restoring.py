@@ -153,17 +153,18 @@ class StoredLog:
     later: bool = False
     """The log continues with a segment of a later release."""
 
-    def build(self, snapshot: IO[bytes], until: str, out: IO[bytes]) -> RecoveryReport:
+    def build(self, snapshot: IO[bytes], how: Recovery, out: IO[bytes]) -> RecoveryReport:
         """Apply the log to the verified ``snapshot`` of the base. Raises Refused, StoreTrouble and OSError.
 
         The part before a bad segment can be restored, but only by asking for a moment in that part.
         """
         account, name = RecoveryReport(complete=False), self.base.sidecar.name
+        until, wanted = how.until, Recovery(base=name, until=how.until, decrypt=how.decrypt)
         with contextlib.closing(Entries()) as entries:
             try:
                 fault = self._load(opened(snapshot).applied(), entries)
                 self._note(account, fault, until)
-                rebuild(snapshot, LogToApply(entries, entries.last), Recovery(base=name, until=until), out, account)
+                rebuild(snapshot, LogToApply(entries, entries.last), wanted, out, account)
             except NotBolt as error:
                 raise Refused(f"{name} {error}", reference="snapshot-invalid") from error
             except Refused as error:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -10,15 +11,17 @@ from datetime import UTC, datetime
 from runbook.base.errors import Refused
 from runbook.base.text import listed, revisions, visible
 from runbook.model.object_name import ObjectName
+from runbook.model.plan import Recovery
 from runbook.model.recovery_url import BEFORE_DELETE, deleted_object
 from runbook.model.times import parse_time
 from runbook.snapshots.format.object_names import RESTLESS, matches, namespace_of
 from runbook.snapshots.format.protobuf import renewed, terminating
 from runbook.snapshots.format.similar_names import similar
+from runbook.snapshots.recovery import hidden_marks
 from runbook.snapshots.recovery.account import RecoveryReport
-from runbook.snapshots.recovery.keyspace import Change, Keyspace
+from runbook.snapshots.recovery.keyspace import ENCRYPTED, Change, Keyspace
 
-LEASES, NAMESPACES = b"/registry/leases/", b"/registry/namespaces/"
+LEASES, NAMESPACES = b"/registry/leases/", hidden_marks.NAMESPACES
 _YEAR_3000 = 32_503_680_000
 
 
@@ -69,10 +72,11 @@ def window_of(keyspace: Keyspace, first: int) -> Window:
     return Window(first, keyspace.revision, tuple(reversed(clock)))
 
 
-def find(keyspace: Keyspace, window: Window, until: str, account: RecoveryReport) -> tuple[int, str]:
+def find(keyspace: Keyspace, window: Window, wanted: Recovery, account: RecoveryReport) -> tuple[int, str]:
     """Return the revision, and how exact it is. Raises Refused if it is outside the window."""
+    until = wanted.until
     if name := deleted_object(until):
-        revision, how = _before_delete(keyspace, window, name, account)
+        revision, how = _before_delete(keyspace, window, name, wanted, account)
     elif until.isdecimal():
         revision, how = int(until), "exactly the requested revision"
     elif until:
@@ -113,24 +117,33 @@ def _at_time(window: Window, until: str) -> int:
     return window.last + 1
 
 
-def _before_delete(keyspace: Keyspace, window: Window, name: ObjectName, account: RecoveryReport) -> tuple[int, str]:
+def _before_delete(
+    keyspace: Keyspace, window: Window, name: ObjectName, wanted: Recovery, account: RecoveryReport
+) -> tuple[int, str]:
     """Find the start of the newest deletion. Kubernetes first marks an object, and removes its key last."""
     start: Change | None = None
+    unread = False
     how = f"the last revision before the deletion of {name} began"
     for change in keyspace.newest_first():
         only = start.key if start else name.key.encode()  # never a prefix: it has many deletions
         if not (change.key == only if only else matches(name, change.key)):
             continue
         value = change.parsed().value
+        if wanted.decrypt:
+            with contextlib.suppress(Refused):
+                value = wanted.decrypt(change.key, value)
+        unread = value.startswith(ENCRYPTED)
         if (change.deletes and not start) or terminating(value):
             start = change
         elif start:
-            if value.startswith(b"k8s:enc:"):
-                saw = f"{name} is encrypted, so it may already be marked for deletion at this revision"
-                account.note("encrypted", saw, "if it had finalizers, take an earlier revision from `runbook history`")
+            if unread:
+                start = hidden_marks.first_step(keyspace, start, window.first, name, account)
             break
     if start is None:
-        raise Refused(_not_deleted(keyspace, window, name), reference="deletion-not-found")
+        said = _not_deleted(keyspace, window, name)
+        if unread:
+            said += "; it is encrypted, so a deletion that is still under way cannot be seen"
+        raise Refused(said, reference="deletion-not-found")
     if start.deletes and start.key.startswith(NAMESPACES):
         return _before_emptying(keyspace, start), how
     return start.revision - 1, how

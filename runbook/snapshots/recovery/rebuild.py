@@ -99,7 +99,7 @@ def write_moment(replayed: Replayed, how: Recovery, out: IO[bytes], account: Rec
     keyspace, certain = replayed.keyspace, replayed.certain
     with readable():
         window = moment.window_of(keyspace, replayed.base if how.base else max(1, keyspace.database.compacted()))
-        revision, exact = moment.find(keyspace, window, how.until, account)
+        revision, exact = moment.find(keyspace, window, how, account)
         if revision > certain:
             _uncertain(keyspace, certain, revision, how.drop_uncertain, account)
             if how.drop_uncertain:
