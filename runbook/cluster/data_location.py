@@ -6,6 +6,7 @@ The data then looks lost or empty although it may be whole, and new data would l
 
 from __future__ import annotations
 
+import posixpath
 import re
 from dataclasses import dataclass
 
@@ -29,6 +30,18 @@ class Mount:
     point: str
     file: str
     at_boot: bool = True
+
+    @property
+    def words(self) -> tuple[str, ...]:
+        """The command that mounts it."""
+        if self.file.endswith(".mount"):
+            return ("systemctl", "start", posixpath.basename(self.file))
+        return ("mount", self.point)
+
+    @property
+    def removal(self) -> str:
+        """How a person says that the disk is gone."""
+        return f"remove {self.file}" if self.file.endswith(".mount") else f"remove its line from {self.file}"
 
     def __str__(self) -> str:
         return f"{self.point} is in {self.file}, but is not mounted"

@@ -64,8 +64,8 @@ def _of(m: Member, location: Location) -> Unexamined | None:
 def _unmounted(m: Member, location: Location) -> Unexamined:
     first = location.unmounted[0]
     says = f"on {m.name}, {'; '.join(map(str, location.unmounted))}: that disk may have etcd's data"
-    remedy = f"if that disk is gone for good, or has only outdated data, remove it from {first.file} instead"
-    mounts = [f"mount {shlex.quote(mount.point)}" for mount in location.unmounted]
+    remedy = f"if that disk is gone for good, or has only outdated data, {first.removal} instead"
+    mounts = [shlex.join(mount.words) for mount in location.unmounted]
     does = f"stops etcd on {m.name}, and mounts the disk, which hides what {first.point} has now"
     if first.point in _OF_THE_SYSTEM:
         does += "; then reboot the host, because other services keep their files there"

@@ -39,8 +39,8 @@ class DataDisk(Check, id="DataDisk"):
         for mount in location.unmounted:
             saw = f"{mount}: that disk may have etcd's data, and its next mount hides whatever is written there now"
             do = (
-                f"if the disk is gone for good, remove it from {mount.file}; otherwise stop etcd there, mount "
-                f"it, and ask `runbook triage`: {ssh_command(node, 'mount', mount.point)}"
+                f"if the disk is gone for good, {mount.removal}; otherwise stop etcd there, mount "
+                f"it, and ask `runbook triage`: {ssh_command(node, *mount.words)}"
             )
             is_spare = location.has_database and not mount.at_boot
             yield (self.warns if is_spare else stops)(node.name, saw, do)
