@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from runbook.base.errors import NextStep
 from runbook.base.text import listed
 from runbook.checks.commands import ssh_command
-from runbook.triage.decision import to_investigate
+from runbook.triage.decision import choices, to_investigate
 from runbook.triage.facts import KUBELET, Cluster
 from runbook.triage.host_state import OWN
 
@@ -22,7 +22,8 @@ def investigation(c: Cluster) -> Iterator[NextStep]:
     if c.dispute:
         rivals = " or that of ".join(listed(history) for history in c.histories)
         yield by_hand(f"start and replace no member; decide which data is right: that of {rivals}")
-        yield by_hand("each history has a restore plan, whose `preview --check` shows what it has and what it loses")
+        if choices(c):
+            yield by_hand("each history has a restore plan, whose `preview --check` shows what it has and loses")
         if sum(any(m.serves and m.name in history for m in c.members) for history in c.histories) > 1:
             yield by_hand("several clusters serve now: stop etcd and the API server on the hosts with the wrong data")
     if c.disputed:

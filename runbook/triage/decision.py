@@ -383,6 +383,8 @@ def _survivor(c: Cluster) -> Way:
 
 def choices(c: Cluster) -> dict[tuple[str, ...], Way]:
     """Return the restore of each competing history, by its members. None of them is ever recommended."""
+    if c.runs_elsewhere or any(m.unexamined for m in c.members):
+        return {}
     found = {}
     for history in c.histories:
         others = tuple(name for other in c.histories if other != history for name in other)

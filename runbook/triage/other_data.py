@@ -54,7 +54,7 @@ def marks_of_snapshot(cluster: Cluster, disks: Sequence[HostDisk]) -> Marks | No
     if not any(one.marks and (one.marks.workloads or one.reach >= taken) for one in suspects):
         return None
     with contextlib.suppress(Refused, SourceTrouble), contextlib.ExitStack() as held, readable():
-        if file := _opened(cluster.snapshot, disks, held):
+        if file := open_snapshot(cluster.snapshot, disks, held):
             return Keyspace(opened(file), held.enter_context(scratch.room(0))).marks(cluster.setup)
     return None
 

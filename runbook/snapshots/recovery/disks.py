@@ -451,8 +451,15 @@ class HostDisk(Disk):
         return remote_database(self.ask, f"{self._snap}/{self._file}")
 
     def _wal_files(self) -> list[str]:
-        command = remote_reader.command(remote_reader.LIST, self._logs)
-        return list(remote_reader.sizes(self.ask(command), self._logs))
+        for directory in self._other_logs:
+            with contextlib.suppress(Unreadable):
+                if names := self._listed(directory):
+                    self._logs = directory
+                    return names
+        return self._listed(self._logs)
+
+    def _listed(self, directory: str) -> list[str]:
+        return list(remote_reader.sizes(self.ask(remote_reader.command(remote_reader.LIST, directory)), directory))
 
     def _wal(self, name: str) -> Generator[bytes, None, None]:
         return self._blocks(f"{self._logs}/{name}")

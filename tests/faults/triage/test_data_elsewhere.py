@@ -71,4 +71,5 @@ def test_the_old_data_of_a_restore(up: Up, wal_dir: str) -> None:
     on(desk, f"rm -rf /var/lib/etcd/member {WAL_DIR}/*")
     found = follow(desk, "survivor")
     assert found["ways"]["snapshot"]["source"].endswith("/snapshot.db")
+    assert "only the log had" not in found["ways"]["survivor"]["loses"], "its log was found too"
     desk.assert_whole()

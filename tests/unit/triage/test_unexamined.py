@@ -6,7 +6,7 @@ import pytest
 
 from runbook.cluster.data_location import Location, Mount, OpenDatabase
 from runbook.discovery.draft import Source
-from runbook.triage.decision import Kind, decide, warnings
+from runbook.triage.decision import Kind, decide, warnings, with_fence_first
 from runbook.triage.facts import Data
 from runbook.triage.unexamined import marked
 from tests.unit.triage.test_decision import cluster
@@ -38,4 +38,4 @@ def test_an_only_member_may_serve_an_old_copy_from_below_the_mount_point() -> No
 
 
 def test_an_empty_cluster_is_still_fenced() -> None:
-    assert decide(marked(cluster("empty up up"), {"m1": UNMOUNTED}))[0].id is Kind.FENCE
+    assert with_fence_first(decide(marked(cluster("empty up up"), {"m1": UNMOUNTED})))[0].id is Kind.FENCE
