@@ -25,6 +25,8 @@ def real_data(c: Cluster) -> str:
     """
     if holders := [m for m in c.members if m.data is Data.INTACT or (m.serves and not m.broken)]:
         return f"on {names(holders)}"
+    if any(m.unexamined for m in c.members):  # the newest data may be on that very host
+        return ""
     if not all(m.answers for m in to_fence(c) if m.data is Data.EMPTY):
         return ""
     if source := c.salvage.url if c.salvage else c.survivor:

@@ -37,5 +37,7 @@ def test_an_only_member_may_serve_an_old_copy_from_below_the_mount_point() -> No
     assert decide(marked(cluster("up"), {"m1": UNMOUNTED}))[0].id is Kind.INVESTIGATE
 
 
-def test_an_empty_cluster_is_still_fenced() -> None:
+def test_an_empty_cluster_is_fenced_only_beside_members_with_the_data() -> None:
+    alone = cluster("empty", snapshot=Source("file:///s.db", revision=5))
+    assert with_fence_first(decide(marked(alone, {"m1": UNMOUNTED})))[0].id is Kind.INVESTIGATE
     assert with_fence_first(decide(marked(cluster("empty up up"), {"m1": UNMOUNTED})))[0].id is Kind.FENCE
