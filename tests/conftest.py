@@ -13,7 +13,7 @@ from hypothesis import settings
 from tests.examples import PROFILE, examples
 from tests.waits import set_waits
 
-pytest_plugins = ["tests.targets", "tests.long.plugin"]
+pytest_plugins = ["tests.targets", "tests.long.plugin", "tests.support.kubeconfigs"]
 pytest.register_assert_rewrite("tests.support.golden")
 from tests.support.golden import golden  # noqa: E402 - after the line above, so that differences are shown
 

@@ -1,5 +1,11 @@
-# Arguments: a file, and a place in the run's directory. Copies its text there; no text if the file is missing.
+# Arguments: a file, a place in the run's directory, and perhaps a condition for `test`. Copies the file's text there; no
+# text if the file is missing or the condition is false.
 
 set -eu
-rm -f -- "$2"
-if [ -e "$1" ]; then cat -- "$1" > "$2"; else touch -- "$2"; fi
+file=$1
+copy=$2
+shift 2
+rm -f -- "$copy"
+touch -- "$copy"
+[ "$#" = 0 ] || test "$@" || exit 0
+if [ -e "$file" ]; then cat -- "$file" > "$copy"; fi

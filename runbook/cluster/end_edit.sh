@@ -5,10 +5,12 @@ set -eu
 if [ -s "$3" ]; then
   file=$(readlink -f -- "$1")
   part=${file%/*}/.${file##*/}.part
-  if ! cmp -s -- "$file" "$2"; then
+  now=$(cat -- "$file")
+  before=$(cat -- "$2")
+  [ "$now" = "$before" ] || {
     echo "$1 was changed while runbook was editing it, so it is left as it is" >&2
     exit 1
-  fi
+  }
   if [ -n "$4" ] && [ ! -e "$4" ]; then
     cp -a -- "$file" "$4.part"
     sync -d -- "$4.part"

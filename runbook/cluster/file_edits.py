@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError
@@ -13,12 +13,15 @@ BEGIN_EDIT = load(__file__, "BEGIN_EDIT")
 END_EDIT = load(__file__, "END_EDIT")
 
 
-def edit_file(n: Target, path: str, how: str, change: Callable[[str], str], *, keep: str = "") -> list[Action]:
+def edit_file(
+    n: Target, path: str, how: str, change: Callable[[str], str], *, keep: str = "", only_if: Sequence[str] = ()
+) -> list[Action]:
     """Return the actions that replace the file's text with ``change(text)``, atomically. They can be repeated.
 
     ``change`` is pure, leaves its own result as it is, and raises ParseError to fail the step. ``how`` stands for it in
     the preview and its digest, so it names the values: "with the server https://…". A missing or empty file is left
     alone. Owner, mode and a symbolic link stay. If the text changes, its first version is saved as ``keep``.
+    ``only_if`` are arguments of ``test``, which the host asks first.
     """
     old, new, wait = in_run(n, "edit.old"), in_run(n, "edit.new"), n.plan.timeouts.command
 
@@ -32,7 +35,7 @@ def edit_file(n: Target, path: str, how: str, change: Callable[[str], str], *, k
 
     shown = Command(("cat", "--", old), wait, changes=False)
     return [
-        script(BEGIN_EDIT, path, old, timeout=wait),
+        script(BEGIN_EDIT, path, old, *only_if, timeout=wait),
         Upload(new, "", f"{path} {how}", timeout=wait, printed_by=shown, through=through),
         script(END_EDIT, path, old, new, keep, timeout=wait),
     ]

@@ -11,12 +11,18 @@
 
 labels='--label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.container.name=etcd'
 containerd() { ctr --connect-timeout 3s -n k8s.io "$@" 2> /dev/null; }
+# The host of an external etcd may have no kubectl. There, the image is that of the newest container.
+images() {
+  in_yaml "$manifests/etcd.yaml" '{{range .spec.containers}}{{println .image}}{{end}}' && return
+  for id in $(crictl ps -a -q $labels 2> /dev/null); do
+    is_static "$id" && crictl inspect -o go-template --template '{{.status.image.image}}' "$id" 2> /dev/null && return
+  done
+}
 read_image() {
-  image=$(sed -n -E "s/^[^#]*[ {,\"]image\"?: *[\"']?([^ \"',}]*etcd[^ \"',}]*).*/\\1/p" "$manifests/etcd.yaml" \
-    "$manifests/.etcd.yaml.fenced" 2> /dev/null | head -n 1)
+  [ -n "$manifests" ] || { image='' series='' directories='' searched=yes; return 0; }
+  image=$(images | grep etcd | head -n 1)
   series=$(printf '%s\n' "${image%%@*}" | sed -n -E 's/.*:v?([0-9]+\.[0-9]+)\.[^:/]*$/\1/p')
   searched=
-  [ -n "$manifests" ] || { image='' series='' directories='' searched=yes; }
 }
 in_layers() { while read -r layer; do printf '%s\n' "$layer/usr/local/bin" "$layer/opt/bitnami/etcd/bin"; done; }
 of_containerd() {

@@ -108,11 +108,11 @@ def _node(n: Target) -> Sequence[Topic]:
     copies = f"{n.run_dir}/manifests" if _run(n) else ""
     certificates = (paths.etcd_ca, paths.etcd_cert, f"{pki}/ca.crt", f"{pki}/apiserver.crt")
     directories = (paths.manifests, *([copies] if copies else []))
-    providers = (paths.manifests, copies, scripts.NAMES)
+    providers = (paths.manifests, copies)
     about = "kinds and names of the encryption providers, never their keys"
     return (
         _topic("manifests", "manifests of the static pods", "ls -la; cat …", scripts.MANIFESTS, *directories),
-        _topic("encryption", about, "grep -o … ENCRYPTION-PROVIDER-CONFIG", scripts.ENCRYPTION, *providers),
+        _topic("encryption", about, "kubectl patch --local -o go-template=…", scripts.ENCRYPTION, *providers),
         _topic(
             "certificates",
             "names and dates of the certificates",

@@ -25,7 +25,6 @@ from runbook.discovery.questions import Backup, HostFiles, Stat
 from runbook.model import host_lock
 from runbook.model.network_address import host_key
 from runbook.model.plan import ApiServer, Node, Paths, Plan, RunsAs, Tools
-from runbook.model.sequels import ask_whole
 from runbook.model.services import COMPONENTS, ETCD, STATIC_POD, SYSTEMD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
@@ -220,7 +219,7 @@ def host_of(url: str) -> str:
 
 def survey(hosts: Hosts, places: Sequence[Node], snapshot: tuple[str, str] = ("", "")) -> tuple[HostSurvey, ...]:
     """Ask all hosts, in three rounds. ``snapshot``: the name of a host and the path of the snapshot on its disk."""
-    got = ask_whole(hosts.ask, {p.name: asks.first() for p in places})
+    got = asks.ask_first(hosts.ask, {p.name: asks.first() for p in places})
     seen = [first(p, got[p.name]) for p in places]
     if any("etcd.yaml" in s.looked.files for s in seen):  # then a unit is a package's, and no member
         seen = [replace(s, looked=replace(s.looked, units={})) for s in seen]

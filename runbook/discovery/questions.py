@@ -12,18 +12,19 @@ from functools import cached_property
 
 from runbook.base.shell import load
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError, whole
+from runbook.base.untrusted import ParseError, Untrusted, from_yaml, whole
 from runbook.checks.commands import script
 from runbook.checks.preflight import host_locks
 from runbook.cluster import clients, distributions, etcd, k3s_server, tools
 from runbook.cluster.host_config import HostConfig
 from runbook.discovery import units
 from runbook.model.plan import Paths
+from runbook.model.sequels import Ask, ask_whole
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK
 from runbook.snapshots.format import file_kind
 from runbook.supervisors.mixed import in_turn, of_pods
-from runbook.supervisors.static_pods import host_config, manifest_files, pod_manifest
+from runbook.supervisors.static_pods import host_config, host_paths, manifest_files, pod_manifest
 from runbook.supervisors.systemd.unit import Unit
 from runbook.supervisors.systemd.unit import units as parsed_units
 
@@ -31,6 +32,8 @@ QUICK = 5.0
 """Seconds for one question: a running member or API server answers at once, and a dead one must not delay the rest."""
 FINDING = 3.0
 """Seconds more for finding a tool in etcd's image."""
+MOST_LOOKS = 10
+"""How often a host gets the first question at most: once more for each stray manifest."""
 LIMIT = 100
 """Maximum number of Secrets to look at."""
 DIRECTORIES = ("/opt/backup", "/opt/backups", "/var/backups", "/var/lib/etcd-backup", "/backup", "/srv/backup")
@@ -58,9 +61,52 @@ def first() -> list[Command]:
     paths = Paths()
     text = LOOK + manifest_files.READ
     return [
-        replace(script(text, "|".join(distributions.SIGNS), paths.manifests, timeout=20), sequel=_elsewhere),
+        replace(script(text, "|".join(distributions.SIGNS), paths.manifests, "", timeout=20), sequel=_elsewhere),
         script(host_locks.READ, LOCK, paths.workspace, timeout=QUICK),
     ]
+
+
+def _again(asked: Command, result: Result) -> Command | None:
+    """Return the first question with the paths that the YAML in its answer names; None if it had them all."""
+    found = looked(result)
+    if not found:
+        return None
+    shell, (signs, default, configured, *volumes) = asked.argv[:4], asked.words()[4:]
+    path = _static_pod_path(found.words.get("config-text", ""))
+    if path and path.rstrip("/") != default:
+        configured = path
+    for volume in host_paths.named_in(_decoded(found.words.get("stray-text", ""))):
+        if volume.startswith("/") and volume.isprintable():
+            volumes.append(f"{found.words.get('stray')}={volume}")
+    argv = (*shell, signs, default, configured, *dict.fromkeys(volumes))
+    return None if argv == asked.argv else replace(asked, argv=argv)
+
+
+def ask_first(ask: Ask, questions: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
+    """Ask the questions of :func:`first`, and repeat them where the answer names other paths."""
+    got: dict[str, tuple[Result, ...]] = {}
+    for _ in range(MOST_LOOKS):
+        got |= ask_whole(ask, questions)
+        questions = {h: [new, *rest] for h, (look, *rest) in questions.items() if (new := _again(look, got[h][0]))}
+        if not questions:
+            break
+    return got
+
+
+def _decoded(encoded: str) -> str:
+    try:
+        return base64.b64decode(encoded, validate=True).decode()
+    except ValueError:
+        return ""
+
+
+def _static_pod_path(encoded: str) -> str | None:
+    """Return that setting from the kubelet's configuration; "" if it has none, None if it cannot be read."""
+    try:
+        path = Untrusted(from_yaml(_decoded(encoded)) or {}, "KubeletConfiguration").text("staticPodPath", "")
+    except ParseError:
+        return None
+    return path if path.isprintable() else None
 
 
 def _elsewhere(result: Result) -> Command | None:
@@ -111,7 +157,7 @@ def looked(result: Result) -> HostFiles | None:
     many: dict[str, list[str]] = {}
     for line in head.splitlines():
         word, _, value = line.partition(" ")
-        many.setdefault(word, []).append(value.strip() if word == "stray-text" else printable(value))
+        many.setdefault(word, []).append(value.strip() if word in ("stray-text", "config-text") else printable(value))
     if not mark or "uid" not in many:
         return None
     unread = "" if result.ok else printable(result.tail(1)) or f"exit code {result.code}"
@@ -119,6 +165,8 @@ def looked(result: Result) -> HostFiles | None:
         files = manifest_files.files(of_pods(replace(result, out=tail)).out) if result.ok else {}
     except ParseError as error:
         files, unread = {}, printable(error)
+    if "config-text" in many and _static_pod_path(many["config-text"][0]) == "":
+        many["no-static-pods"] = many.get("config", [""])
     words = {w: v[0] for w, v in many.items()}
     return HostFiles(words, {w: tuple(v) for w, v in many.items()}, files, unread, parsed_units(tail))
 

@@ -1,9 +1,10 @@
-# Signs, joined by |, and the default manifests directory; the manifests themselves follow, by ``manifests.READ``.
+# Arguments: signs, joined by |; the default manifests directory; the kubelet's staticPodPath, if known; then FILE=PATH
+# for each known volume of a stray manifest. The manifests themselves follow, by ``manifests.READ``.
 
 set -u
 export LC_ALL=C
 say() { printf '%s %s\n' "$1" "$(printf %s "$2" | head -c 1000 | tr '\n\t' '  ')"; }
-signs=$1 dir=$2
+signs=$1 dir=$2 configured=${3-}
 say uid "$(id -u)"
 say machine-id "$(cat /etc/machine-id 2> /dev/null)"
 say boot "$(cat /proc/sys/kernel/random/boot_id 2> /dev/null)"
@@ -28,15 +29,15 @@ for p in /proc/[0-9]*; do
 done
 if [ -r "$conf" ]; then
   say config "$conf"
-  path=${path:-$(sed -n "s/^\([^#]*[ {,\"']\)*staticPodPath[\"']*:[ \"']*\([^ \"',#}]*\).*/\2/p" "$conf" | tail -n 1)}
-  [ -n "$path" ] || say no-static-pods "$conf"
+  [ -n "$path" ] || printf 'config-text %s\n' "$(head -c 262144 -- "$conf" | base64 -w 0)"
+  path=${path:-$configured}
 fi
 case $path in /*) of_rke2 "$path" || dir=${path%/} ;; esac
 say manifests "$dir"
 for f in /etc/kubernetes/admin.conf /etc/kubernetes/super-admin.conf /root/.kube/config /root/admin.kubeconfig; do
   [ -r "$f" ] || continue
   say kubeconfig "$f"
-  say cluster "$(sed -n '/^clusters:/,/^[a-z]/s/^[ -]*name: *//p' "$f" | head -n 1)"
+  say cluster "$(kubectl config view --kubeconfig "$f" -o 'jsonpath={.clusters[0].name}' 2> /dev/null)"
   break
 done
 # Beside an external etcd, the kubelet has no API server, and the host has none of Kubernetes' certificates.
@@ -55,7 +56,7 @@ for tool in etcdctl etcdutl kubectl; do
 done
 # After `kubeadm reset`, no volume of an old manifest has a file: neither data nor certificates.
 left_over() {
-  volumes=$(sed -n 's|^ *path: *["'"'"']*\(/[^"'"'"'#[:space:]]*\).*|\1|p' "$1" | grep -Ev '^/(livez|readyz|health)')
+  volumes=$(for pair in "$@"; do [ "${pair#"$1="}" = "$pair" ] || printf '%s\n' "${pair#"$1="}"; done)
   [ -n "$volumes" ] && [ -z "$(printf '%s\n' "$volumes" | while IFS= read -r volume; do
     LC_ALL=C find -H "$volume" ! -type d 2>&1 | grep -v 'No such file' | head -n 1
   done)" ]
@@ -72,7 +73,7 @@ if [ ! -e "$dir/etcd.yaml" ] && [ ! -e "$dir/.etcd.yaml.fenced" ]; then
     [ -f "$f" ] && [ ! -L "$f" ] || continue
     # only a file that nobody but root can write
     case $(stat -c '%u %A' -- "$f") in "0 -"????[!w]??[!w]*) ;; *) continue ;; esac
-    left_over "$f" && continue
+    left_over "$f" "$@" && continue
     say stray "$f"
     printf 'stray-text %s\n' "$(head -c 1048576 -- "$f" | base64 -w 0)"
     break

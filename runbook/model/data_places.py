@@ -7,7 +7,6 @@ With ``swap``, everything is in the plan's data directory. With ``new-directory`
 from __future__ import annotations
 
 import posixpath
-import re
 
 from runbook.model.generation import RESTORED
 from runbook.model.step import Target
@@ -36,12 +35,3 @@ def hidden(n: Target) -> str:
 def staging(n: Target) -> str:
     """The directory in which this generation's data is restored and swapped."""
     return f"{hidden(n)}/.{n.data_tag}.new" if n.plan.moves else n.node.paths.data_dir
-
-
-def host_path_pattern(data_dir: str, run: str = "") -> str:
-    """Return a regular expression for the data directory's hostPath in etcd.yaml, for ``sed -E`` and for Python.
-
-    The second group is the suffix ``-RUN``, if the path has it. The first and third groups are the text around it.
-    """
-    path = re.sub(r"([.+*?(){}|])", r"[\1]", data_dir)
-    return rf"""(path"?: *["']?{path})(-{run})?(/?($|\s|["',}}]))"""

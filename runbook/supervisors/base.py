@@ -169,8 +169,12 @@ class Mover(Editor):
     """One that can also give etcd another data directory: for ``strategy: new-directory``."""
 
     @abstractmethod
-    def follow_data(self) -> Command:
+    def follow_data(self) -> list[Action]:
         """For ``strategy: new-directory``: make the stopped etcd use the directory that now has the data."""
+
+    @abstractmethod
+    def follow_data_by_hand(self) -> str:
+        """Return :meth:`follow_data` as one command for a root shell. It fails while a person must still edit."""
 
     @abstractmethod
     def has_data_in(self, directory: str) -> Probe:

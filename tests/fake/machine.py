@@ -410,7 +410,7 @@ class FakeHost(Files):
 
     def _run_cut(self, argv: list[str], out: list[str], err: list[str]) -> Step:
         yield from ()
-        assert argv[1:] == ["-d.", "-f1", "/proc/uptime"]
+        assert argv[1:] in (["-d.", "-f1", "/proc/uptime"], ["-c", "1-8", "/proc/sys/kernel/random/uuid"])
         out.append(f"{int(self.world.now) + 100_000}\n")
         return 0
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 PLAIN, MOUNTED = "/var/lib/etcd", "/var/lib/disk"
 """Data directories: an ordinary one, and a mount point."""
 LINK = "link to "
-HOST_PATH = re.compile(r"\npath: (\S+)\n$")
+HOST_PATH = re.compile(r"\nspec:\n volumes:\n - hostPath:\n    path: (\S+)\n$")
 HIDDEN = re.compile(r"/var/lib/\.[^/]+")
 
 
@@ -27,7 +27,10 @@ class MovingHost(FakeHost):
         super().__init__(world, node)
         self.hidden = "/var/lib"
         self.mounts = tuple(mount for mount in self.mounts if mount != PLAIN)
-        self.put(self.manifest, f"{self.read(self.manifest)}\npath: {node.paths.data_dir}\n")
+        self.put(
+            self.manifest,
+            f"{self.read(self.manifest)}\nspec:\n volumes:\n - hostPath:\n    path: {node.paths.data_dir}\n",
+        )
         self.settled()
 
     @property
@@ -95,19 +98,6 @@ class MovingHost(FakeHost):
             return (yield from super()._ln(argv, out, err))
         yield
         self.put(argv[-1], LINK + argv[-2])
-        return 0
-
-    def _grep(self, argv: list[str], out: list[str], err: list[str]) -> Step:
-        if argv[1] != "-cE":
-            return (yield from super()._grep(argv, out, err))
-        count = len(re.findall(argv[-2], self.read(argv[-1]) or ""))
-        out.append(f"{count}\n")
-        return int(not count)
-
-    def _run_sed(self, argv: list[str], out: list[str], err: list[str]) -> Step:
-        yield from ()
-        _, pattern, replacement, _ = argv[3].split(";")
-        out.append(re.sub(pattern, replacement, self.read(argv[-1]) or ""))
         return 0
 
     def _run_mountpoint(self, argv: list[str], out: list[str], err: list[str]) -> Step:

@@ -11,12 +11,14 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from runbook.base.shell import Script
 from runbook.base.text import listed, plural
 from runbook.checks.commands import is_api_host, script, ssh_command
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
 from runbook.cluster.host_config import ApiServerConfig
+from runbook.cluster.host_yaml import KEY_NAMES
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
@@ -25,7 +27,7 @@ from runbook.snapshots.format.content import Content, Encrypted
 
 FLAG = "encryption-provider-config"
 
-NAMES = shell("encryption_key_names", "encryption.NAMES")
+NAMES = Script("encryption.NAMES", KEY_NAMES + shell("encryption_key_names", "encryption.NAMES"))
 
 _SOCKET = re.compile(r"/[^\x00-\x1f]{1,200}")
 

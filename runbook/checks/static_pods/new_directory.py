@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import astuple
 
 from runbook.base.text import listed
+from runbook.base.untrusted import ParseError
 from runbook.checks.commands import is_member, script
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods.manifests import OnManifests
 from runbook.model.check import Answers, Check, heard
-from runbook.model.data_places import host_path_pattern
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.supervisors.static_pods import pod_manifest
+from runbook.supervisors.static_pods import host_paths, pod_manifest
 from runbook.supervisors.static_pods.manifest_files import File
 
 CONTENT = shell("directory_content", "new_directory.CONTENT")
@@ -23,7 +22,7 @@ USE_SWAP = "set spec.restore.strategy to swap"
 
 
 class HostPath(OnManifests, id="HostPath"):
-    """One line of etcd.yaml sets the data directory (new-directory only)."""
+    """One volume of etcd.yaml sets the data directory (new-directory only)."""
 
     advice = "Use `strategy: swap`."
 
@@ -36,18 +35,25 @@ class HostPath(OnManifests, id="HostPath"):
         file, data = found.get("etcd.yaml"), node.paths.data_dir
         if file is None or file.pod is None or file.pod.data_dir != data:
             return  # reported by the checks of the manifests
-        edited, count = re.subn(host_path_pattern(data), r"\1-new\3", file.text)
         if around := [path for _, path in file.pod.mounted() if data.startswith(f"{path.rstrip('/')}/")]:
             saw = f"etcd's container mounts {listed(around)}, and would see the file that blocks {data}"
             yield self.blocks(node.name, saw, USE_SWAP)
         elif (config := file.pod.config_file) and config.startswith(f"{data}/"):
             saw = f"etcd's configuration file {config} is in the data directory, so the new directory would lack it"
             yield self.blocks(node.name, saw, USE_SWAP)
-        elif count == 1 and pod_manifest.manifest(edited, file.pod.main.elsewhere).data_dir == f"{data}-new":
-            yield self.ok(node.name, f"one line of etcd.yaml has the hostPath {data}")
+        elif _can_move(file.text, file.pod, data):
+            yield self.ok(node.name, f"one volume of etcd.yaml has the hostPath {data}")
         else:
-            saw = f"etcd.yaml has `path: {data}` {count} times; it must be there once, as the hostPath of --data-dir"
+            saw = f"exactly one volume of etcd.yaml must have the hostPath {data}, and hold --data-dir"
             yield self.blocks(node.name, saw, USE_SWAP)
+
+
+def _can_move(text: str, pod: pod_manifest.StaticPod, data: str) -> bool:
+    new = f"{data}-new"
+    try:
+        return pod_manifest.manifest(host_paths.moved(text, data, new), pod.main.elsewhere).data_dir == new
+    except ParseError:
+        return False
 
 
 class OldDirectory(Check, id="OldDirectory"):

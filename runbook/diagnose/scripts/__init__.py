@@ -7,6 +7,7 @@ own time limit. Only the end of its output is kept, beginning with a complete li
 from __future__ import annotations
 
 from runbook.base.shell import load
+from runbook.cluster.host_yaml import KEY_NAMES
 
 CUT = "[cut: "
 """Start of the line that replaces output that was cut off."""
@@ -29,14 +30,7 @@ KUBELET = load(__file__, "KUBELET")
 KUBELET_LOG = load(__file__, "KUBELET_LOG")
 MANIFESTS = load(__file__, "MANIFESTS")
 PROCESSES = load(__file__, "PROCESSES")
-ENCRYPTION = load(__file__, "ENCRYPTION")
-NAMES = (
-    r'(^|[[:space:]{,"-])(aescbc|aesgcm|secretbox|kms|identity)"?[[:space:]]*:'
-    r'|(^|[[:space:]{,"-])(name|endpoint|apiVersion)"?[[:space:]]*:[[:space:]]*"?[A-Za-z0-9._:/-]{1,253}'
-    r"|^[[:space:]]*-[[:space:]]+\"?[a-z*][a-z.*]{0,62}\"?[[:space:]]*$"
-)
-"""Matches providers, names, sockets, and kinds of resources; never a line with a key."""
-
+ENCRYPTION = KEY_NAMES + load(__file__, "ENCRYPTION")
 DISK = load(__file__, "DISK")
 LISTENERS = load(__file__, "LISTENERS")
 CERTIFICATES = load(__file__, "CERTIFICATES")

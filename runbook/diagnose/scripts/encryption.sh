@@ -1,11 +1,13 @@
-# Arguments: directories of manifests, the run's copies of them or "", a pattern. Only matching lines leave the host.
+# Arguments: directories of manifests, the run's copies of them or "". Follows key_names.sh.
 # shellcheck disable=SC2034,SC2154 # say.sh comes first and sets `cap`; the end of each script reads `worst`
 
 found=
 for dir in "$1" ${2:+"$2"}; do
   file=$dir/kube-apiserver.yaml
   [ -f "$file" ] || { printf '%s: the file does not exist\n' "$file"; continue; }
-  conf=$(tr '\n"'"'" '   ' < "$file" | sed -n 's/.*--encryption-provider-config[=, ][=, -]*\([^ ,]*\).*/\1/p')
+  words=$(in_yaml "$file" '{{range .spec.containers}}{{range .command}}{{.}} {{end}}{{range .args}}{{.}} {{end}}{{end}}') ||
+    { printf '%s: kubectl is missing, or cannot parse it\n' "$file"; continue; }
+  conf=$(printf '%s\n' "$words" | sed -n 's/.*--encryption-provider-config[= ]\([^ ]*\).*/\1/p')
   if [ -z "$conf" ]; then
     printf '%s: no --encryption-provider-config: encryption at rest is not configured\n' "$file"
     continue
@@ -15,6 +17,6 @@ for dir in "$1" ${2:+"$2"}; do
   found=$conf
   [ -r "$conf" ] || { printf '%s: cannot be read on this host\n' "$conf"; continue; }
   printf '\nencryption providers and names of their keys in %s (the first one encrypts new data):\n' "$conf"
-  keep "$cap" grep -oE "$3" -- "$conf"
+  key_names "$conf" | head -c "$cap"
 done
 worst=0

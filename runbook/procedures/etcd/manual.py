@@ -14,7 +14,7 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Target
 from runbook.procedures.etcd import new_directory
 from runbook.procedures.etcd.data import swap_back
-from runbook.supervisors.registry import supervisor
+from runbook.supervisors.registry import mover, supervisor
 
 
 def by_hand(n: Target) -> Sequence[str]:
@@ -39,12 +39,14 @@ def by_hand(n: Target) -> Sequence[str]:
 
 def _directory_back(n: Target) -> Sequence[str]:
     """The undo's own scripts: the directories have too many states for a few lines."""
-    commands = [command.words() for command in new_directory.around_swap_back(n, swap_back(n))]
+    undo = (*new_directory.directories_back(n, swap_back(n)), new_directory.unmark(n))
+    commands = [command.words() for command in undo]
     names = {text: f"undo{number}" for number, text in enumerate(dict.fromkeys(words[2] for words in commands))}
     lines = [line for text, name in names.items() for line in f"{name}={shlex.quote(text)}".splitlines()]
-    calls = [f'  sh -c "${names[words[2]]}" {shlex.join(words[3:])} &&' for words in commands]
+    *calls, unmark = [f'  sh -c "${names[words[2]]}" {shlex.join(words[3:])} &&' for words in commands]
     run_dir = shlex.quote(n.generation_dir)
-    return [*lines, f"[ -e {run_dir}/moving ] &&", *calls, f"  sync -f {run_dir}"]
+    follow = f"  {mover(n).follow_data_by_hand()} &&"
+    return [*lines, f"[ -e {run_dir}/moving ] &&", *calls, follow, unmark, f"  sync -f {run_dir}"]
 
 
 def _data_back(n: Target) -> Sequence[str]:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from runbook.cluster.commands import look, script
 from runbook.model import data_places
-from runbook.model.step import NOTHING, Command, Probe, Target
+from runbook.model.step import NOTHING, Action, Command, Probe, Target
 from runbook.procedures.etcd import host, scripts
 from runbook.supervisors.registry import mover
 
@@ -24,16 +24,26 @@ def around_unrestore(n: Target, unrestore: Command) -> Sequence[Command]:
     return [unrestore, _move(n, "unstage")] if n.plan.moves else [unrestore]
 
 
-def around_swap(n: Target, swap: Command) -> Sequence[Command]:
+def around_swap(n: Target, swap: Command) -> Sequence[Action]:
     """Retire the old directory first, so that the old database is never in place together with a new WAL."""
-    return [_move(n, "retire"), swap, _move(n, "enter"), mover(n).follow_data()] if n.plan.moves else [swap]
+    return [_move(n, "retire"), swap, _move(n, "enter"), *mover(n).follow_data()] if n.plan.moves else [swap]
 
 
-def around_swap_back(n: Target, swap_back: Command) -> Sequence[Command]:
+def around_swap_back(n: Target, swap_back: Command) -> Sequence[Action]:
     """Reverse :func:`around_swap`."""
     if not n.plan.moves:
         return [swap_back]
-    return [_move(n, "leave"), swap_back, _move(n, "unretire"), mover(n).follow_data(), host.remove(n, *MARKERS)]
+    return [*directories_back(n, swap_back), *mover(n).follow_data(), unmark(n)]
+
+
+def directories_back(n: Target, swap_back: Command) -> Sequence[Command]:
+    """Put the directories back, but leave etcd's configuration as it is."""
+    return [_move(n, "leave"), swap_back, _move(n, "unretire")]
+
+
+def unmark(n: Target) -> Command:
+    """Remove the signs that directories were moved."""
+    return host.remove(n, *MARKERS)
 
 
 def moved(n: Target) -> Probe:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
+from runbook.model import data_places
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Target
 
@@ -32,6 +33,17 @@ def start(n: Target) -> Sequence[str]:
         '  to=${f##*/} && if [ -e "${f%/*}/.$to.fenced" ]; then to=.$to.fenced; fi &&',
         f'  mv -T {manifests}/".${{f##*/}}" {manifests}/"$to"; done',
     ]
+
+
+def follow_data(n: Target) -> str:
+    """Return the command that makes the saved etcd.yaml name the data directory that exists.
+
+    The run's name is nowhere else in the file, so removing it needs no parser. Putting it in is left to the person.
+    """
+    directory, file = data_places.new_directory(n), f"{n.run_dir}/manifests/etcd.yaml"
+    new, saved, remove = map(shlex.quote, (directory, file, f"s/-{n.bound.run}//"))
+    ask = shlex.quote(f"STOP: in {file}, set the hostPath of the data to {directory}; then type these lines again")
+    return f"if [ ! -d {new} ]; then sed -i {remove} {saved}; else grep -qF {new} {saved} || ! echo {ask}; fi"
 
 
 def give_back(n: Target, names: Sequence[str]) -> Sequence[str]:

@@ -24,6 +24,7 @@ from runbook.supervisors.static_pods import (
     crictl,
     edits,
     host_config,
+    host_paths,
     manifest_files,
     pod_manifest,
     repair_scripts,
@@ -207,19 +208,34 @@ class StaticPods(Mover):
         words, wait = (destination, self.n.plan.tools.etcd, series), self.n.plan.timeouts.restore
         return with_crictl(self.n, script(scripts.KEEP_SERVER, *words, timeout=wait, optional=not series))
 
-    def follow_data(self) -> Command:
-        """Edit the hostPath in the saved etcd.yaml."""
-        n = self.n
-        pattern = data_places.host_path_pattern(n.node.paths.data_dir, n.bound.run)
-        words = (in_run(n, "manifests"), pattern, data_places.new_directory(n), n.bound.run)
-        return script(scripts.EDIT_HOST_PATH, *words, timeout=n.plan.timeouts.command)
+    def follow_data(self) -> list[Action]:
+        """Edit the hostPath in the saved etcd.yaml. The host decides, because it may have missed a generation."""
+        n, planned, new = self.n, self.n.node.paths.data_dir, data_places.new_directory(self.n)
+
+        saved = in_run(n, "manifests/etcd.yaml")
+
+        def back(text: str) -> str:
+            return host_paths.moved(text, new, planned) if new in host_paths.named_in(text) else text
+
+        forth = partial(host_paths.moved, old=planned, new=new)
+        return [
+            *edit_file(n, saved, f"with the hostPath {new}", forth, only_if=("-d", new)),
+            *edit_file(n, saved, f"with the hostPath {planned}", back, only_if=("!", "-d", new)),
+        ]
+
+    def follow_data_by_hand(self) -> str:
+        """Take the run's name out of the hostPath, or ask for it to be put in."""
+        return by_hand.follow_data(self.n)
 
     def has_data_in(self, directory: str) -> Probe:
         """The saved etcd.yaml has this hostPath."""
-        saved, pattern = in_run(self.n, "manifests/etcd.yaml"), data_places.host_path_pattern(directory)
-        ask = Command(("grep", "-cE", "--", pattern, saved), self._wait)
-        wrong = f"{saved} does not have the hostPath {directory}"
-        return probe("etcd.yaml names the data directory", ask, lambda r: "" if r.out.strip() == "1" else wrong)
+        saved = in_run(self.n, "manifests/etcd.yaml")
+
+        def judge(shown: Result) -> str:
+            named = directory in host_paths.named_in(shown.out)
+            return "" if named else f"{saved} does not have the hostPath {directory}"
+
+        return probe("etcd.yaml names the data directory", Command(("cat", "--", saved), self._wait), judge)
 
     def stop_by_hand(self) -> Sequence[str]:
         """Move the two manifests away, and look for their containers."""

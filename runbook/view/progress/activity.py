@@ -13,7 +13,6 @@ from runbook.guidance import explanation, run_commands
 from runbook.hosts.traffic import SILENT, Upload, silence, uploads
 from runbook.model.events import Event
 from runbook.model.states import UNDER_WAY
-from runbook.model.step import Scope
 from runbook.runs.replay import replay_by
 from runbook.view.progress import sentences
 
@@ -72,8 +71,7 @@ def answering(hosts: Iterable[str]) -> list[str]:
 
 def unanswered(board: Tracker, hosts: Mapping[str, float]) -> str:
     """Say that these hosts do not answer, and what happens next; "" if there are none."""
-    row = board.current()
-    workers = row is not None and row.step.on is Scope.WORKERS
+    workers = set(hosts) <= set(board.past.header.get("workers", ()))
     then = f"this run continues without {'it' if len(hosts) == 1 else 'them'}" if workers else sentences.STOPS
     said = sentences.silence(hosts, acting=any(host in board.open for host in hosts), then=then)
     return f"{said}. {SAFE}" if said else ""

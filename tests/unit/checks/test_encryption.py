@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 import yaml
-from hypothesis import given, settings
+from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from runbook.checks.preflight import encryption
@@ -25,6 +25,7 @@ from tests.support.healthy_cluster import BOUND, PLAN, Change, framed, manifest,
 from tests.support.snapshot_file import History
 from tests.unit.checks.test_snapshot_content import POD, of, planned
 
+pytestmark = pytest.mark.usefixtures("kubectl")
 OK, WARNS, BLOCKS = Severity.OK, Severity.WARNS, Severity.BLOCKS
 ENC = "/etc/kubernetes/enc/config.yaml"
 MOUNT = "    - mountPath: /etc/kubernetes/enc\n      name: enc\n    - mountPath: /etc/ssl/certs"
@@ -168,10 +169,11 @@ EDITS: dict[str, Callable[[str], str]] = {
 
 
 @pytest.mark.parametrize("edit", EDITS)
-@pytest.mark.parametrize("form", ["YAML", "JSON", "JSON in lines"])
+@pytest.mark.parametrize("form", ["YAML", "anchor", "JSON", "JSON in lines"])
 def test_names_are_taken_from_every_form(tmp_path: Path, edit: str, form: str) -> None:
     config = {
         "YAML": CONFIG,
+        "anchor": CONFIG.replace(f"secret: {SECRET}", f"secret: &s {SECRET}").replace(f'"{SECRET}"', "*s"),
         "JSON": as_json(CONFIG),
         "JSON in lines": json.dumps(json.loads(as_json(CONFIG)), indent=2),
     }
@@ -198,11 +200,11 @@ def test_a_socket_that_is_there(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "config",
     [
-        CONFIG.replace(f"secret: {SECRET}", f"secret: |\n                {SECRET}"),
-        CONFIG.replace(f"secret: {SECRET}", f"secret: &s {SECRET}").replace(f'"{SECRET}"', "*s"),
+        CONFIG.replace("secret: ", "secret: ["),
+        CONFIG.replace("identity: {}", f"identity: {SECRET}"),
         CONFIG.replace("name: key2", f"name: {SECRET}"),
     ],
-    ids=["block", "anchor", "a secret for a name"],
+    ids=["no YAML", "a text for a provider", "a secret for a name"],
 )
 def test_what_is_not_understood_is_said(tmp_path: Path, config: str) -> None:
     result = taken(tmp_path, config)
@@ -239,9 +241,10 @@ SECRETS = st.binary(min_size=16, max_size=32).map(lambda b: base64.b64encode(b"\
     secrets=st.lists(SECRETS, min_size=1, max_size=3),
     lines=st.lists(st.sampled_from(LINES), min_size=1, max_size=8),
 )
-@settings(max_examples=examples(60), deadline=None)
+@settings(max_examples=examples(60), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 def test_no_secret_comes_over(tmp_path_factory: pytest.TempPathFactory, secrets: list[str], lines: list[str]) -> None:
     """Whatever the file looks like: what follows ``secret`` stays on the host."""
     text = "".join(line.format(secrets[i % len(secrets)]) + "\n" for i, line in enumerate(lines))
-    out = taken(tmp_path_factory.mktemp("enc"), f"kind: EncryptionConfiguration\n{text}").out
+    inside = CONFIG + "      - aesgcm:\n" + "".join(f"          {line}\n" for line in text.splitlines())
+    out = taken(tmp_path_factory.mktemp("enc"), inside).out
     assert not any(secret in out or secret.rstrip("=") in out for secret in secrets)

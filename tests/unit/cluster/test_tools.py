@@ -18,14 +18,14 @@ from runbook.model.timeouts import timed_out
 from tests.support.healthy_cluster import NODES, PLAN, manifest
 
 COMMON = ("sh", "sed", "head", "tail", "grep", "cut", "tr", "env", "cat", "readlink", "timeout", "ss")
-COMMON += ("cp", "mv", "rm", "ln", "chmod", "sync", "mkdir", "rmdir")
+COMMON += ("cp", "mv", "rm", "ln", "chmod", "sync", "mkdir", "rmdir", "kubectl")
 IMAGE = "registry.k8s.io/etcd:3.5.24-0"
 CTR = """shift 4
 case "$1 $2" in
   "containers list") echo "CONTAINER IMAGE RUNTIME"; cat "$HOME/containers" ;;
   "snapshots mounts") echo "mount -t overlay overlay / -o upperdir=$HOME/upper,lowerdir=$HOME/$4:$HOME/base" ;;
   "images list") [ "$4" != 'name=="IMAGE"' ] || echo IMAGE ;;
-  "images mount") cp -a "$HOME/packed/." "$4" ;;
+  "images mount") ! grep -qsx "$4" "$HOME/used" && echo "$4" >> "$HOME/used" && cp -a "$HOME/packed/." "$4" ;;
   "images unmount") rm -rf "$4"/* ;;
 esac""".replace("IMAGE", IMAGE)
 
@@ -37,6 +37,7 @@ class Host:
     def program(self, path: str, text: str) -> None:
         file = self.root / path
         file.parent.mkdir(parents=True, exist_ok=True)
+        file.unlink(missing_ok=True)  # it may be a link to a program of this machine
         file.write_text(f"#!/bin/sh\n{text}\n")
         file.chmod(0o755)
 
@@ -76,7 +77,7 @@ class Host:
 
 
 @pytest.fixture
-def host(tmp_path: Path) -> Host:
+def host(tmp_path: Path, kubectl: None) -> Host:
     (tmp_path / "bin").mkdir()
     for name in COMMON:
         (tmp_path / "bin" / name).symlink_to(shutil.which(name) or name)
@@ -236,3 +237,19 @@ def test_only_a_lone_member_without_a_leader_is_not_waited_for(
         with socket.create_connection(peer.getsockname(), source_address=("127.0.0.1", 0)):
             last = [host.ask(clients.of_quorum(n, question)).out.split()[-1] for question in questions]
     assert last == (["--command-timeout=500ms", "--request-timeout=1s"] if hurried else ["list", "get"])
+
+
+def test_each_try_mounts_the_image_at_a_new_target(host: Host) -> None:
+    host.program("bin/ctr", CTR)
+    host.etcd_tools("packed/usr/local/bin", "3.5.24")
+    assert host.gather().ok
+    Path(tools.staged(host.target, "etcdctl")).unlink()
+    assert host.gather().ok
+
+
+def test_without_kubectl_the_container_names_the_image(host: Host) -> None:
+    (host.root / "bin/kubectl").unlink()
+    host.program("bin/crictl", f'case "$*" in ps*) echo dead ;; *status.image*) echo {IMAGE} ;; esac')
+    host.container("dead", "3.5.24")
+    host.etcd_tools("bin", "3.5.16")
+    assert host.found() == both("host", "3.5.16")

@@ -83,18 +83,21 @@ def test_each_command_has_its_own_time(shell: list[str]) -> None:
     assert "after" in done.stdout
 
 
+KIND = "apiVersion: v1\nkind: EncryptionConfig\n"
 ENCRYPTION = {
     "block": "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n- resources:\n"
     "  - secrets\n  - '*.example.com'\n  providers:\n  - aescbc:\n      keys:\n      - name: key1\n"
     "        secret: {}\n  - kms:\n      apiVersion: v2\n      name: vault\n      endpoint: unix:///var/run/kms.sock\n"
     "  - identity: {{}}\n",
-    "block below": "resources:\n- providers:\n  - aescbc:\n      keys:\n      - name: key1\n        secret: |\n"
+    "block below": KIND + "resources:\n- providers:\n  - aescbc:\n      keys:\n      - name: key1\n        secret: |\n"
     "          {}\n  - kms:\n      name: vault\n",
-    "flow": "resources: [{{providers: [{{aescbc: {{keys: [{{name: key1, secret: {}}}]}}}},"
+    "flow": KIND + "resources: [{{providers: [{{aescbc: {{keys: [{{name: key1, secret: {}}}]}}}},"
     " {{kms: {{name: vault}}}}]}}]\n",
-    "json": '{{"resources":[{{"providers":[{{"aescbc":{{"keys":[{{"name":"key1","secret":"{}"}}]}}}},'
+    "json": '{{"apiVersion":"v1","kind":"EncryptionConfig",'
+    '"resources":[{{"providers":[{{"aescbc":{{"keys":[{{"name":"key1","secret":"{}"}}]}}}},'
     '{{"kms":{{"name":"vault"}}}}]}}]}}',
 }
+POD = "apiVersion: v1\nkind: Pod\nspec:\n  containers:\n  - command:\n"
 RELOAD = "--encryption-provider-config-automatic-reload"
 SECRET = "dGhlIGtleSB0aGF0IG1heSBub3QgbGVhdmU="
 
@@ -103,11 +106,12 @@ SECRET = "dGhlIGtleSB0aGF0IG1heSBub3QgbGVhdmU="
 @pytest.mark.parametrize(
     "flag", ["    - --encryption-provider-config={}", "    - --encryption-provider-config\n    - {}"]
 )
+@pytest.mark.usefixtures("kubectl")
 def test_of_the_encryption_only_kinds_and_names_leave(shell: list[str], tmp_path: Path, shape: str, flag: str) -> None:
     conf = tmp_path / "enc.yaml"
     conf.write_text(ENCRYPTION[shape].format(SECRET))
-    (tmp_path / "kube-apiserver.yaml").write_text(f"  - command:\n{flag.format(conf)}\n    - {RELOAD}=true\n")
-    done = ran(shell, scripts.ENCRYPTION, tmp_path, "", scripts.NAMES)
+    (tmp_path / "kube-apiserver.yaml").write_text(f"{POD}{flag.format(conf)}\n    - {RELOAD}=true\n")
+    done = ran(shell, scripts.ENCRYPTION, tmp_path, "")
     assert "aescbc" in done.stdout, done.stdout + done.stderr
     for name in ("key1", "kms", "vault"):
         assert name in done.stdout
@@ -116,9 +120,10 @@ def test_of_the_encryption_only_kinds_and_names_leave(shell: list[str], tmp_path
     assert SECRET[12:30] not in done.stdout
 
 
+@pytest.mark.usefixtures("kubectl")
 def test_without_encryption_it_says_so(tmp_path: Path) -> None:
-    (tmp_path / "kube-apiserver.yaml").write_text(f"  - command:\n    - {RELOAD}=true\n")
-    every = [ran(shell, scripts.ENCRYPTION, tmp_path, tmp_path / "gone", scripts.NAMES) for shell in SHELLS]
+    (tmp_path / "kube-apiserver.yaml").write_text(f"{POD}    - {RELOAD}=true\n")
+    every = [ran(shell, scripts.ENCRYPTION, tmp_path, tmp_path / "gone") for shell in SHELLS]
     golden(*{done.stdout for done in every})
     assert {done.returncode for done in every} == {0}
 

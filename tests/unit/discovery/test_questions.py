@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from runbook.checks.commands import script
 from runbook.cluster import distributions, member_database, tools
 from runbook.discovery import questions
 from runbook.discovery.questions import Backup, HostFiles, Stat
@@ -41,7 +42,11 @@ def sh(root: Path, text: str, *words: str) -> Result:
 
 
 def look(root: Path, signs: str = "") -> HostFiles:
-    found = questions.looked(sh(root, questions.LOOK + manifest_files.READ, signs, f"{root}/etc/kubernetes/manifests"))
+    def ask(asks):
+        return {"": [sh(root, c.argv[2], *c.argv[4:]) for c in asks[""]]}
+
+    first = script(questions.LOOK + manifest_files.READ, signs, f"{root}/etc/kubernetes/manifests", "")
+    found = questions.looked(questions.ask_first(ask, {"": [first]})[""][0])
     assert found
     return found
 
@@ -104,9 +109,10 @@ def test_a_kubelet_that_has_no_static_pods(host: Path) -> None:
     assert look(host).words["no-static-pods"].endswith("config.yaml")
 
 
+@pytest.mark.usefixtures("kubectl")
 def test_the_clusters_name_without_its_key(host: Path) -> None:
-    text = "apiVersion: v1\nclusters:\n- cluster:\n    server: https://x:6443\n  name: eu-1\ncontexts:\n- context: {}\n"
-    text += "  name: admin\nusers:\n- user:\n    client-key-data: S3CRET\n"
+    text = "clusters:\n- cluster:\n    server: https://x:6443\n  name: eu-1\ncontexts:\n- context: {}\n"
+    text += "  name: admin\nusers:\n- user:\n    client-key-data: S3CRETAA\n"
     (host / "etc/kubernetes/admin.conf").write_text(text)
     result = sh(host, questions.LOOK + manifest_files.READ, "", str(host))
     assert "S3CRET" not in result.out

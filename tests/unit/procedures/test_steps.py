@@ -15,7 +15,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from runbook.cluster import clients, tools
+from runbook.cluster import clients, file_edits, tools
 from runbook.model.plan import Cluster, Node, Paths, Plan, RestorePlan, Snapshot, Tools, Verify, Worker
 from runbook.model.services import COMPONENTS
 from runbook.model.step import (
@@ -43,7 +43,7 @@ from tests.support.step_scripts import HOMES, all_scripts
 STEPS = kubeadm.STEPS
 TEXTS = set(all_scripts().values())
 TEXTS |= {'"$@" > /dev/null', clients.ONCE_ALLOWED, clients.WITHOUT_ETCD}
-TEXTS |= {tools.RUN, tools.GATHER, tools.WITH_CRICTL}
+TEXTS |= {tools.RUN, tools.GATHER, tools.WITH_CRICTL, file_edits.BEGIN_EDIT, file_edits.END_EDIT}
 """The shell texts that a command may hold: constants, every one."""
 
 PROGRAMS = ("sh", "rm", "cat", "crictl", "ss", "kubectl", "systemctl", "test")

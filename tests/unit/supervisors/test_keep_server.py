@@ -21,7 +21,8 @@ esac
 """
 CTR = """
 case $4 in
-  mount) [ ! -e "$6/usr" ] && mkdir -p "$6/usr/local/bin" && cp "$AT/in-image" "$6/usr/local/bin/etcd" ;;
+  mount) ! grep -qsx "$6" "$AT/used" && echo "$6" >> "$AT/used" &&
+    [ ! -e "$6/usr" ] && mkdir -p "$6/usr/local/bin" && cp "$AT/in-image" "$6/usr/local/bin/etcd" ;;
   unmount) rm -r "$6/usr" ;;
 esac
 """

@@ -111,6 +111,10 @@ class Runtime:
         """``after`` each listing of pods, ``on-stop``, ``on-stopp``."""
         (self.place / event).write_text(script + "\n")
 
+    def flags(self, *words: str) -> None:
+        """The arguments of the API server's process."""
+        (self.place / "cmdline").write_text("\0".join(("kube-apiserver", *words, "")))
+
     def obeys(self) -> None:
         """The runtime ends what it is told to end; a sandbox stays until it is stopped itself."""
         self.when("on-stop", 'grep -v "^$3" "$AT/ps" > "$AT/new"; mv "$AT/new" "$AT/ps"; exit 0')
@@ -122,6 +126,7 @@ class Runtime:
         given = [str(self.place / "manifests"), str(self.place / "saved"), str(limit), str(relist), *words]
         logs = pod_scripts.KEEP_LOGS.replace("/var/log/pods", str(self.place / "pods.d"))
         wait = pod_scripts.AWAIT_STOPPED.replace("/proc/uptime", str(self.place / "uptime"))
+        wait = wait.replace("/proc/[0-9]*/cmdline", str(self.place / "cmdline"))
         parts = [logs, pod_scripts.PARK, wait, pod_scripts.REMOVE_EXITED]
         argv = ["sh", "-c", pod_scripts.STOP, "runbook", *parts, *given]
         env = {"PATH": path, "SPACE": self.space, "EMPTY": self.empty}
@@ -186,8 +191,7 @@ def test_an_empty_list_means_that_no_pod_is_left(runtime: Runtime, empty: str) -
 
 
 def test_a_shutdown_delay_may_stand_there_twice(runtime: Runtime) -> None:
-    text = "  # - --shutdown-delay-duration=08s\n  - --shutdown-delay-duration=02s\n"
-    put(runtime, "saved", "kube-apiserver", text)
+    runtime.flags("--shutdown-delay-duration=08s", "--shutdown-delay-duration=02s")
     runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
     runtime.obeys()
     done = runtime.stop(API)
@@ -258,7 +262,7 @@ def test_an_api_server_is_stopped_as_soon_as_its_port_is_closed(runtime: Runtime
 
 
 def test_an_api_server_with_a_shutdown_delay_is_waited_for_while_its_port_is_open(runtime: Runtime) -> None:
-    put(runtime, "saved", "kube-apiserver", "  - --shutdown-delay-duration=8s\n")
+    runtime.flags("--shutdown-delay-duration=8s")
     runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
     runtime.when("after", f'[ "$(cut -d. -f1 "$AT/uptime")" -lt {BOOTED + 8} ] || : > "$AT/ports"')
     runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
@@ -268,7 +272,7 @@ def test_an_api_server_with_a_shutdown_delay_is_waited_for_while_its_port_is_ope
 
 
 def test_an_api_server_that_was_not_ready_is_ended_at_once(runtime: Runtime) -> None:
-    put(runtime, "saved", "kube-apiserver", "  - --shutdown-delay-duration=300s\n")
+    runtime.flags("--shutdown-delay-duration=300s")
     runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
     runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
     (runtime.place / "api-unready").touch()
@@ -277,7 +281,7 @@ def test_an_api_server_that_was_not_ready_is_ended_at_once(runtime: Runtime) -> 
 
 
 def test_a_shutdown_delay_above_the_time_limit_ends_with_the_limit(runtime: Runtime) -> None:
-    put(runtime, "saved", "kube-apiserver", "  - --shutdown-delay-duration=300s\n")
+    runtime.flags("--shutdown-delay-duration=300s")
     runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
     runtime.obeys()
     done = runtime.stop(API, limit=7)
@@ -442,9 +446,9 @@ def test_an_api_server_that_starts_late_is_stopped(runtime: Runtime) -> None:
     assert runtime.asked("stopp") == ["stopp box-kube-apiserver"]
 
 
-@pytest.mark.parametrize(("value", "seconds"), [("\n  - 20s", 20), ('"\n  - "20s"', 20), ("=70s", 70), ("=1m10s", 60)])
+@pytest.mark.parametrize(("value", "seconds"), [(" 20s", 20), ("=70s", 70), ("=1m10s", 60)])
 def test_a_shutdown_delay_is_reported_in_each_form(runtime: Runtime, value: str, seconds: int) -> None:
-    put(runtime, "saved", "kube-apiserver", f"  - --shutdown-delay-duration{value}\n  - --event-ttl=5s\n")
+    runtime.flags(*f"--shutdown-delay-duration{value}".split(), "--event-ttl=5s")
     runtime.has(pod("kube-apiserver"), container("kube-apiserver"), ports=(6443,))
     runtime.when("after", GOES.format("ports"))
     runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
 
 from runbook.base.shell import Script, load
-from runbook.cluster import clients
+from runbook.cluster import clients, endpoint_edits
 from runbook.cluster.commands import in_run, script
+from runbook.cluster.file_edits import edit_file
 from runbook.model.services import API_SERVER
 from runbook.model.step import Action, Command, Effect, Phase, Probe, Step, Target, Upload, probe
 from runbook.procedures.etcd import cluster, data, host
@@ -18,7 +21,8 @@ from runbook.supervisors.kubeadm.capture import ASKING
 _PATIENTLY = load(__file__, "patiently")
 MOVE_ENDPOINT = Script("fresh.MOVE_ENDPOINT", _PATIENTLY + load(__file__, "move_endpoint"))
 REMOVE_NODES = Script("fresh.REMOVE_NODES", _PATIENTLY + load(__file__, "remove_nodes"))
-POINT_KUBELET = load(__file__, "point_kubelet", "fresh.POINT_KUBELET")
+READ_CONFIG_MAP = Script("fresh.READ_CONFIG_MAP", _PATIENTLY + load(__file__, "read_config_map"))
+KUBELET_CONF = "/etc/kubernetes/kubelet.conf"
 UNPOINT_KUBELET = load(__file__, "unpoint_kubelet", "fresh.UNPOINT_KUBELET")
 SERVES = "etcd and the API server were started with the restored data"
 
@@ -182,7 +186,13 @@ class MoveEndpoint(_Once, id="MoveEndpoint"):
         return tuple(n for n in nodes[:1] if n.plan.rebuild.moves)
 
     def commands(self, n: Target) -> Sequence[Action]:
-        return [_through_api(n, MOVE_ENDPOINT, n.plan.rebuild.old_endpoint, n.plan.rebuild.endpoint)]
+        how, edited, edits = n.plan.rebuild, in_run(n, "configmap-"), []
+        for namespace, name, key in endpoint_edits.CONFIG_MAPS:
+            read = replace(_through_api(n, READ_CONFIG_MAP, namespace, name), changes=False)
+            change = partial(endpoint_edits.in_config_map, key=key, old=how.old_endpoint, new=how.endpoint)
+            what = f"the ConfigMap {name} with the endpoint {how.endpoint}"
+            edits.append(Upload(f"{edited}{name}.json", "", what, printed_by=read, through=change))
+        return [*edits, _through_api(n, MOVE_ENDPOINT, edited)]
 
 
 class RemoveOldNodes(_Once, id="RemoveOldNodes"):
@@ -232,14 +242,21 @@ class MoveWorkers(verify.RestartWorkerKubelets, id="MoveWorkers"):
 
     def do(self, n: Target) -> Sequence[Action]:
         how = n.plan.rebuild
-        words = (how.old_endpoint, how.endpoint, in_run(n, "kubelet.conf"))
+        if not how.moves:
+            return super().do(n)
         *before, restart = super().do(n)
-        return [*before, *[script(POINT_KUBELET, *words, timeout=n.plan.timeouts.command)] * how.moves, restart]
+        exists = Command(("ls", "-L", "--", KUBELET_CONF), n.plan.timeouts.command)
+        change = partial(endpoint_edits.in_kubeconfig, old=how.old_endpoint, new=how.endpoint)
+        edit = edit_file(n, KUBELET_CONF, f"with the server {how.endpoint}", change, keep=in_run(n, "kubelet.conf"))
+        return [*before, exists, *edit, restart]
 
     def undo(self, n: Target) -> Sequence[Action]:
-        how = n.plan.rebuild
-        words = (POINT_KUBELET, how.endpoint, how.old_endpoint, in_run(n, "kubelet.conf"))
-        return [host.make_run_dir(n), script(UNPOINT_KUBELET, *words, timeout=n.plan.timeouts.command)] * how.moves
+        how, kept = n.plan.rebuild, in_run(n, "kubelet.conf")
+        if not how.moves:
+            return []
+        change = partial(endpoint_edits.in_kubeconfig, old=how.endpoint, new=how.old_endpoint)
+        edit = edit_file(n, KUBELET_CONF, f"with the server {how.old_endpoint}", change, only_if=("-e", kept))
+        return [host.make_run_dir(n), *edit, script(UNPOINT_KUBELET, kept, timeout=n.plan.timeouts.command)]
 
     def undone(self, n: Target) -> Probe:
         return host.absent(n, "kubelet.conf") if n.plan.rebuild.moves else Probe()

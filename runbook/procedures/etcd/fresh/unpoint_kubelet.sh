@@ -1,7 +1,6 @@
-# Arguments: the text of point_kubelet.sh, the new endpoint, the old one, the file that that script has kept.
+# Argument: the copy of kubelet.conf that exists if the run has changed that file. Restarts the kubelet, and removes it.
 
 set -eu
-[ -e "$4" ] || exit 0
-sh -c "$1" runbook "$2" "$3" ""
+[ -e "$1" ] || exit 0
 systemctl restart kubelet
-rm -f -- "$4"
+rm -f -- "$1"

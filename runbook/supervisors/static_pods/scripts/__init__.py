@@ -6,7 +6,6 @@ from runbook.base.shell import load
 
 ACCEPT = load(__file__, "ACCEPT")
 AWAIT_STOPPED = load(__file__, "AWAIT_STOPPED")
-EDIT_HOST_PATH = load(__file__, "EDIT_HOST_PATH")
 IN_PLACE = load(__file__, "IN_PLACE")
 KEEP_LOGS = load(__file__, "KEEP_LOGS")
 KEEP_SERVER = load(__file__, "KEEP_SERVER")

@@ -133,11 +133,12 @@ while :; do
           if [ "$name" = kube-apiserver ] && [ -e "$place/api-unready" ]; then open=; fi
           case $open in
             unknown | *":${word##*/} "* | *" ${word##*/} "*)
-              if grep -qs shutdown-delay-duration "$saved/$name.yaml"; then
+              if grep -qsz '^--shutdown-delay-duration' /proc/[0-9]*/cmdline; then
                 delay=0
-                for each in $(sed -n -e '/shutdown-delay-duration[^0-9=]*$/N' \
-                  -e 's/.*shutdown-delay-duration[^0-9]*0*\([1-9][0-9]*\)s.*/\1/p' \
-                  -e 's/.*shutdown-delay-duration[^0-9]*0*[1-9].*/other/p' "$saved/$name.yaml"); do
+                for each in $(cat /proc/[0-9]*/cmdline 2> /dev/null | tr '\0\n' '\n ' | sed -n \
+                  -e '/^--shutdown-delay-duration[^0-9=]*$/N' \
+                  -e 's/^--shutdown-delay-duration[^0-9]*0*\([1-9][0-9]*\)s.*/\1/p' \
+                  -e 's/^--shutdown-delay-duration[^0-9]*0*[1-9].*/other/p'); do
                   delay=$each
                 done
                 if [ "$delay" = other ]; then delay=$limit; fi

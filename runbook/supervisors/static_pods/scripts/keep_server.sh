@@ -14,9 +14,11 @@ fits() {
 }
 if [ -e "$to.version" ] && fits "$to.version"; then exit 0; fi
 unmount() {
-  [ -d "$to.image" ] || return 0
-  ctr -n k8s.io images unmount --rm "$to.image" > /dev/null 2>&1
-  rmdir -- "$to.image"
+  for old in "$to".image*; do
+    [ -d "$old" ] || continue
+    ctr -n k8s.io images unmount --rm "$old" > /dev/null 2>&1
+    rmdir -- "$old"
+  done
 }
 refused=
 keep() {
@@ -57,10 +59,12 @@ if [ -z "$own" ] || [ -n "$series" ]; then
   for id in $(crictl ps -a -q --label io.kubernetes.pod.namespace=kube-system \
     --label io.kubernetes.container.name=etcd); do
     image=$(crictl inspect --output go-template --template '{{.status.image.image}}' "$id")
-    mkdir -p -m 700 -- "$to.image"
+    # containerd 2.3 refuses a target that it has used before.
+    target=$to.image.$(cut -c 1-8 /proc/sys/kernel/random/uuid)
+    mkdir -p -m 700 -- "$target"
     found=
-    if ctr -n k8s.io images mount "$image" "$to.image" > /dev/null; then
-      if cp -- "$to.image/usr/local/bin/etcd" "$to.part"; then found=yes; fi
+    if ctr -n k8s.io images mount "$image" "$target" > /dev/null; then
+      if cp -- "$target/usr/local/bin/etcd" "$to.part"; then found=yes; fi
     fi
     unmount
     if [ -n "$found" ]; then keep "the image $image"; fi

@@ -1,0 +1,48 @@
+"""The steps that announce a new endpoint, in a real shell."""
+
+import json
+import os
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.model.plan import FreshHosts, Paths
+from runbook.model.step import Target
+from runbook.procedures.etcd.fresh import steps
+from tests.fake.sessions import BOUND, plan
+from tests.support.acting import act
+
+CONFIG = 'clusters:\n- cluster: {server: "https://old:1"}  # ours\n'
+KUBECTL = """for last; do :; done
+case "$*" in *"configmap cluster-info"*) cat stored ;; *" replace "*) cp "$last" stored ;; esac"""
+
+
+@pytest.fixture
+def host(tmp_path, monkeypatch):
+    for name, text in (("kubectl", KUBECTL), ("systemctl", "echo >> restarts")):
+        (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
+        (tmp_path / name).chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.setattr(steps, "KUBELET_CONF", str(tmp_path / "kubelet.conf"))
+    monkeypatch.chdir(tmp_path)
+    whole = replace(plan(1), fresh_hosts=FreshHosts(endpoint="new:2", old_endpoint="old:1", files=()))
+    (tmp_path / BOUND.run).mkdir()
+    return Target(whole, BOUND, replace(whole.nodes[0], paths=Paths(workspace=str(tmp_path))))
+
+
+def test_the_config_maps_that_exist_get_it(host):
+    Path("stored").write_text(json.dumps({"data": {"kubeconfig": CONFIG}}))
+    assert act(steps.MoveEndpoint().commands(host)).ok
+    assert json.loads(Path("stored").read_text())["data"]["kubeconfig"] == CONFIG.replace("old:1", "new:2")
+    assert not list(Path(host.run_dir).iterdir())
+
+
+@pytest.mark.parametrize("before", [CONFIG, CONFIG.replace("old:1", "new:2")])
+def test_a_kubelet_gets_it_and_then_what_it_had(host, before):
+    conf = Path("kubelet.conf")
+    conf.write_text(before)
+    assert act(steps.MoveWorkers().do(host)).ok
+    assert conf.read_text() == CONFIG.replace("old:1", "new:2")
+    assert act(steps.MoveWorkers().undo(host)).ok
+    assert conf.read_text() == before
