@@ -1,23 +1,19 @@
-# Functions for the certificates that kubeadm issues, and for Kubespray's of etcd. The script that follows sets
-# `of_etcd`, `pki` and `configs`, the three directories. Read-only.
+# Functions for the certificates that kubeadm issues, and for Kubespray's of etcd. They need those of kubeconfig.sh, and
+# `of_kubeadm`, which prints kubeadm's files. The script that follows sets `of_etcd`, `pki` and `configs`, the three
+# directories. Read-only, and the same with OpenSSL 1.1.1 to 3.6.
 # shellcheck disable=SC2154
 
 # A kubelet that rotates its certificate has it in a file of its own. Before the first rotation, its kubeconfig has it.
-of_kubelet() {
-  [ -f "$configs/kubelet.conf" ] || return 0
-  file=$(sed -n 's/^ *client-certificate: *//p' "$configs/kubelet.conf" | head -n 1)
-  printf '%s\n' "${file:-$configs/kubelet.conf}"
-}
+of_kubelet() { certificate_file_of "$configs/kubelet.conf"; }
 # Prints the files that exist and have a certificate. Some count only if they are due within 30 days: the kubelet renews
 # its own, Kubespray's last for a century, and an external etcd has its CA's key on one host at most.
 certificate_files() {
-  for file in "$of_etcd/server.crt" "$of_etcd/peer.crt" "$of_etcd/healthcheck-client.crt" \
-    "$pki/apiserver-etcd-client.crt"; do
-    if [ -e "$of_etcd/ca.key" ] || [ ! -e "$(key_of "$file")" ]; then if_any "$file"; else if_due "$file"; fi
-  done
-  for file in "$pki/apiserver.crt" "$pki/apiserver-kubelet-client.crt" "$pki/front-proxy-client.crt" \
-    "$configs/admin.conf" "$configs/super-admin.conf" "$configs/controller-manager.conf" "$configs/scheduler.conf"; do
-    if_any "$file"
+  of_kubeadm | while IFS= read -r file; do
+    case $file in
+      "$of_etcd"/*.crt | */apiserver-etcd-client.crt)
+        if [ -e "$of_etcd/ca.key" ] || [ ! -e "$(key_of "$file")" ]; then if_any "$file"; else if_due "$file"; fi ;;
+      *) if_any "$file" ;;
+    esac
   done
   for file in "$of_etcd"/member-*.pem "$of_etcd"/admin-*.pem "$of_etcd"/node-*.pem "$(of_kubelet)"; do
     if_due "$file"
@@ -25,45 +21,76 @@ certificate_files() {
 }
 if_any() { [ -z "$(certificate_in "$1")" ] || printf '%s\n' "$1"; }
 if_due() { [ -z "$(certificate_in "$1")" ] || lasts "$1" 2592000 || printf '%s\n' "$1"; }
+is_pem() { grep -q '^-----BEGIN' -- "$1"; }
+pem_in() { if is_pem "$1"; then cat -- "$1"; else embedded_certificate "$1" | base64 -d; fi; }
 certificate_in() {
   [ -f "$1" ] || return 0
-  case $1 in
-    *.conf) sed -n 's/^ *client-certificate-data: *//p' "$1" | head -n 1 | base64 -d ;;
-    *) cat -- "$1" ;;
-  esac | sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/{p;/^-----END/q;}'
+  pem_in "$1" | sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/{p;/^-----END/q;}'
 }
-lasts() { certificate_in "$1" | openssl x509 -noout -checkend "$2" > /dev/null 2>&1; }
+lasts() { left=$(seconds_left "$(certificate_in "$1")") && [ "$left" -gt "$2" ]; }
 key_of() { case $1 in *.pem) printf '%s\n' "${1%.pem}-key.pem" ;; *) printf '%s\n' "${1%.crt}.key" ;; esac; }
-# Prints the certificate of the CA that has signed a file's certificate. So nothing is signed that it had not signed.
+
+# The first argument of the functions below is the text of a certificate.
+x509() { printf '%s\n' "$1" | { shift; openssl x509 "$@" 2> /dev/null; }; }
+# The date is compared here, because OpenSSL 3.6.0 answers every -checkend with 0.
+end_of() { end=$(x509 "$1" -noout -enddate) && LC_ALL=C date -u -d "${end#*=}" +%s; }
+seconds_left() { end=$(end_of "$1") && echo $(( end - $(date +%s) )); }
+public_key() { x509 "$1" -noout -pubkey; }
+USES=subjectAltName,keyUsage,extendedKeyUsage,basicConstraints
+identity() { x509 "$1" -noout -subject -issuer -ext "$USES"; }
+# Only -trusted keeps OpenSSL from the host's trust store. Of a CA's file, only the first certificate signs.
+is_signed_by() {
+  [ -f "$2" ] || return 1
+  printf '%s\n' "$1" | openssl verify -no_check_time -partial_chain -trusted /dev/fd/3 > /dev/null 2>&1 3<< CA
+$(certificate_in "$2")
+CA
+}
+# Prints the file of the CA that has signed the certificate. So nothing is signed that it had not signed.
 signer_of() {
   for ca in "$of_etcd/ca.crt" "$of_etcd/ca.pem" "$pki/ca.crt" "$pki/front-proxy-ca.crt"; do
-    if certificate_in "$1" | openssl verify -no_check_time -partial_chain -no-CApath -CAfile "$ca" > /dev/null 2>&1; then
+    if is_signed_by "$1" "$ca"; then
       printf '%s\n' "$ca"
       return 0
     fi
   done
   return 1
 }
-# Arguments: a file, its CA's certificate, and a new public key if it gets one. Prints its certificate, signed again
-# for a year from now.
+# Further arguments: its CA's file, and a new public key if it gets one. Prints the certificate, signed again for a year,
+# or for as long as it had left. If the result could not take its place, prints the reason instead, and fails.
+renewed() {
+  days=$(( $(seconds_left "$1" || echo 0) / 86400 + 1 )) for_key=${3:-$(public_key "$1")}
+  [ "$days" -gt 365 ] || days=365
+  if ! made=$(signed_again "$1" "$2" "$for_key" "$days"); then
+    echo "openssl cannot sign it with $(key_of "$2")"
+  elif ! is_signed_by "$made" "$2" || [ "$(identity "$made")" != "$(identity "$1")" ]; then
+    echo "openssl would change its issuer, its names or its usages"
+  elif [ "$(public_key "$made")" != "$for_key" ]; then
+    echo "openssl would change its key"
+  elif new_end=$(end_of "$made") && [ "$new_end" -ge "$(end_of "$1")" ] && [ "$new_end" -gt "$(date +%s)" ]; then
+    printf '%s\n' "$made"
+    return 0
+  else
+    echo "openssl would let it expire too early"
+  fi
+  return 1
+}
+# Further arguments: the CA's file, the public key, days.
 #
 # OpenSSL 1.1.1 and 3.0 cannot sign a certificate that has an issuer. So it becomes a request, with the CA's key in place
 # of its own private key, and its public key and its extensions are given again.
 signed_again() {
   signs=$(key_of "$2")
-  certificate_in "$1" | openssl x509 -signkey "$signs" 2> /dev/null |
-    openssl x509 -x509toreq -signkey "$signs" 2> /dev/null | sed -n '/^-----BEGIN/,$p' |
-    openssl x509 -req -CA "$2" -CAkey "$signs" -set_serial "0x$(openssl rand -hex 8)" -days 365 -sha256 \
-      -force_pubkey /dev/fd/3 -extfile /dev/fd/4 3<< KEY 4<< EXTENSIONS
-${3:-$(public_key_in "$1")}
+  x509 "$1" -signkey "$signs" | openssl x509 -x509toreq -signkey "$signs" 2> /dev/null | sed -n '/^-----BEGIN/,$p' |
+    openssl x509 -req -CA "$2" -CAkey "$signs" -set_serial "0x$(openssl rand -hex 8)" -days "$4" -sha256 \
+      -force_pubkey /dev/fd/3 -extfile /dev/fd/4 2> /dev/null 3<< KEY 4<< EXTENSIONS
+$3
 KEY
 authorityKeyIdentifier=keyid
-$(extensions_in "$1")
+$(extensions "$1")
 EXTENSIONS
 }
-public_key_in() { certificate_in "$1" | openssl x509 -noout -pubkey; }
-extensions_in() {
-  certificate_in "$1" | openssl x509 -noout -ext subjectAltName,keyUsage,extendedKeyUsage,basicConstraints |
+extensions() {
+  x509 "$1" -noout -ext "$USES" |
     sed -n '/^X509v3/{N;s/^X509v3 //;s/: *critical *\n */=critical,/;s/: *\n */=/;s/IP Address:/IP:/g;p;}' |
     sed 's/^Subject Alternative Name/subjectAltName/;s/^Key Usage/keyUsage/;s/^Extended Key Usage/extendedKeyUsage/' |
     sed 's/^Basic Constraints/basicConstraints/'

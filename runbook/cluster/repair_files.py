@@ -7,15 +7,18 @@ import posixpath
 from runbook.base.shell import load
 from runbook.cluster.commands import in_run
 from runbook.cluster.host_config import ServiceConfig
+from runbook.cluster.kubeadm_certificates import KUBECONFIG, as_shell_function
 from runbook.model import repair_order
 from runbook.model.plan import Node, Plan
 from runbook.model.repair import JOINING, Repair
 from runbook.model.step import Command, Target
 
+SIGNING = 120.0
+"""Seconds in which a busy host signs and verifies all its certificates."""
 RESET = "`kubeadm reset`, which also deletes etcd's data on that host: copy it first"
 HISTORY = "history.db"
 """The copy of a database that ``keepHistory`` puts into the run's directory."""
-CERTIFICATES = load(__file__, "renewable")
+CERTIFICATES = KUBECONFIG + as_shell_function() + load(__file__, "renewable")
 
 
 def joining(plan: Plan, at: int) -> str:
@@ -70,7 +73,16 @@ def named_certificates(member: ServiceConfig | None, api: ServiceConfig | None) 
     """Return the certificates that the settings of etcd and of the API server name."""
     flags = (
         (member, ("trusted-ca-file", "cert-file", "peer-cert-file")),
-        (api, ("client-ca-file", "tls-cert-file", "etcd-certfile", "kubelet-client-certificate")),
+        (
+            api,
+            (
+                "client-ca-file",
+                "tls-cert-file",
+                "etcd-certfile",
+                "kubelet-client-certificate",
+                "proxy-client-cert-file",
+            ),
+        ),
     )
     return list(dict.fromkeys(filter(None, (one.file(flag) for one, own in flags if one for flag in own))))
 

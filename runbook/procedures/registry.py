@@ -6,13 +6,14 @@ from collections.abc import Collection, Mapping
 from functools import cache
 from typing import Any
 
+from runbook.base import formats
 from runbook.base.errors import UsageError
 from runbook.model import repair
 from runbook.model.check import Check
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.procedures.etcd.procedure import ON_FRESH_HOSTS, PROCEDURE, WITH_UNITS
-from runbook.procedures.etcd.repair import sequence
+from runbook.procedures.etcd.repair import renewal, sequence
 
 RESTORE = PROCEDURE
 
@@ -38,6 +39,8 @@ def of_run(header: Mapping[str, Any]) -> Procedure:
             means="another version of runbook started the run",
             next=("runbook runs",),
         )
+    if repairs and formats.release(header.get("version"))[:2] == (0, 3):
+        return renewal.with_files_first(found)
     return found
 
 

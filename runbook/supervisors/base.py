@@ -148,6 +148,13 @@ class Editor(Supervisor):
     def wake(self, *services: str) -> Command:
         """Make the supervisor run what is enabled, without a delay if one of these services does not run."""
 
+    def restart_mounting(self, changed: str, *spared: str) -> list[Action]:
+        """Restart whatever mounts a changed file, except the ``spared`` services. Only containers have mounts.
+
+        ``changed`` is a directory that has each of these files under its whole path.
+        """
+        return []
+
     @abstractmethod
     def undo_wake(self) -> list[Command]:
         """Stop the supervisor if :meth:`wake` has found it stopped."""

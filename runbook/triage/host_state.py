@@ -18,6 +18,7 @@ from runbook.checks.preflight.members import statuses
 from runbook.checks.repair.hosts import RENEWAL_LACKS
 from runbook.cluster import clients, kubeadm_certificates, repair_files
 from runbook.cluster.certificates import certificate
+from runbook.cluster.kubeadm_certificates import KUBECONFIG
 from runbook.discovery import questions
 from runbook.discovery.observations import HostSurvey, host_of, target
 from runbook.model.plan import Node
@@ -33,7 +34,7 @@ Answers = Mapping[str, Result]
 _FILTER = load(__file__, "telling")
 LAST_EXIT = Script("triage.LAST_EXIT", _FILTER + load(__file__, "last_exit"))
 TELLING = Script("triage.TELLING", _FILTER + load(__file__, "last_exit_of_unit"))
-KUBELET_CERTIFICATE = load(__file__, "kubelet_certificate", "triage.KUBELET_CERTIFICATE")
+KUBELET_CERTIFICATE = Script("triage.KUBELET_CERTIFICATE", KUBECONFIG + load(__file__, "kubelet_certificate"))
 CONTAINERS = load(__file__, "containers", "triage.CONTAINERS")
 NOT_INSTALLED = 127
 WAL_FILE_KIB = 62_500
@@ -72,7 +73,11 @@ def second_questions(n: Target, seen: HostSurvey, first: Answers, quorum_possibl
     stopped = set(_stopped(n, first))
     serves = not n.node.is_member or any(status.leader for status in statuses(first["status"]))
     expired = [] if n.plan.is_stacked else _invalid(first["certificates"])[0]
-    renewal = {"renewal": script(RENEWAL_LACKS, *repair_files.renewal_places(n), *expired)} if expired else {}
+    renewal = (
+        {"renewal": script(RENEWAL_LACKS, *repair_files.renewal_places(n), *expired, timeout=repair_files.SIGNING)}
+        if expired
+        else {}
+    )
     if serves and first["api"].ok and not stopped:
         return renewal
     needed = {ETCD, API} if n.plan.is_stacked else {API}

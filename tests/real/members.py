@@ -12,9 +12,9 @@ from runbook.lab.errors import LabError
 from runbook.lab.guest.jsonhttp import Client
 from runbook.lab.health import etcd_context
 from runbook.lab.layout import Host
-from runbook.procedures.etcd.repair.scripts import RENEW
 from tests.real.api import Json
 from tests.real.judge import eventually
+from tests.support.expiry import EXPIRE
 
 WIPE = "rm -rf /var/lib/etcd/member"
 RUIN_DATABASE = "cd /var/lib/etcd/member/snap; head -c 65536 /dev/zero > zeros; mv zeros db"
@@ -93,7 +93,7 @@ def reset(lab: Lab, host: Host, *, leaves: bool = True) -> None:
 def expire(lab: Lab, host: Host) -> None:
     """Sign kubeadm's certificates again, valid until yesterday. Open connections outlast that, so the pods end."""
     places = ("/etc/kubernetes/pki/etcd", "/etc/kubernetes/pki", "/etc/kubernetes", "/root/valid", "/root/kubelet")
-    lab.exec(host.name, ["sh", "-c", RENEW.replace("-days 365", "-days -1"), "expire", *places], check=True)
+    lab.exec(host.name, ["sh", "-c", EXPIRE, "expire", *places], check=True)
     lab.exec(host.name, ["sh", "-c", KILL.replace("^etcd$", "^(etcd|kube-apiserver)$")], check=True)
 
 

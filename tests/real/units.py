@@ -7,7 +7,6 @@ import json
 import pytest
 import yaml
 
-from runbook.procedures.etcd.repair.scripts import RENEW
 from runbook.supervisors.systemd import unit
 from tests.faults.kit import begins
 from tests.lab.kit import BUMP
@@ -18,6 +17,7 @@ from tests.real.judge import eventually, servers_not_ready, watches_end
 from tests.real.kubespray import UNITS, sh, write
 from tests.real.schedules import machine, s3  # noqa: F401 - fixtures
 from tests.real.writer import Writer
+from tests.support.expiry import EXPIRE
 from tests.support.units import DEBIAN
 from tests.unit.supervisors.unit_texts import CASES
 
@@ -142,7 +142,7 @@ def test_expired_beside_units(desk: RealDesk) -> None:
     with Writer(lab) as writer:
         writer.wait_for(20)
     desk.seen = desk.revision_shown()
-    expire = RENEW.replace("-days 365", "-days -1").replace("2592000", "999999999")
+    expire = EXPIRE.replace("2592000", "999999999")
     places = (kubespray.SSL, "/etc/kubernetes/pki", "/etc/kubernetes", "/root/valid", "/root/kubelet")
     for host in lab.nodes:
         lab.exec(host.name, ["sh", "-c", expire, "expire", *places], timeout=300, check=True)

@@ -16,12 +16,14 @@ from datetime import UTC, datetime, timedelta
 from urllib.parse import urlsplit
 
 from runbook.base import untrusted
+from runbook.base.shell import Script
 from runbook.base.text import listed, plural
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.host_configs import member_configs, read_config
 from runbook.checks.scripts import shell
 from runbook.cluster import certificates
 from runbook.cluster.host_config import MemberConfig
+from runbook.cluster.kubeadm_certificates import KUBECONFIG
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
@@ -33,7 +35,7 @@ ETCD_CA = "the etcd CA"
 KUBECONFIGS = (".conf", "config")
 """How the names of kubeconfigs end."""
 
-READ = shell("read_certificates", "certificates.READ")
+READ = Script("certificates.READ", KUBECONFIG + shell("read_certificates", ""))
 
 
 @dataclass(frozen=True)

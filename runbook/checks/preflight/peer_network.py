@@ -6,11 +6,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
+from runbook.base.shell import Script
 from runbook.base.text import listed
 from runbook.checks.commands import is_api_host, is_member, script, ssh_command
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
+from runbook.cluster.kubeadm_certificates import KUBECONFIG
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import LATER, Finding, Severity
@@ -110,7 +112,7 @@ def _why(words: list[str] | None) -> str:
     return words[-1].rpartition(": ")[2].strip() if len(words) > 3 else f"exit code {words[0]}"
 
 
-SERVER = shell("api_urls", "neighbours.SERVER")
+SERVER = Script("neighbours.SERVER", KUBECONFIG + shell("api_urls", ""))
 
 
 def api_address(n: Target) -> Command:

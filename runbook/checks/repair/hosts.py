@@ -188,7 +188,7 @@ def _is_renewed(plan: Plan, node: Node) -> bool:
 
 
 def _lacks(n: Target, *named: str) -> Command:
-    return script(RENEWAL_LACKS, *repair_files.renewal_places(n), *named)
+    return script(RENEWAL_LACKS, *repair_files.renewal_places(n), *named, timeout=repair_files.SIGNING)
 
 
 class Renewal(Check, id="Renewal"):

@@ -1,6 +1,7 @@
 # Arguments: kubeconfig files. Prints the URL of the API server in each.
 
 for f in "$@"; do
-  [ -r "$f" ] && sed -n 's/^ *server: *//p' "$f" | tr -d "\"'"
+  in_kubeconfig "$f" '.clusters[0].cluster.server'
+  echo
 done
 :

@@ -12,7 +12,7 @@ for f in "$@"; do
   *.key)
     sum=$(sed -n '/-----BEGIN/,/-----END/p' "$f" | tr -d '\r' | sha256sum)
     echo "sum ${sum%% *}" ;;
-  *.conf | *config) sed -n 's/^ *client-certificate-data: *//p' "$f" ;;
+  *.conf | *config) embedded_certificate "$f"; echo ;;
   *) sed -n -e '/-----BEGIN CERTIFICATE/,/-----END/p' -e '/-----BEGIN[A-Z ]* PUBLIC KEY/,/-----END/p' "$f" ;;
   esac
 done

@@ -5,6 +5,7 @@
 of_etcd=$1 pki=$2 configs=$3
 shift 3
 command -v openssl > /dev/null || { echo "the program openssl is missing"; exit 0; }
+[ ! -e "$configs/admin.conf" ] || command -v kubectl > /dev/null || echo "the program kubectl is missing"
 files=$(certificate_files)
 [ -n "$files" ] || { echo "the host has no certificate that runbook renews"; exit 0; }
 real=$(printf '%s\n' "$files" | while IFS= read -r file; do readlink -f -- "$file"; done)
@@ -13,13 +14,14 @@ for file in "$@"; do
   printf '%s\n' "$real" | grep -qxF -- "$(readlink -f -- "$file")" || echo "runbook does not know $file"
 done
 printf '%s\n' "$files" | while IFS= read -r file; do
-  if ! ca=$(signer_of "$file"); then
+  was=$(certificate_in "$file")
+  if ! ca=$(signer_of "$was"); then
     echo "no CA on this host has signed $file"
   elif [ ! -r "$(key_of "$ca")" ]; then
     echo "$(key_of "$ca") is missing: the key of that CA is elsewhere"
   elif ! lasts "$ca" 0; then
     echo "$ca has expired itself"
-  elif ! signed_again "$file" "$ca" > /dev/null 2>&1; then
-    echo "openssl cannot sign $file again with $(key_of "$ca")"
+  elif ! why=$(renewed "$was" "$ca"); then
+    echo "cannot renew $file: $why"
   fi
 done | sort -u

@@ -26,6 +26,7 @@ from runbook.supervisors.static_pods import (
     host_config,
     host_paths,
     manifest_files,
+    mounting_pods,
     pod_manifest,
     repair_scripts,
     scripts,
@@ -313,6 +314,10 @@ class StaticPods(Mover):
         """Start the kubelet, or restart it if one of these components does not run."""
         words = (repair_files.kubelet_renewed(self.n), repair_files.kubelet_started(self.n), *self._own(services))
         return with_crictl(self.n, script(repair_scripts.SERVICES, *words, timeout=self._wait))
+
+    def restart_mounting(self, changed: str, *spared: str) -> list[Action]:
+        """End the containers of those static pods, which the kubelet starts again."""
+        return mounting_pods.restart(self.n, changed, spared)
 
     def undo_wake(self) -> list[Command]:
         """Stop the kubelet if :meth:`wake` has found it stopped."""

@@ -46,6 +46,7 @@ from runbook.supervisors.static_pods import manifest_files
 from tests.patience import patient
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, PLAN, four, hash_json, status_json
+from tests.support.kubeconfigs import kubeconfig
 
 pytestmark = pytest.mark.slow
 
@@ -267,7 +268,7 @@ def pki(tmp_path: Path) -> Path:
     pem = (tmp_path / "etcd/ca.crt").read_bytes()
     secret = base64.b64encode(b"PRIVATE").decode()
     (tmp_path / "admin.conf").write_text(
-        f"- user:\n    client-certificate-data: {base64.b64encode(pem).decode()}\n    client-key-data: {secret}\n"
+        kubeconfig({"client-certificate-data": base64.b64encode(pem).decode(), "client-key-data": secret})
     )
     (tmp_path / "broken.crt").write_text("nothing")
     (tmp_path / "sa.key").write_text(f"# a comment\n{KEY}")
@@ -275,6 +276,8 @@ def pki(tmp_path: Path) -> Path:
     return tmp_path
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("kubectl")
 def test_certificates_are_read_and_keys_are_not(pki: Path) -> None:
     names = ["etcd/ca.crt", "sa.pub", "sa.key", "admin.conf", "broken.crt", "both.crt", "none.crt"]
     result = sh(certificates.READ, *(pki / n for n in names))

@@ -15,6 +15,7 @@ from runbook.checks.preflight import client_access, distribution, ownership, pee
 from runbook.checks.preflight.peer_network import _answered, _why
 from runbook.model.step import Result
 from tests.support.golden import golden
+from tests.support.kubeconfigs import kubeconfig
 from tests.unit.checks.test_scripts import sh
 
 
@@ -70,9 +71,11 @@ def test_a_host_without_bash_says_so(tmp_path: Path) -> None:
     assert (done.returncode, done.stdout) == (0, "none\n")
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("kubectl")
 def test_the_way_to_the_api_is_read_from_both_kubeconfigs(tmp_path: Path) -> None:
-    (tmp_path / "kubelet.conf").write_text('clusters:\n- cluster:\n    server: "https://api.internal:6443"\n')
-    (tmp_path / "admin.conf").write_text("clusters:\n- cluster:\n    server: https://10.0.1.10:6443\nusers: []\n")
+    (tmp_path / "kubelet.conf").write_text(kubeconfig({}, "https://api.internal:6443"))
+    (tmp_path / "admin.conf").write_text(kubeconfig({}, "https://10.0.1.10:6443"))
     result = sh(peer_network.SERVER, tmp_path / "kubelet.conf", tmp_path / "none", tmp_path / "admin.conf")
     assert result.ok
     assert result.out.split() == ["https://api.internal:6443", "https://10.0.1.10:6443"]

@@ -89,7 +89,7 @@ def test_a_renewal_keeps_names_usages_and_key_replaces_a_lost_key_and_its_undo_s
     away.rename(of_etcd / "ca.key")
     for named in ("/etc/private/server.key", of_etcd / "server.key"):
         assert (read("server").public_key(), (of_etcd / "server.key").exists()) == (old.public_key(), False)
-        (settings := tmp_path / "etcd.yaml").write_text(f"- --key-file={named}\n")
+        (settings := tmp_path / "named").write_text(f"{named}\n")
         assert sh(scripts.RENEW, *places, tmp_path / "again", tmp_path / "kubelet", settings) == 0
     made = serialization.load_pem_private_key((of_etcd / "server.key").read_bytes(), None)
     assert (made.public_key(), (of_etcd / "server.key").stat().st_mode & 0o777) == (read("server").public_key(), 0o600)

@@ -29,6 +29,7 @@ from runbook.triage.decision import Kind, decide
 from runbook.triage.examine import _with_etcds_view
 from runbook.triage.exits import Cause, failure
 from runbook.triage.facts import API, ETCD, PODS, Data, Listed
+from tests.support.kubeconfigs import kubeconfig
 from tests.unit.triage.test_decision import cluster
 
 NODE = cluster("up").members[0].node
@@ -116,6 +117,8 @@ def test_only_a_difference_beyond_the_round_trip_counts(now: int, clock: int) ->
     assert (m.clock, m.room_to_defragment) == (clock, False)
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("kubectl")
 def test_the_kubelets_certificate_is_read_without_its_key(tmp_path: Path) -> None:
     key, name, plain = ec.generate_private_key(ec.SECP256R1()), x509.Name([]), serialization.Encoding.PEM
     valid = (datetime(2020, 1, 1, tzinfo=UTC), datetime(2021, 1, 1, tzinfo=UTC))
@@ -123,7 +126,7 @@ def test_the_kubelets_certificate_is_read_without_its_key(tmp_path: Path) -> Non
     private = key.private_bytes(plain, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
     pem, conf = tmp_path / "current.pem", tmp_path / "kubelet.conf"
     pem.write_bytes(made.public_bytes(plain) + private)
-    conf.write_text(f"users:\n- user:\n    client-certificate: {pem}\n    client-key: {pem}\n")
+    conf.write_text(kubeconfig({"client-certificate": pem.name, "client-key": pem.name}))
     said = subprocess.check_output(
         ["sh", "-c", host_state.KUBELET_CERTIFICATE + certificates.READ, "x", conf], text=True
     )

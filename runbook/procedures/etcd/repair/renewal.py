@@ -4,30 +4,70 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from itertools import groupby
 
 from runbook.cluster import clients, repair_files
 from runbook.cluster.commands import in_run, script
-from runbook.model.repair import JOINING, Repair
-from runbook.model.services import CLIENTS
-from runbook.model.step import NOTHING, Action, Command, Probe, Step, Target
+from runbook.model import repair_order
+from runbook.model.procedure import Procedure
+from runbook.model.repair import JOINING, Repair, Verb
+from runbook.model.services import CLIENTS, ETCD
+from runbook.model.step import NOTHING, Action, Command, Probe, Result, Step, Target, Upload
+from runbook.procedures.etcd.host import absent, remove
 from runbook.procedures.etcd.repair import etcd, host, scripts
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.repair.services import MendForRestore, MendManifest
 from runbook.supervisors.registry import editors, supervisor
 
+OLD = "old-certificates"
+PUT_BACK = f"{OLD}.back"
+"""Directories of the run, with the files that were renewed, and those that an undo has put back."""
 RECONNECTS = 30
 """Seconds in which a member with new certificates finds its peers, if they are there."""
 
 
 def steps(entries: Sequence[tuple[int, Repair]], repairs: Sequence[Repair]) -> Iterator[Step]:
-    """Return the steps of neighbouring renewals. ``repairs`` are all entries of the plan."""
-    for first in (MendBeforeKey, RenewCertificates):  # with expired ones on its peers, no API server gets ready
-        yield from (first(*entry) for entry in entries)
-    # A newcomer's old data must not start: with another one's, it could form the old cluster again.
-    joining = {later.target for later in repairs[entries[0][0] :] if later.verb in JOINING}
-    started = [(at, repair) for at, repair in entries if not (repair.target in joining or repair.files_only)]
-    for kind in (MendManifest, RestartClients):
-        yield from (kind(*entry) for entry in started)
+    """Return the steps of neighbouring renewals. ``repairs`` are all entries of the plan.
+
+    A host that works is finished before the next one's files change, so a renewal that fails costs one host.
+    """
+    yield from (MendBeforeKey(*entry) for entry in entries)
+    yield from (RenewIfDown(*entry) for entry in entries[1:])
+    for at, repair in entries:
+        yield RenewCertificates(at, repair)
+        if _restarts(repairs, at):
+            yield from (MendManifest(at, repair), RestartClients(at, repair))
+
+
+def last_steps(repairs: Sequence[Repair]) -> Iterator[Step]:
+    """Return the steps that end the renewal of newcomers, once they have joined."""
+    for at, repair in enumerate(repairs):
+        if repair.verb is Verb.RENEW and _joins_later(repairs, at) and not repair.files_only:
+            yield RestartOtherPods(at, repair)
+
+
+def with_files_first(procedure: Procedure) -> Procedure:
+    """Return the procedure as the journals of runbook 0.3.0 have it: all hosts' files, and then all restarts."""
+    order: list[type[Step]] = [MendBeforeKey, RenewCertificates, MendManifest, RestartClients]
+    known = (step for step in procedure.steps if not isinstance(step, (RenewIfDown, RestartOtherPods)))
+    found: list[Step] = []
+    for renews, group in groupby(known, lambda step: type(step) in order and _is_of_renewal(step)):
+        found += sorted(group, key=lambda step: order.index(type(step))) if renews else list(group)  # noqa: B031
+    return replace(procedure, steps=tuple(found))
+
+
+def _is_of_renewal(step: Step) -> bool:
+    return isinstance(step, RepairStep) and step.repair.verb is Verb.RENEW
+
+
+def _joins_later(repairs: Sequence[Repair], at: int) -> bool:
+    return any(later.verb in JOINING and later.target == repairs[at].target for later in repairs[at:])
+
+
+def _restarts(repairs: Sequence[Repair], at: int) -> bool:
+    """Whether this renewal restarts its host. A newcomer's old data could form the old cluster again, if it started."""
+    is_fenced = repairs[at].target in repair_order.fenced(repairs)
+    return not (repairs[at].files_only or is_fenced or _joins_later(repairs, at))
 
 
 class MendBeforeKey(MendForRestore, id="MendBeforeKey"):
@@ -55,36 +95,80 @@ class RenewCertificates(RepairStep, id="RenewCertificates"):
     doing = "runbook was renewing the certificates"
 
     def do(self, n: Target) -> Sequence[Action]:
-        words = (*repair_files.renewal_places(n), in_run(n, "old-certificates"), repair_files.kubelet_renewed(n))
-        return [script(scripts.RENEW, *words, _etcds_settings(n), timeout=n.plan.timeouts.command), self.mark(n)]
+        """An API server that is ready with the old files must become ready with the new ones."""
+        noted = [_note(n, _was_ready(n), _ready(n))] if n.node.is_api_host else []
+        return [*noted, *_renew(n), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        words = (in_run(n, "old-certificates"), self.marker(n))
-        return [script(scripts.UNRENEW, *words, timeout=n.plan.timeouts.command)]
+        """An API server that stays down does not hold the rollback up: it may have been down before the repair."""
+        unrenew = script(scripts.UNRENEW, in_run(n, OLD), self.marker(n), timeout=n.plan.timeouts.command)
+        back, restarts = in_run(n, PUT_BACK), []
+        if _restarts(n.plan.repair, self.at):
+            restarts = editors(n)[-1].restart_mounting(back, ETCD)
+            if n.node.is_api_host:
+                restarts.append(replace(_await_api(n), optional=True))
+        return [unrenew, *_only_if("exists", back, _with_data(n, restarts)), remove(n, PUT_BACK)]
 
     def undone(self, n: Target) -> Probe:
-        return self.marked(n, there=False)
+        return self.marked(n, there=False) & absent(n, PUT_BACK)
 
 
-def _etcds_settings(n: Target) -> str:
-    """Only kubeadm's stacked etcd gets new keys."""
+class RenewIfDown(RenewCertificates, id="RenewIfDown"):
+    """Renew a member's files ahead of its turn, if nothing serves on its host: the hosts before it need its vote."""
+
+    label = "Renew {it} first, if it is down"
+    after = "the certificates were renewed if neither etcd nor the API server answered here"
+
+    def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
+        return tuple(n for n in super().hosts(nodes, workers) if n.node.is_member)
+
+    def do(self, n: Target) -> Sequence[Action]:
+        serves = in_run(n, "served")
+        questions = [_healthy(n), _ready(n)] if n.node.is_api_host else [_healthy(n)]
+        renew = [*_renew(n), RenewCertificates(self.at, self.repair).mark(n)]
+        return [*_only_if("missing", serves, [*(_note(n, serves, one) for one in questions), *renew]), self.mark(n)]
+
+
+def _renew(n: Target) -> list[Action]:
+    """Return the actions that renew the files. Only kubeadm's stacked etcd gets a new key for a lost one."""
+
+    def named_files(answer: str) -> str:
+        member = supervisor(n).parse_config(Result(0, answer)).member
+        return "\n".join(member.tls_files if member else ()) + "\n"
+
+    named = in_run(n, "etcd-tls-files") if n.plan.is_stacked else ""
+    words = (*repair_files.renewal_places(n), in_run(n, OLD), repair_files.kubelet_renewed(n), named)
+    renew = script(scripts.RENEW, *words, timeout=n.plan.timeouts.command + repair_files.SIGNING)
+    if not named:
+        return [renew]
+    listing = Upload(named, "", "the names of etcd's keys", printed_by=supervisor(n).read_config(), through=named_files)
+    return [listing, renew]
+
+
+def _only_if(state: str, file: str, actions: Sequence[Action]) -> list[Action]:
+    """Return the actions so that their commands run only if the file `exists`, or is `missing`."""
+    guard = ("sh", "-c", scripts.IF_FILE, "runbook", state, file)
+    return [replace(one, argv=(*guard, *one.argv)) if isinstance(one, Command) else one for one in actions]
+
+
+def _with_data(n: Target, actions: Sequence[Action]) -> list[Action]:
+    """Return the actions so that their commands skip a host whose stacked etcd has no write-ahead log."""
     if not n.plan.is_stacked:
-        return ""
-    (name,) = supervisor(n).config_files("etcd")
-    return repair_files.config_file(n.plan, n.name) or f"{n.node.paths.manifests}/{name}"
+        return list(actions)
+    return [host.with_data(n, one, otherwise="skip") if isinstance(one, Command) else one for one in actions]
 
 
 class RestartClients(RepairStep, id="RestartClients"):
-    """Restart the API server and the controllers, and the kubelet if its certificate is new.
+    """Restart the API server and the controllers, other pods that mount a renewed file, and a renewed kubelet.
 
     etcd keeps running: it reads its certificates for each new connection (``transport.TLSInfo``). With stacked etcd, a
     host without a write-ahead log is left alone.
     """
 
-    label, changes_short, undo_short = "Restart the API server on {it}", "3 pods restart", "start it again"
+    label, changes_short, undo_short = "Restart the API server on {it}", "pods restart, not etcd", "start it again"
     after = "the certificates were renewed, and what uses them was restarted if the member has data"
     after_alone = "the certificates were renewed, and the API server was restarted if the host has one"
     after_undo = "the manifests that the repair had removed are back"
@@ -93,17 +177,10 @@ class RestartClients(RepairStep, id="RestartClients"):
     def do(self, n: Target) -> Sequence[Action]:
         clients_of, wakes = editors(n)[-1], [each.wake("etcd") for each in editors(n)]
         restart = [*clients_of.save_and_stop(*CLIENTS), clients_of.start(*CLIENTS)] if n.node.is_api_host else []
-        if n.plan.is_stacked:
-            return [
-                *(host.with_data(n, one, otherwise="skip") for one in (*restart, *wakes, _await_api(n))),
-                self.mark(n),
-            ]
-        if n.node.is_member:
+        if n.node.is_member and not n.plan.is_stacked:
             wakes[0] = host.with_data(n, wakes[0], otherwise="skip")
-        if not restart:
-            return [*wakes, self.mark(n)]
-        note = script(scripts.NOTE_READY, _was_ready(n), *_ready(n), timeout=n.plan.timeouts.command)
-        return [note, *restart, *wakes, _await_api(n), self.mark(n)]
+        own = [_note(n, _was_ready(n), _ready(n)), *restart, *wakes, _await_api(n)] if restart else wakes
+        return [*_with_data(n, [*own, *_restart_others(n)]), self.mark(n)]
 
     def done(self, n: Target) -> Probe:
         return self.marked(n)
@@ -116,6 +193,34 @@ class RestartClients(RepairStep, id="RestartClients"):
 
     def undone(self, n: Target) -> Probe:
         return editors(n)[-1].are_back(*CLIENTS) if n.node.is_api_host else NOTHING
+
+
+class RestartOtherPods(RepairStep, id="RestartOtherPods"):
+    """Restart the other static pods that mount a renewed file, such as kube-vip, on a host that has joined."""
+
+    label, changes_short = "Restart other pods on {it}, if needed", "such as kube-vip"
+    after = "the member has joined, and the pods that use its renewed certificates were restarted"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        if n.plan.is_stacked or not n.node.is_api_host:
+            return [*_restart_others(n), self.mark(n)]
+        # A unit joins under a running API server, which still has the old files.
+        return [*editors(n)[-1].restart_mounting(in_run(n, OLD), ETCD), _await_api(n), self.mark(n)]
+
+    def done(self, n: Target) -> Probe:
+        return self.marked(n)
+
+
+def _restart_others(n: Target) -> list[Action]:
+    return editors(n)[-1].restart_mounting(in_run(n, OLD), ETCD, *CLIENTS)
+
+
+def _note(n: Target, file: str, question: Sequence[str]) -> Command:
+    return script(scripts.NOTE_READY, file, *question, timeout=n.plan.timeouts.command)
+
+
+def _healthy(n: Target) -> tuple[str, ...]:
+    return (*etcd.etcdctl(n, 5), "endpoint", "health")
 
 
 def _was_ready(n: Target) -> str:
@@ -131,6 +236,6 @@ def _await_api(n: Target) -> Command:
     wait = int(n.plan.timeouts.api_server)
     health, patience = clients.kubectl(n, "get", "--raw", "/readyz/etcd", timeout=5).words(), wait
     if n.plan.is_stacked:
-        health, patience = (*etcd.etcdctl(n, 5), "endpoint", "health"), RECONNECTS
+        health, patience = _healthy(n), RECONNECTS
     words = (_was_ready(n), str(patience), str(wait), str(len(health)), *health, *_ready(n))
     return replace(script(scripts.AWAIT_API, *words, timeout=wait + patience + RECONNECTS), waits="the API server")

@@ -84,7 +84,7 @@ def procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked: bool 
         step.after = step.after_alone or step.after
     return Procedure(
         name=NAME,
-        steps=(CheckRepair(), LockHosts(), StagePlan(), *steps, VerifyRepair()),
+        steps=(CheckRepair(), LockHosts(), StagePlan(), *steps, *renewal.last_steps(repairs), VerifyRepair()),
         may_roll_back=lambda _: NOTHING,
         may_return=lambda _: NOTHING,
         sweep=lambda n: [replace(editor(n).retire(), bare=True), *data.sweep(n)],
@@ -141,9 +141,7 @@ def _of_group(verb: Verb, entries: Entries, repairs: Sequence[Repair], nodes: Se
         case Verb.PREPARE:
             yield from (kind(*entries[0], targets) for kind in (services.MendForRestore, services.StartKubelet))
         case Verb.RENEW:
-            fenced = repair_order.fenced(repairs)
-            own = [(at, replace(one, files_only=True) if one.target in fenced else one) for at, one in entries]
-            yield from renewal.steps(own, repairs)
+            yield from renewal.steps(entries, repairs)
         case Verb.ADD:
             yield from _add(entries)
         case Verb.CLEAR_ALARM:

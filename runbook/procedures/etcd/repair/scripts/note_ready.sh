@@ -1,4 +1,4 @@
-# Arguments: a file, then the words that ask the API server. Creates the file if the API server is ready.
+# Arguments: a file, then the words that ask a server. Creates the file if the server is ready.
 
 set -eu
 file=$1

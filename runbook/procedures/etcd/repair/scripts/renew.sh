@@ -1,6 +1,6 @@
 # Arguments: the three directories of renewable.sh, the directory for the old files, a file to create if the kubelet's
-# certificate is new, the file with etcd's settings if a key may be made. Signs each certificate again for a year, with
-# its names and its key.
+# certificate is new, a file that lists the keys in etcd's settings if one may be made. Signs each certificate again,
+# with its issuer, its names and its key.
 #
 # The key stays, so one rename renews a certificate. etcd reads both files for each new connection: with a new key, a
 # crash between the two would cut the member off. Only a key of etcd that is lost is made anew: the settings name it,
@@ -12,21 +12,40 @@ umask 077
 of_etcd=$1 pki=$2 configs=$3 old=$4 kubelet=$5 settings=${6:-}
 is_lost() {
   [ -n "$settings" ] && [ "${1%/*}" = "$of_etcd" ] && [ "${1##*.}" = key ] && [ ! -e "$1" ] || return 1
-  [ "${1##*/}" = healthcheck-client.key ] || grep -qF -- "$1" "$settings"
+  [ "${1##*/}" = healthcheck-client.key ] || grep -qxF -- "$1" "$settings"
+}
+# Arguments: a certificate, a file. Prints the file's PEM text with that certificate first; a chain or a key stays.
+with_certificate() {
+  printf '%s\n' "$1"
+  pem_in "$2" | sed '0,/^-----END CERTIFICATE/{/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/d;}'
+}
+# The same arguments. Writes FILE.part, and reads the certificate back from it.
+write_beside() {
+  cp -a -- "$2" "$2.part" || return 1
+  if is_pem "$2"; then
+    with_certificate "$1" "$2" > "$2.part" || return 1
+  else
+    with_certificate "$1" "$2" > "$old/certificate.part" || return 1
+    rm -f -- "$2.part.lock" # of a kubectl that was killed
+    kubectl config set-credentials --kubeconfig "$2.part" --client-certificate "$old/certificate.part" --embed-certs \
+      -- "$(in_kubeconfig "$2" '.users[0].name')" > /dev/null 2>&1 || return 1
+  fi
+  [ "$(certificate_in "$2.part")" = "$1" ]
 }
 mkdir -p -- "$old"
-files=$(certificate_files)
+files=$(certificate_files) kubelets=$(of_kubelet)
 [ -n "$files" ] || exit 0 # a repetition, if only due ones are renewed here
 while IFS= read -r file; do
   real=$(readlink -f -- "$file")
-  ca=$(signer_of "$real") || { echo "no CA on this host has signed $file" >&2; exit 1; }
+  was=$(certificate_in "$real")
+  ca=$(signer_of "$was") || { echo "no CA on this host has signed $file" >&2; exit 1; }
   key=$(key_of "$file") public=
   if is_lost "$key"; then
     openssl genpkey -algorithm RSA -pkeyopt rsa_keygen_bits:2048 -out "$key.part" 2> /dev/null
     sync -d -- "$key.part"
     public=$(openssl pkey -pubout -in "$key.part")
   fi
-  new=$(signed_again "$real" "$ca" "$public")
+  new=$(renewed "$was" "$ca" "$public") || { echo "cannot renew $file: $new" >&2; exit 1; }
   if [ ! -e "$old$real" ]; then
     mkdir -p -- "$old${real%/*}"
     cp -a -- "$real" "$old$real.part"
@@ -34,16 +53,8 @@ while IFS= read -r file; do
     mv -T -- "$old$real.part" "$old$real"
     sync -d -- "$old${real%/*}"
   fi
-  if [ "$file" = "$(of_kubelet)" ]; then touch -- "$kubelet"; sync -d -- "${kubelet%/*}"; fi
-  cp -a -- "$real" "$real.part"
-  case $real in
-    *.conf)
-      data=$(printf '%s\n' "$new" | base64 -w 0)
-      sed "0,/^\( *client-certificate-data:\).*/s||\1 $data|" "$real" ;;
-    *)
-      printf '%s\n' "$new"
-      sed '0,/^-----END CERTIFICATE/{/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/d;}' "$real" ;;
-  esac > "$real.part"
+  if [ "$file" = "$kubelets" ]; then touch -- "$kubelet"; sync -d -- "${kubelet%/*}"; fi
+  write_beside "$new" "$real" || { rm -f -- "$real.part"; echo "cannot write the new $file" >&2; exit 1; }
   sync -d -- "$real.part"
   mv -T -- "$real.part" "$real"
   sync -d -- "${real%/*}"

@@ -1,12 +1,15 @@
 # Arguments: the directory with the old files, the step's marker. A certificate is never put back if it has expired, or
-# if somebody has changed its key since.
+# if somebody has changed its key since. DIRECTORY.back gets an empty file for each one that is, under the same path.
 
 set -eu
 if [ -d "$1" ]; then
   find "$1" -type f ! -name '*.part' | while IFS= read -r old; do
-    lasts "$old" 0 || continue
     real=${old#"$1"}
-    [ "$(public_key_in "$old")" = "$(public_key_in "$real")" ] || continue
+    rm -f -- "$real.part" "$real.part.lock"
+    if cmp -s -- "$old" "$real" || ! lasts "$old" 0; then continue; fi
+    [ "$(public_key "$(certificate_in "$old")")" = "$(public_key "$(certificate_in "$real")")" ] || continue
+    mkdir -p -- "$1.back${real%/*}"
+    touch -- "$1.back$real"
     cp -a -- "$old" "$real.part"
     sync -d -- "$real.part"
     mv -T -- "$real.part" "$real"

@@ -1,0 +1,59 @@
+"""Restart the static pods that mount a changed file.
+
+A file that is mounted by itself keeps its old content in the container after a rename, and kube-vip reads it only once.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Collection, Iterator
+from functools import partial
+
+from runbook.base.shell import Script
+from runbook.cluster.commands import in_run, script
+from runbook.cluster.tools import with_crictl
+from runbook.model.step import Action, Target, Upload
+from runbook.supervisors.static_pods import crictl, manifest_files, repair_scripts
+from runbook.supervisors.static_pods.pod_manifest import StaticPod
+
+LOOK = Script("repair.PODS", repair_scripts.LIST_RESTARTABLE + manifest_files.READ)
+
+
+def restart(n: Target, changed: str, spared: Collection[str]) -> list[Action]:
+    """See ``Editor.restart_mounting``. The host compares the paths, because only it can follow their links."""
+    file, timeouts = in_run(n, "mounting-pods"), n.plan.timeouts
+    look = script(LOOK, n.node.paths.manifests, timeout=timeouts.command, changes=False)
+    words, limit = (file, changed, str(int(timeouts.api_server))), timeouts.stop + timeouts.api_server
+    return [
+        Upload(file, "", "the static pods' mounts", printed_by=with_crictl(n, look), through=partial(listing, spared)),
+        with_crictl(n, script(repair_scripts.RESTART_MOUNTING, *words, timeout=limit)),
+    ]
+
+
+def listing(spared: Collection[str], answer: str) -> str:
+    """Return a line for each container and each host path of its pod, from :data:`LOOK`. Raises ParseError."""
+    listed, _, manifests = answer.partition("\n----\n")
+    containers = crictl.containers(listed) if listed else ()
+    pods = [file.pod for file in manifest_files.files(manifests).values() if file.pod and not file.fenced]
+    lines = [
+        f"{one.id} {'running' if one.running else 'exited'} {one.namespace} {one.pod} {one.name} {path}"
+        for pod in pods
+        if pod.name not in spared and pod.main.program not in spared
+        for one in containers
+        if _belongs(one, pod)
+        for path in _host_paths(pod)
+    ]
+    return "\n".join(filter(str.isprintable, lines)) + "\n"
+
+
+def _belongs(one: crictl.Container, pod: StaticPod) -> bool:
+    """Whether the container is the pod's. The kubelet appends the node's name to the name in the manifest."""
+    named = one.name in (container.name for container in pod.containers)
+    return named and one.namespace == pod.namespace and one.pod.startswith(f"{pod.name}-")
+
+
+def _host_paths(pod: StaticPod) -> Iterator[str]:
+    for mount in (mount for container in pod.containers for mount in container.mounts):
+        if mount.volume in pod.volumes:
+            path, _ = pod.volumes[mount.volume]
+            yield path if mount.filled else posixpath.normpath(posixpath.join(path, mount.sub))
