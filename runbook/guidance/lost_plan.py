@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from runbook.base.errors import NextStep, RunbookError
-from runbook.guidance.run_commands import plan_file
 from runbook.model.command_lines import adoption
 from runbook.planfile import load as planfile
 from runbook.runs import regular_files
@@ -22,6 +21,11 @@ if TYPE_CHECKING:
     from runbook.model.plan import Node
     from runbook.runs.directory import Run
     from runbook.runs.run_state import RunState
+
+
+def plan_file(past: RunState) -> str:
+    """The path of the plan that the run began with, quoted for a shell."""
+    return shlex.quote(str(past.header.get("plan_file") or "PLAN"))
 
 
 def missing(run: Run, past: RunState, typed: str) -> tuple[str, ...]:

@@ -1,4 +1,4 @@
-"""What the state of a repair means for the cluster, and what to type next. From the journal alone."""
+"""What the state of a repair means for the cluster, and what to type next. No host is asked."""
 
 from __future__ import annotations
 
@@ -6,12 +6,15 @@ from collections.abc import Sequence
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed, stamp
-from runbook.model import repair_order
+from runbook.checks.repair.outcome import Repaired
+from runbook.guidance.approved_plan import known_plan
+from runbook.model import command_lines, repair_order
 from runbook.model.events import Event
 from runbook.model.repair import THROUGH_A_MEMBER, Verb
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Scope, Step
 from runbook.procedures.registry import of_run
+from runbook.runs.directory import Run, state_dir
 from runbook.runs.run_state import RunState
 
 UNCHANGED = "the cluster was not changed"
@@ -92,14 +95,35 @@ def back(past: RunState, run: str) -> NextStep:
     return NextStep(f"runbook rollback {run}", "undoes the repair")
 
 
+def _leaves_a_fault(past: RunState) -> bool:
+    """Return True if the repair leaves a host stopped by design, or its last verification has warned of one."""
+    joined = repair_order.newcomers(past.repairs)
+    if any((r.files_only or r.verb in (Verb.FENCE, Verb.PREPARE)) and r.target not in joined for r in past.repairs):
+        return True
+    warned = False
+    for line in (line for line in past.lines if line.get("step") == past.step_that(Effect.VERIFIES)):
+        if line["event"] == Event.STEP and line["to"] not in FINISHED:
+            warned = False
+        elif line["event"] == Event.FINDING and line["check"] == Repaired.id():
+            warned = True
+    return warned
+
+
+def _triage(past: RunState, note: str) -> NextStep:
+    plan = known_plan(Run(state_dir() / "runs" / past.run), past)
+    return NextStep(command_lines.triage(plan) if plan else "runbook triage --host HOST", note)
+
+
 def advice(past: RunState, run: str) -> tuple[NextStep, ...]:
     """Return the next steps for a repair that is not closed; nothing where those of a restore apply."""
     report = NextStep(f"runbook report {run}", "shows the timeline, for the post-mortem")
     finish = NextStep(f"runbook finish {run}", "when the cluster is healthy: removes what the repair has kept")
     if past.state == "complete" and not past.absent:
+        if _leaves_a_fault(past):
+            return _triage(past, "the cluster needs more than this repair: shows the next step"), report, finish
         return report, finish
     if past.state == "unverified" and not past.withheld:
         accept = NextStep(f"{finish.command} --accept", "closes the run in its current state")
-        triage = NextStep("runbook triage --host HOST", "with all hosts: shows what is left; they are not locked")
+        triage = _triage(past, "shows what is left; the hosts are not locked")
         return NextStep(f"runbook resume {run}", "runs the checks again"), triage, accept
     return ()

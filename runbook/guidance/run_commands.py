@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep
 from runbook.guidance import admission_webhooks, fresh_hosts, host_facts, repairs
+from runbook.guidance.lost_plan import plan_file
 from runbook.model.generation import OLD, RESTORED
 from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
 from runbook.model.states import StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.run_state import RunState
-
-
-def plan_file(past: RunState) -> str:
-    """The path of the plan that the run began with, quoted for a shell."""
-    return shlex.quote(str(past.header.get("plan_file") or "PLAN"))
 
 
 def awaited(past: RunState) -> list[str]:

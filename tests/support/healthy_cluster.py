@@ -32,6 +32,7 @@ from runbook.checks.preflight import (
     client_access,
     connectivity,
     data_directory,
+    disk_faults,
     disk_space,
     distribution,
     encryption,
@@ -65,6 +66,7 @@ from runbook.snapshots.format.content import read
 from runbook.snapshots.format.integrity import inspect_file
 from runbook.snapshots.format.reader import Fetched, There
 from runbook.supervisors.static_pods import manifest_files
+from runbook.supervisors.static_pods.scripts import LAST_WORDS
 from tests.support.check_lists import LISTS
 
 SAMPLES = Path(__file__).parent / "samples"
@@ -291,6 +293,8 @@ def _script(n: Target, text: str) -> str:
             workspace_programs.NOEXEC,
             rollback_requirements.FAULT,
             running_jobs.LOOK,
+            disk_faults.LOOK,
+            LAST_WORDS,
             encryption.NAMES,
             manifest_links.REPLACED,
             newest_data.WRITTEN,

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Iterator
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
 from runbook.checks.commands import ssh_command
 from runbook.checks.preflight.certificates import OnFiles, all_seen, beside, pki
-from runbook.cluster import certificates
+from runbook.cluster import certificates, kubeadm_certificates
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
@@ -22,11 +23,12 @@ def _pairs(node: Node) -> dict[str, tuple[str, bool]]:
     locations.
     """
     paths, there = node.paths, pki(node)
+    of_api = kubeadm_certificates.of_api_host(beside(node), there, posixpath.dirname(there))
     return {
+        **{one.path: (one.ca, False) for one in of_api},
         f"{beside(node)}/server.crt": (paths.etcd_ca, False),
         f"{beside(node)}/peer.crt": (paths.etcd_ca, False),
         f"{there}/apiserver-etcd-client.crt": (paths.etcd_ca, False),
-        f"{there}/apiserver.crt": (f"{there}/ca.crt", False),
         paths.kubeconfig: (f"{there}/ca.crt", False),
         paths.etcd_cert: (paths.etcd_ca, True),
     }

@@ -9,6 +9,7 @@ import base64
 import hashlib
 import ipaddress
 import posixpath
+import shlex
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -21,7 +22,7 @@ from runbook.base.text import listed, plural
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.host_configs import member_configs, read_config
 from runbook.checks.scripts import shell
-from runbook.cluster import certificates
+from runbook.cluster import certificates, kubeadm_certificates
 from runbook.cluster.host_config import MemberConfig
 from runbook.cluster.kubeadm_certificates import KUBECONFIG
 from runbook.model.check import Answers, Check, heard
@@ -53,6 +54,8 @@ class CheckedFile:
     named: bool = False
     key: bool = False
     """It holds a key, whatever its name is."""
+    minor: bool = False
+    """The API serves without it, or a host may lack it. So only its dates are judged, and they only warn."""
 
 
 def pki(node: Node) -> str:
@@ -94,7 +97,35 @@ def _files(node: Node) -> tuple[CheckedFile, ...]:
         CheckedFile(paths.kubeconfig, "admin.conf"),
     )
     etcd_ca = CheckedFile(paths.etcd_ca, vital=node.is_member)
-    return (etcd_ca, *(of_etcd if node.is_member else ()), *(of_api if node.is_api_host else ()))
+    files = (etcd_ca, *(of_etcd if node.is_member else ()), *(of_api if node.is_api_host else ()))
+    issued = kubeadm_certificates.of_member(beside(node)) if node.is_member else []
+    if node.is_api_host:
+        issued += kubeadm_certificates.of_api_host(beside(node), there, posixpath.dirname(there))
+    known = {file.path for file in files}
+    return (*files, *(CheckedFile(one.path, one.name, minor=True) for one in issued if one.path not in known))
+
+
+def reissue(node: Node, path: str) -> str:
+    """Return how to give a certificate of kubeadm's etcd this host's names.
+
+    A renewal would keep the wrong ones, and ``kubeadm init phase certs`` takes the address of the default route.
+    """
+    hosts = (urlsplit(url).hostname or "" for url in (*node.peer_urls, *node.client_urls))
+    own = dict.fromkeys((node.name, *hosts, "localhost", "127.0.0.1", "::1"))
+    names = ",".join(f"{'IP' if _address(name) else 'DNS'}:{name}" for name in own)
+    there, file = posixpath.split(path)
+    stem, ca = (posixpath.relpath(one, there).removesuffix(".crt") for one in (path, node.paths.etcd_ca))
+    there, file, stem, ca, name, names = map(shlex.quote, (there, file, stem, ca, node.name, names))
+    commands = (
+        f"cd {there}",
+        f"echo subjectAltName={names} > new.ext",
+        "echo extendedKeyUsage=serverAuth,clientAuth >> new.ext",
+        f"openssl req -new -key {stem}.key -subj /CN={name} | openssl x509 -req -CA {ca}.crt -CAkey {ca}.key "
+        "-CAcreateserial -days 365 -extfile new.ext -out new.crt",
+        f"mv -b new.crt {file}",
+    )
+    where = f"as root on {node.name}, with etcd's ca.key there"
+    return f"issue it anew, because a renewal keeps its names; {where}: {' && '.join(commands)}"
 
 
 VITAL = (ETCD_CA, "ca.crt", "sa.pub", "sa.key")
@@ -196,6 +227,8 @@ class Certificates(OnFiles, id="Certificates"):
 
     def of_file(self, node: Node, file: CheckedFile, seen: HostCertificates) -> Iterator[Finding]:
         """Yield what is wrong with one file."""
+        if file.minor and not seen.pem(file.path):
+            return
         if seen.texts.get(file.path) is None:
             say = self.blocks if file.vital else self.warns
             saw = f"{file.path} is missing" + ", so the restored etcd will not start on this host" * file.named
@@ -231,12 +264,12 @@ class Certificates(OnFiles, id="Certificates"):
         return renew
 
     def _dates(self, node: Node, file: CheckedFile, cert: certificates.Certificate, now: datetime) -> Iterator[Finding]:
-        renew = self.renewal_of(node, file)
+        renew, say = self.renewal_of(node, file), self.warns if file.minor else self.blocks
         if cert.not_after <= now:
-            yield self.blocks(node.name, f"{file.path} expired on {cert.not_after:%F %T} UTC", renew)
+            yield say(node.name, f"{file.path} expired on {cert.not_after:%F %T} UTC", renew)
         elif cert.not_before > now:
             saw = f"{file.path} is not valid before {cert.not_before:%F %T} UTC; the host's clock shows {now:%F %T}"
-            yield self.blocks(node.name, saw, f"check the clock: {ssh_command(node, 'timedatectl')}")
+            yield say(node.name, saw, f"check the clock: {ssh_command(node, 'timedatectl')}")
         elif cert.not_after - now < SOON:
             days = (cert.not_after - now).days
             yield self.warns(
@@ -248,8 +281,7 @@ class Certificates(OnFiles, id="Certificates"):
         lacks = [h for h in hosts if not covers(cert.names, h)]
         if lacks:
             saw = f"{file.path} is not valid for {listed(lacks)}, only for {listed(cert.names) or 'no name at all'}"
-            renew = ssh_command(node, "kubeadm", "certs", "renew", file.renew)
-            renew = f"renew the certificate: {renew}" if file.renew else self.renewal_of(node, file)
+            renew = reissue(node, file.path) if file.renew else self.renewal_of(node, file)
             yield self.blocks(node.name, saw, f"correct the URLs in the plan, or {renew}")
 
     def _elsewhere(self, node: Node, member: MemberConfig | None, flag: str, what: str) -> Iterator[Finding]:

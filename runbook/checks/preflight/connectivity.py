@@ -10,8 +10,10 @@ from urllib.parse import urlsplit
 
 from runbook.base.text import listed, plural
 from runbook.base.untrusted import brief, shown
+from runbook.checks import concerns
 from runbook.checks.commands import ask, is_member, script, ssh_command
 from runbook.checks.scripts import shell
+from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
@@ -188,8 +190,8 @@ class PeerNames(Check, id="PeerNames"):
     advice = "Add the names to DNS or to `/etc/hosts`."
 
     def applies(self, plan: Plan) -> bool:
-        """Only if peer URLs contain names."""
-        return bool(_names(plan))
+        """Only if peer URLs contain names, and a member is started."""
+        return bool(_names(plan)) and any(concerns.needs_etcd(plan, node) for node in plan.members)
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The names that the host cannot resolve."""
@@ -210,7 +212,8 @@ class PeerNames(Check, id="PeerNames"):
 
 
 def _names(plan: Plan) -> list[str]:
-    hosts = dict.fromkeys(urlsplit(url).hostname or "" for n in plan.members for url in n.peer_urls)
+    last = repair_order.members_before(plan, len(plan.repair))
+    hosts = dict.fromkeys(urlsplit(url).hostname or "" for n in last for url in n.peer_urls)
     return [h for h in hosts if not _is_address(h)]
 
 

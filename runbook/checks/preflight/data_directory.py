@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.text import listed
+from runbook.checks import concerns
 from runbook.checks.commands import is_member, script, ssh_command
 from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
@@ -48,7 +49,8 @@ class DataDirectory(Check, id="DataDirectory"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Data and WAL directory: type, mount points, hidden files."""
-        return [script(LOOK, n.node.paths.data_dir, n.node.paths.wal_dir)] if is_member(n) else ()
+        moves = is_member(n) and concerns.moves_data(n.plan, n.node)
+        return [script(LOOK, n.node.paths.data_dir, n.node.paths.wal_dir)] if moves else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The directory itself may be a mount point, because only its children are renamed."""
@@ -66,7 +68,9 @@ class DataDirectory(Check, id="DataDirectory"):
                     "make `member` a real directory, not a link or mount point, on the same file system; to check: "
                     f"{ssh_command(node, 'ls', '-la', node.paths.data_dir)}"
                 )
-                yield self.blocks(node.name, "; ".join(bad), do)
+                yield self.blocks(node.name, "; ".join(bad), do + concerns.or_leave_out(plan, node))
+            elif plan.repair or bound.back.number:
+                yield self.ok(node.name, "the data can be set aside")
             else:
                 yield from self._usable(node, bound, seen)
 
@@ -82,7 +86,7 @@ class DataDirectory(Check, id="DataDirectory"):
         if "inside" in d.facts:
             yield f"{d.facts['inside']} is a mount point inside etcd's data: a reboot would undo a rename of the data"
         if d.path == node.paths.wal_dir and f"{d.path}/".startswith(f"{node.paths.data_dir.rstrip('/')}/member/"):
-            yield f"the WAL directory {d.path} is inside {node.paths.data_dir}/member, which the restore replaces"
+            yield f"the WAL directory {d.path} is inside {node.paths.data_dir}/member, which the run replaces"
 
     def _usable(self, node: Node, bound: RunInputs, seen: Sequence[_Directory]) -> Iterator[Finding]:
         missing = [d.path for d in seen if "directory" not in d.facts]

@@ -6,8 +6,10 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.text import size
 from runbook.checks.commands import is_member, ssh_command
+from runbook.checks.fresh_hosts.bundle import plane_of
 from runbook.checks.host_configs import member_configs, read_config
 from runbook.checks.preflight.disk_space import DiskSpace, snapshot_size
+from runbook.cluster.host_config import MemberConfig
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
@@ -25,6 +27,12 @@ def _number(text: str) -> int | None:
         return None
 
 
+def quota_of(member: MemberConfig) -> int | None:
+    """Return a member's quota in bytes; None if it is disabled, or cannot be read."""
+    given = _number(member.flag("quota-backend-bytes", "0"))
+    return None if given is None or given < 0 else given or DEFAULT
+
+
 class Quota(DiskSpace, id="Quota"):
     """The snapshot is below etcd's quota on every host."""
 
@@ -40,6 +48,8 @@ class Quota(DiskSpace, id="Quota"):
         if octets is None:
             return  # reported by the snapshot's own check
         configs = member_configs(plan, answers)
+        if plan.fresh_hosts and (plane := plane_of(plan)):
+            configs = {node.name: plane.member for node in plan.members}
         for node, _ in heard(answers, [n for n in plan.members if n.name in configs]):
             member = configs[node.name]
             edit = ssh_command(node, "vi", member.origin)
@@ -56,7 +66,9 @@ class Quota(DiskSpace, id="Quota"):
             quota = given or DEFAULT
             saw = f"the snapshot is {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
             do = f"raise --quota-backend-bytes in {member.file_name} (8 GiB at most): {edit}"
-            if octets >= quota:
+            if plan.fresh_hosts and octets > quota * 9 // 10:  # nobody can edit the bundle's manifest beforehand
+                yield self.warns(node.name, f"{saw}: etcd may reject writes", f"once the host has the file, {do}")
+            elif octets >= quota:
                 yield self.blocks(node.name, f"{saw}: the restored cluster would reject every write", do)
             elif octets > quota * 9 // 10:
                 less = f"{saw}: the restored cluster would have less than 10 % left"

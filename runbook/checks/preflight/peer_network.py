@@ -8,12 +8,14 @@ from urllib.parse import urlsplit
 
 from runbook.base.shell import Script
 from runbook.base.text import listed
+from runbook.checks import concerns
 from runbook.checks.commands import is_api_host, is_member, script, ssh_command
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.scripts import shell
 from runbook.cluster.kubeadm_certificates import KUBECONFIG
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH
+from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.network_address import host_and_port
@@ -33,14 +35,21 @@ def _peers(node: Node) -> list[tuple[str, str]]:
     return [(p.hostname or "", p.netloc.rpartition(":")[2]) for p in parts]
 
 
+def _must_connect(plan: Plan, one: Node, other: Node) -> bool:
+    """Return True if both hosts are members in the end, and the plan starts one of them."""
+    last = repair_order.members_before(plan, len(plan.repair))
+    stay = all(node in last and not concerns.is_only_fenced(plan, node) for node in (one, other))
+    return one != other and stay and (concerns.needs_etcd(plan, one) or concerns.needs_etcd(plan, other))
+
+
 class PeerPorts(Check, id="PeerPorts"):
     """The hosts can reach each other's peer ports."""
 
     advice = "Open the peer ports in the firewalls between the hosts."
 
     def applies(self, plan: Plan) -> bool:
-        """Not for a single node, which has no peers."""
-        return len(plan.members) > 1
+        """Not for a single node, which has no peers, nor for a repair that starts no member."""
+        return len(plan.members) > 1 and any(concerns.needs_etcd(plan, node) for node in plan.members)
 
     def within(self, plan: Plan) -> float:
         """An etcd that is restarting does not listen all the time."""
@@ -58,7 +67,7 @@ class PeerPorts(Check, id="PeerPorts"):
 
         A dead cluster usually refuses connections. But if an etcd is known to listen there, from its own host or from
         another one that can connect, a firewall refuses them, and the check blocks. It also blocks if there is no route
-        or no permission.
+        or no permission. A restart only warns, because the member may be needed for a quorum with another host.
         """
         asked = list(heard(answers, plan.members))
         said = {node.name: tried_ports(reach) for node, (reach, _) in asked}
@@ -69,17 +78,18 @@ class PeerPorts(Check, id="PeerPorts"):
                 yield self.ok(node.name, "not tested: the host has no bash")
                 continue
             own = said[node.name]
-            others = [(n.name, pair) for n, _ in asked if n.name != node.name for pair in _peers(n)]
+            others = [(n.name, pair) for n, _ in asked if _must_connect(plan, node, n) for pair in _peers(n)]
             lost = [(n, pair, why) for n, pair in others if (why := _lost(own.get(pair), listens=pair in open_))]
             if lost:
                 shown = listed(f"{name} at {':'.join(pair)} ({why})" for name, pair, why in lost)
                 do = "open the port in the firewalls between the hosts"
                 do += "; if etcd was only restarting, try again" if REFUSED in {why for *_, why in lost} else ""
                 do += f"; to test the port: {ssh_command(node, 'nc', '-vz', *lost[0][1])}"
-                saw = (
-                    f"this host cannot reach {shown}; after a restore, the etcd members could not connect to each other"
-                )
-                yield self.blocks(node.name, saw, do)
+                operation = "repair" if plan.repair else "restore"
+                saw = f"this host cannot reach {shown}; after a {operation}, "
+                saw += "the etcd members could not connect to each other"
+                joins = {node.name, *(name for name, *_ in lost)} & {*repair_order.newcomers(plan.repair)}
+                yield (self.blocks if joins or not plan.repair else self.warns)(node.name, saw, do)
             else:
                 refused = [name for name, pair in others if own[pair][0] != "0"]
                 but = f" (refused by {listed(refused)}: no listener, or a firewall)" if refused else ""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed
+from runbook.checks import concerns
 from runbook.checks.commands import is_node, script, ssh_command
 from runbook.checks.scripts import shell
 from runbook.model.check import Answers, Check, heard
@@ -22,7 +23,9 @@ class OtherJobs(Check, id="OtherJobs"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Running jobs of etcdctl and etcdutl."""
-        return [script(LOOK)] if is_node(n) else ()
+        if not is_node(n) or concerns.is_only_fenced(n.plan, n.node):
+            return ()
+        return [script(LOOK)] if not n.plan.repair or concerns.handles_etcd(n.plan, n.node) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Two restores at once destroy each other's work. An interrupted backup leaves a file that looks new."""
@@ -43,7 +46,8 @@ class OtherJobs(Check, id="OtherJobs"):
                     yield self.blocks(node.name, saw, do)
                 else:
                     what = "a backup" if kind == "save" else "a defragmentation"
-                    saw = f"{what} is running (PID {listed(pids)}); the outage will interrupt it"
+                    by = "the repair may" if plan.repair else "the outage will"
+                    saw = f"{what} is running (PID {listed(pids)}); {by} interrupt it"
                     do = f"wait until the job has finished, or it may leave an incomplete file; to see it: {look}"
                     yield self.warns(node.name, saw, do)
             if not found:

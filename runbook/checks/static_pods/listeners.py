@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 
 from runbook.base.shell import load
 from runbook.base.text import listed, printable
+from runbook.checks import concerns
 from runbook.checks.commands import has_pods, is_node, script, ssh_command
 from runbook.checks.host_configs import member_configs, read_config
 from runbook.model.check import Answers, Check, heard
@@ -110,6 +111,13 @@ def ports(node: Node) -> Mapping[int, str]:
     return {**etcd, node.api_server.secure_port: API} if node.is_api_host else etcd
 
 
+def _concerned(plan: Plan, node: Node) -> set[str]:
+    """Return the services whose ports must close, or open, for this plan."""
+    if concerns.is_only_fenced(plan, node):
+        return set()
+    return concerns.stopped(plan, node) | ({ETCD} if concerns.needs_etcd(plan, node) else set())
+
+
 class Listeners(Check, id="Listeners"):
     """Only etcd and the API server use their ports."""
 
@@ -121,7 +129,7 @@ class Listeners(Check, id="Listeners"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The listening sockets and the runtime's containers, both with their processes."""
-        if not is_node(n):
+        if not (is_node(n) and _concerned(n.plan, n.node)):
             return ()
         pods = [name for name in (ETCD, API) if has_pods(n) and not n.plan.runs_as.unit_of(name)]
         units = [n.plan.runs_as.unit_of(name) for name in n.plan.units(n.node) if name in (ETCD, API)]
@@ -137,14 +145,14 @@ class Listeners(Check, id="Listeners"):
                 yield self.blocks(node.name, saw, do)
                 continue
             found = seen(result.out)
-            if not found.runtime:
+            if not (found.runtime or plan.repair):
                 continue  # reported by the check of the runtime
             mine, api = ports(node), node.api_server
             found.sockets = [s for s in found.sockets if s.port != api.secure_port or api.collides(s.address)]
             metrics = pods[node.name].urls("listen-metrics-urls") if node.name in pods else ()
             if any(a and a[1] == METRICS_PORT for a in (host_and_port(url, 0) for url in metrics)):
                 mine = {METRICS_PORT: ETCD, **mine}
-            used = ((s, name) for s in found.sockets if (name := mine.get(s.port)))
+            used = ((s, name) for s in found.sockets if (name := mine.get(s.port, "")) in _concerned(plan, node))
             odd = [(s, name) for s, name in used if _strange(found, s, name, plan.runs_as.unit_of(name))]
             if odd:
                 yield from self._odd(plan, node, found, odd)
@@ -161,7 +169,7 @@ class Listeners(Check, id="Listeners"):
     def _odd(
         self, plan: Plan, node: Node, found: ListeningSockets, odd: Sequence[tuple[Socket, str]]
     ) -> Iterator[Finding]:
-        used = []
+        used, operation = [], "repair" if plan.repair else "restore"
         for socket, name in odd:
             who = (
                 listed(found.shown(*process) for process in socket.processes) or "an unknown process (not shown by ss)"
@@ -178,14 +186,18 @@ class Listeners(Check, id="Listeners"):
             do = f"correct spec.etcd and spec.controlPlane in the plan, or stop the other process: {look}"
         elif units:
             stop = ssh_command(node, "systemctl", "disable", "--now", units[0])
-            do = f"stop the other process, then check whether the cluster works again without a restore: {stop}"
-        yield self.blocks(node.name, "; ".join(used), f"a restore does not free the port; {do}")
+            do = f"stop the other process, then check whether the cluster works again without a {operation}: {stop}"
+        yield self.blocks(
+            node.name, "; ".join(used), f"a {operation} does not free the port; {do}{concerns.or_leave_out(plan, node)}"
+        )
 
 
 def _strange(found: ListeningSockets, socket: Socket, name: str, unit: str) -> bool:
     """Return True if no process of the socket belongs to the unit or container; without one, if no container runs."""
     if unit:
         return not any(found.unit(pid) == unit or found.is_container(pid, unit) for _, pid in socket.processes)
+    if not found.runtime:  # a repair starts the runtime, whose containers may have outlived it
+        return any(process != name for process, _ in socket.processes)
     if not socket.processes:
         return name not in found.containers
     return not any(found.is_container(pid, name) for _, pid in socket.processes)

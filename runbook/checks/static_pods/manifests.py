@@ -6,7 +6,7 @@ from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed
-from runbook.checks import member_settings
+from runbook.checks import concerns, member_settings
 from runbook.checks.commands import has_pods, ssh_command
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
@@ -14,7 +14,7 @@ from runbook.model.plan import Node, Plan
 from runbook.model.services import ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import host_config, pod_manifest
-from runbook.supervisors.static_pods.manifest_files import FOUR, File, not_running, of_node, read_all, readable
+from runbook.supervisors.static_pods.manifest_files import FOUR, File, copies, not_running, of_node, read_all, readable
 
 
 class OnManifests(Check):
@@ -82,41 +82,39 @@ class Manifests(OnManifests, id="Manifests"):
 
 
 class OtherManifests(OnManifests, id="OtherManifests"):
-    """No other manifest runs etcd or an API server."""
+    """No other manifest runs a part of the control plane."""
 
     advice = "Move the other manifest out of the directory."
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
         """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
-        second: dict[str, str] = {}
-        extra: dict[str, str] = {}
-        for file in found.values():
-            if file.name in of_node(plan, node) or file.kind == "directory":
-                continue
-            if file.pod is None:
-                # The kubelet's parser may accept more than ours, so a file that mentions etcd counts as a second etcd.
-                smells = any(word in file.text for word in ("etcd", "kube-apiserver"))
-                (second if smells else extra)[file.name] = f"{file.name} ({file.why})"
-            elif file.pod.runs("etcd") or file.pod.runs("kube-apiserver"):
-                second[file.name] = f"{file.name} ({file.pod.container})"
-            else:
-                extra[file.name] = f"{file.name} (pod {file.pod.name})"
+        own = of_node(plan, node)
+        second = copies(found, own, or_similar=not plan.repair)
+        others = (file for file in found.values() if file.name not in (*own, *second) and file.kind != "directory")
+        extra = {file.name: f"{file.name} ({f'pod {file.pod.name}' if file.pod else file.why})" for file in others}
+        if plan.repair:
+            extra = {}
         if second:
-            saw = f"{node.paths.manifests} has another manifest for etcd or an API server: {listed(second.values())}"
+            files = listed(f"{name} ({found[name].why or component})" for name, component in second.items())
+            saw = f"{node.paths.manifests} has another manifest for the control plane, which the kubelet reads: {files}"
             name = next(iter(second))
-            move = ssh_command(node, "mv", f"{node.paths.manifests}/{name}", "/root/")
-            do = f"move this file to another directory: {move}"
+            move = ssh_command(node, "mv", *(f"{node.paths.manifests}/{one}" for one in second), "/root/")
+            do = f"move each such file to another directory: {move}"
+            if lost := [f"{one}.yaml" for one in second.values() if f"{one}.yaml" in own.keys() - found.keys()]:
+                do = f"the host has no {listed(dict.fromkeys(lost))}: give the right file that name, and keep no other"
             if name in FOUR and plan.units(node):
                 do = f"if this pod is the cluster's etcd, remove spec.etcd from the plan; otherwise {do}"
             elif name in FOUR:
                 do = f"if etcd and the API server share their hosts, remove spec.controlPlane.hosts; otherwise {do}"
-            yield self.blocks(node.name, saw, do)
+            handled = concerns.stopped(plan, node) | ({ETCD} if concerns.handles_etcd(plan, node) else set())
+            say = self.blocks if not plan.repair or handled & {*second.values()} else self.warns
+            yield say(node.name, saw, do)
         if extra:
             saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(extra.values())}"
             do = "make sure that these pods need neither etcd nor the API server, which are down during the restore"
             yield self.warns(node.name, saw, do)
         if not second and not extra:
-            yield self.ok(node.name, "no other static pod")
+            yield self.ok(node.name, "no copy of a manifest" if plan.repair else "no other static pod")
 
 
 class EtcdManifest(OnManifests, id="EtcdManifest"):

@@ -6,14 +6,15 @@ name. They would not see a pod with another name, and not wait for it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
+from runbook.checks import concerns
 from runbook.checks.commands import ssh_command
 from runbook.checks.static_pods.manifests import OnManifests
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.services import KUBE_SYSTEM
-from runbook.model.step import Result
+from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods.manifest_files import FOUR, File
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
@@ -23,11 +24,18 @@ class PodNames(OnManifests, id="PodNames"):
 
     advice = "Use kubeadm's names in the manifest."
 
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The manifests of a host whose pods are stopped."""
+        asked = super().asks(n)
+        return (
+            asked if asked and concerns.stopped(n.plan, n.node) and not concerns.is_only_fenced(n.plan, n.node) else ()
+        )
+
     def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
-        """Require kubeadm's names in all four manifests."""
+        """Require kubeadm's names in the manifests of those pods."""
         differ = []
         for name, program in FOUR.items():
-            file = found.get(name)
+            file = found.get(name) if program in concerns.stopped(plan, node) else None
             if file is not None and file.pod is not None and file.pod.main.program == program:
                 odd = list(differences(file.pod, program))
                 differ += [f"{name}: {', '.join(odd)}"] if odd else []

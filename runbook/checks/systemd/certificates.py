@@ -33,6 +33,9 @@ def _named(node: Node, config: HostConfig) -> list[CheckedFile]:
         files += [CheckedFile(node.paths.etcd_cert, vital=True)] * node.has_tls
     if api := config.api:
         files += [CheckedFile(api.file(flag)) for flag in ("client-ca-file", "tls-cert-file", "etcd-certfile")]
+        files += [
+            CheckedFile(api.file(flag), minor=True) for flag in ("kubelet-client-certificate", "proxy-client-cert-file")
+        ]
         files += [CheckedFile(api.file("service-account-key-file"), key=True), CheckedFile(node.paths.kubeconfig)]
     return [file for file in dict.fromkeys(files) if file.path]
 

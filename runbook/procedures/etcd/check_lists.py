@@ -13,6 +13,7 @@ from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, 
 from runbook.checks.preflight.data_directory import DataDirectory
 from runbook.checks.preflight.data_disk import DataDisk
 from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.disk_faults import DisksWork
 from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.checks.preflight.distribution import Distribution
 from runbook.checks.preflight.encryption import Encryption
@@ -95,6 +96,7 @@ PREFLIGHT = CheckList(
         Token(),
         Bump(),
         WhatIsLost(),
+        DisksWork(),
         DiskSpace(),
         Quota(),
         WayBack(),
@@ -137,6 +139,33 @@ VERIFY = CheckList(
 """On the restored cluster."""
 
 RETURN = CheckList(
-    "return", (Reachable(), Members(), Peers(), ApiServersListed(), Encryption(), DiskSpace(), Quota(), Workers())
+    "return",
+    (
+        Reachable(),
+        Members(),
+        Peers(),
+        ApiServersListed(),
+        Encryption(),
+        DiskSpace(),
+        Quota(),
+        DisksWork(),
+        DataDirectory(),
+        OtherJobs(),
+        Clocks(),
+        PeerNames(),
+        PeerPorts(),
+        OtherManifests(),
+        KubeletActive(),
+        Listeners(),
+        Runtime(),
+        ListenersAfterUpload(),
+        RuntimeAfterUpload(),
+        Certificates(),
+        NamedCertificates(),
+        SameCertificates(),
+        Chain(),
+        WorkspaceOwner(),
+        Workers(),
+    ),
 )
 """Before a rollback that restores."""

@@ -103,23 +103,27 @@ def _file(name: str, kind: str, body: bytes, elsewhere: pod_manifest.Elsewhere) 
         return File(name, kind, text, None, str(error))
 
 
-def copies(found: Mapping[str, File], own: Collection[str] = FOUR) -> dict[str, str]:
+def copies(found: Mapping[str, File], own: Collection[str] = FOUR, *, or_similar: bool = False) -> dict[str, str]:
     """Return the files besides ``own`` that start a component of the control plane too, each with that component.
 
     The kubelet reads every file without a leading dot, and of two with the same pod, the last name wins. So
     ``etcd.yaml.bak`` overrules an edit of ``etcd.yaml``, and keeps etcd running when that file is removed.
+    ``or_similar``: also whatever may run etcd or an API server in another way, such as a pod with etcd's image.
     """
-    started = {name: _component(file) for name, file in found.items() if name not in own}
+    started = {name: _component(file, or_similar) for name, file in found.items() if name not in own}
     return {name: component for name, component in started.items() if component}
 
 
-def _component(file: File) -> str:
+def _component(file: File, or_similar: bool) -> str:
     """Return the component that a file starts, or "". A second scheduler under another name is none."""
     if file.pod is None:  # the kubelet's parser may accept more than ours
-        return next((name for name in (API_SERVER, ETCD) if name in file.text), "")
+        return next(
+            (name for name in (API_SERVER, ETCD) if name in file.text and (or_similar or "containers" in file.text)), ""
+        )
     if file.pod.name in COMPONENTS:
         return file.pod.name
-    return next(filter(file.pod.runs, (ETCD, API_SERVER)), "")
+    named = {word for one in file.pod.containers for word in (one.name, one.program)}
+    return next((name for name in (ETCD, API_SERVER) if name in named or (or_similar and file.pod.runs(name))), "")
 
 
 def not_running(pod: pod_manifest.StaticPod, program: str) -> str:

@@ -92,3 +92,13 @@ def test_a_rollback_that_is_stuck_on_a_dead_host_can_go_on_without_it() -> None:
 def test_the_rollback_of_a_renewal_names_the_certificates_that_stay() -> None:
     assert repairs.RENEWED in repairs.statements(at("renewCertificates: m1", "RestartClients-1", "rolled-back"))
     assert repairs.RENEWED not in repairs.statements(at("add: m3", "StartLearner-1", "rolled-back"))
+
+
+def test_a_repair_that_leaves_the_cluster_down_leads_to_triage() -> None:
+    def first(entries: str, *lines) -> str:
+        past = at(entries, "VerifyRepair", "complete")
+        return run_commands.advice(replay([*past.lines, *lines, step(4, "VerifyRepair", "DONE")]), "r")[0].verb
+
+    down = line("finding", 3, step="VerifyRepair", host="m1", check="Repaired", severity="warns", saw="", do="")
+    assert {first("renewCertificates: m1", down), first("fence: m1"), first("prepareRestore: m1")} == {"triage"}
+    assert first("renewCertificates: m1", down, step(3, "VerifyRepair", "FAILED")) == "report"

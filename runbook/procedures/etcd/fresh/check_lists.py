@@ -12,18 +12,22 @@ from runbook.checks.preflight.cluster_token import Token
 from runbook.checks.preflight.connectivity import Clocks, Reachable
 from runbook.checks.preflight.data_disk import DataDisk
 from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.disk_faults import DisksWork
 from runbook.checks.preflight.disk_space import DiskSpace
+from runbook.checks.preflight.etcd_quota import Quota
 from runbook.checks.preflight.etcd_tools import EtcdTools
 from runbook.checks.preflight.host_locks import Locks
 from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.peer_network import PeerPorts
 from runbook.checks.preflight.revision_bump import Bump
+from runbook.checks.preflight.running_jobs import OtherJobs
 from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.preflight.workspace_programs import WorkspacePrograms
+from runbook.checks.static_pods.kubelets import OwnerExists
 from runbook.model.check import CheckList
 
 PREFLIGHT = CheckList(
@@ -33,6 +37,7 @@ PREFLIGHT = CheckList(
         *(FollowedLogEnd(), SnapshotChoice(), SnapshotWhole(), SnapshotContent(), KnownObjects(), BundleFits()),
         *(Token(), Bump(), WhatIsLost(), DataDisk(), DiskSpace(), WorkspaceOwner(), Webhooks(), NewerVersions()),
         *(Peers(), EndpointServed(), AdmissionWebhooks(), WorkspacePrograms()),
+        *(DisksWork(), Quota(), OtherJobs(), OwnerExists()),
     ),
 )
 """Before anything is changed."""

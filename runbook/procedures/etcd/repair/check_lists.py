@@ -4,17 +4,26 @@ from __future__ import annotations
 
 from runbook.checks.newer_versions import NewerVersions
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
+from runbook.checks.preflight.data_directory import DataDirectory
 from runbook.checks.preflight.data_disk import DataDisk
+from runbook.checks.preflight.disk_faults import DisksWork
 from runbook.checks.preflight.host_locks import Locks
+from runbook.checks.preflight.peer_network import PeerPorts
+from runbook.checks.preflight.running_jobs import OtherJobs
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.preflight.workspace_programs import WorkspacePrograms
 from runbook.checks.repair.blank_hosts import BlankHosts
+from runbook.checks.repair.certificates import MemberCertificates
 from runbook.checks.repair.fences import FencedAddress, FenceSafe, StaysFenced
 from runbook.checks.repair.hosts import Renewal, RepairFiles, RepairRoom, RepairSettings
+from runbook.checks.repair.newcomers import NewcomerFits
 from runbook.checks.repair.newer_data import NewerData
 from runbook.checks.repair.outcome import Repaired
 from runbook.checks.repair.quorum import Quorum, SameData
+from runbook.checks.static_pods.listeners import Listeners
+from runbook.checks.static_pods.manifests import OtherManifests
+from runbook.checks.static_pods.pod_names import PodNames
 from runbook.checks.systemd.repair import RepairUnit
 from runbook.checks.verify.workloads import HeldBack, OwnChecks, Rbac, Secrets
 from runbook.model.check import CheckList
@@ -25,7 +34,16 @@ REPAIR = CheckList(
         Reachable(),
         Locks(),
         Clocks(),
+        OtherJobs(),
         PeerNames(),
+        PeerPorts(),
+        Listeners(),
+        OtherManifests(),
+        PodNames(),
+        DisksWork(),
+        DataDirectory(),
+        MemberCertificates(),
+        NewcomerFits(),
         RepairFiles(),
         BlankHosts(),
         RepairSettings(),

@@ -7,7 +7,7 @@ from dataclasses import replace
 from itertools import groupby
 
 from runbook.cluster import clients, repair_files
-from runbook.cluster.commands import in_run, script
+from runbook.cluster.commands import guarded, in_run, script
 from runbook.model import repair_order
 from runbook.model.procedure import Procedure
 from runbook.model.repair import JOINING, Repair, Verb
@@ -150,15 +150,14 @@ def _renew(n: Target) -> list[Action]:
 
 def _only_if(state: str, file: str, actions: Sequence[Action]) -> list[Action]:
     """Return the actions so that their commands run only if the file `exists`, or is `missing`."""
-    guard = ("sh", "-c", scripts.IF_FILE, "runbook", state, file)
-    return [replace(one, argv=(*guard, *one.argv)) if isinstance(one, Command) else one for one in actions]
+    return [guarded(one, scripts.IF_FILE, state, file) for one in actions]
 
 
 def _with_data(n: Target, actions: Sequence[Action]) -> list[Action]:
     """Return the actions so that their commands skip a host whose stacked etcd has no write-ahead log."""
     if not n.plan.is_stacked:
         return list(actions)
-    return [host.with_data(n, one, otherwise="skip") if isinstance(one, Command) else one for one in actions]
+    return [host.with_data(n, one, otherwise="skip") for one in actions]
 
 
 class RestartClients(RepairStep, id="RestartClients"):

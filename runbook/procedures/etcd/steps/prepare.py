@@ -121,7 +121,7 @@ class SnapshotKeptData(Step, id="SnapshotKeptData"):
 
 
 class CheckWayBack(CheckStep, id="CheckWayBack"):
-    """Check disk space and encryption keys for the data to restore.
+    """Check the hosts, disk space and encryption keys for the data to restore.
 
     Only for a rollback. Read-only. A finding that blocks ends the rollback and leaves the run unchanged. So does a
     running member outside the plan, which joined after the restore: it would keep serving the restored data next to the

@@ -1,0 +1,59 @@
+"""Check that a newcomer's etcd can hold the cluster's data, before its old member is removed."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from runbook.base.text import size
+from runbook.checks import concerns
+from runbook.checks.commands import is_member
+from runbook.checks.host_configs import member_configs, read_config
+from runbook.checks.preflight.etcd_quota import quota_of
+from runbook.checks.preflight.members import own_status, statuses
+from runbook.model import repair_order
+from runbook.model.check import Answers, Check, heard
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.step import Command, RunInputs, Target
+
+
+def _minor(version: str) -> int:
+    """Return etcd's minor version; 0 if it does not show."""
+    return int(found[1]) if (found := re.match(r"3\.(\d{1,3})\.", version)) else 0
+
+
+class NewcomerFits(Check, id="NewcomerFits"):
+    """A newcomer's etcd is not older than the cluster's, and its quota holds the database."""
+
+    advice = "Give etcd on that host the version and the quota of the other members."
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if a node joins."""
+        return bool(repair_order.newcomers(plan.repair))
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """Each member's settings and status."""
+        return [read_config(n), own_status(n)] if is_member(n) else ()
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """One member above its quota raises NOSPACE for all. A host without settings gets another member's."""
+        configs = member_configs(plan, answers)
+        said = {node.name: one for node, (_, status) in heard(answers, plan.members) for one in statuses(status)}
+        staying = {name: one for name, one in said.items() if not concerns.moves_data(plan, plan.node(name))}
+        minor = min((_minor(one.version) for one in staying.values()), default=0)
+        database = min((one.db_size for one in staying.values()), default=0)
+        usual = {quota_of(configs[name]) for name in staying if name in configs}
+        for name in (name for name in repair_order.newcomers(plan.repair) if name in configs):
+            member = configs[name]
+            version, quota = said[name].version if name in said else member.version, quota_of(member)
+            if 0 < _minor(version) < minor:
+                saw = f"etcd {version} cannot join members that run etcd 3.{minor}"
+                yield self.blocks(name, saw, f"let {member.origin} start etcd 3.{minor}")
+            elif quota and quota <= database and quota not in usual:
+                saw = (
+                    f"etcd's quota is {size(quota)} here, and the database has {size(database)}: all writes would fail"
+                )
+                yield self.blocks(name, saw, f"raise --quota-backend-bytes in {member.origin}")
+            else:
+                yield self.ok(name, "nothing in etcd's version and quota keeps it from joining")

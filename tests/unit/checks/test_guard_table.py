@@ -1,0 +1,78 @@
+"""Every operation has every guard, or ``empty_cells.yaml`` says why not.
+
+A cell is filled if the operation lists the check before its changes, and the check looks at something for one of the
+operation's plans. ``python -m tests.unit.checks.test_guard_table`` prints the table.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+
+import yaml
+
+from runbook.model.check import Check, CheckStep, places
+from runbook.model.plan import Plan
+from runbook.model.repair import Verb
+from runbook.model.step import Phase, RunInputs, Target
+from runbook.planfile import load as planfile
+from runbook.procedures.etcd.procedure import ON_FRESH_HOSTS
+from runbook.procedures.registry import for_plan
+from tests.support import repair_plans
+from tests.support.healthy_cluster import PLAN
+
+RESTORES = ("restore", "rollback", "newMachines")
+OPERATIONS = (*RESTORES, *map(str, Verb))
+GROUPS = {"restores": RESTORES, "repairs": OPERATIONS[3:], "joins": ("replace", "add")}
+
+
+def _guards(plan: Plan, operation: str) -> list[Check]:
+    procedure = ON_FRESH_HOSTS if operation == "newMachines" else for_plan(plan)
+    steps = procedure.rollback_steps if operation == "rollback" else procedure.steps
+    return [c for step in steps if isinstance(step, CheckStep) and step.phase is Phase.PREPARE for c in step.checks]
+
+
+def _repair_plans(verb: str) -> Iterator[Plan]:
+    """With static pods and with a unit, and with names in the peer URLs."""
+    text = repair_plans.text(f"{verb}: {'NOSPACE' if verb == Verb.CLEAR_ALARM else 'm3'}").replace("10.0.1.", "cp")
+    plan = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0]
+    yield plan
+    yield replace(plan, runs_as=replace(plan.runs_as, etcd_unit="etcd.service"))
+
+
+def _looks(check: Check, plan: Plan) -> bool:
+    if type(check).asks is Check.asks:  # it concerns this machine, whatever the verb is
+        return True
+    return check.applies(plan) and any(check.asks(Target(plan, RunInputs(), place)) for place in places(plan))
+
+
+@cache
+def filled() -> dict[str, set[str]]:
+    """Return each guard with its operations. All repairs share one list, so there each check chooses by the verb."""
+    cells = [(check, operation) for operation in RESTORES for check in _guards(PLAN, operation)]
+    for verb in GROUPS["repairs"]:
+        cells += [(c, verb) for plan in _repair_plans(verb) for c in _guards(plan, verb) if _looks(c, plan)]
+    return {check.id(): {operation for c, operation in cells if c.id() == check.id()} for check, _ in cells}
+
+
+def test_each_empty_cell_has_one_reason_and_no_other_cell_has_any() -> None:
+    explained = [
+        (check, operation)
+        for checks, reasons in yaml.safe_load(Path(__file__).with_name("empty_cells.yaml").read_text()).items()
+        for check in checks.split()
+        for words, reason in reasons.items()
+        for word in words.split()
+        for operation in GROUPS.get(word, (word,))
+        if reason
+    ]
+    empty = {(check, one) for check, has in filled().items() for one in OPERATIONS if one not in has}
+    assert sorted(empty - {*explained}) == [], "give the operation this check, or a reason in empty_cells.yaml"
+    assert sorted({*explained} - empty) == [], "remove these reasons from empty_cells.yaml"
+    assert len(explained) == len(empty), "a cell has two reasons"
+
+
+if __name__ == "__main__":
+    for name, has in filled().items():
+        print(f"{name:22}", *(one if one in has else "-".center(len(one)) for one in OPERATIONS))

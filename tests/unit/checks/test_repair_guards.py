@@ -1,0 +1,120 @@
+"""A fault on m2 blocks the repairs that it would spoil, and no others."""
+
+from __future__ import annotations
+
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.checks.preflight.certificates import reissue
+from runbook.checks.runner import inspect
+from runbook.cluster import certificates
+from runbook.lab.pki import SERVER, Authority
+from runbook.model.step import Target
+from tests.support.check_cases import Case
+from tests.support.check_lists import LISTS
+from tests.support.healthy_cluster import BOUND, NODES, FakeClock, FakeHosts, bad, certificate
+from tests.support.repair_plans import plan
+
+OWN = "IP Address:10.0.1.11"
+STARTS = "restart replace add"
+SCRIPT = "{kind: Pod, metadata: {name: backup}, spec: {containers: [{name: b, image: etcd, command: [etcdctl]}]}}"
+
+
+def answer(name: str, old: str, new: str) -> dict:
+    return {"answers": {name: {"replace": {old: new}}}}
+
+
+def etcd_yaml(old: str, new: str) -> dict:
+    return {"manifests": {"etcd.yaml": {"replace": {old: new}}}}
+
+
+FAULTS = {
+    "copy": (
+        "OtherManifests",
+        {"manifests": {"etcd.yaml.bak": {"copy": "etcd.yaml"}}},
+        f"{STARTS} remove renewCertificates prepareRestore fence",
+    ),
+    "copy of a client": (
+        "OtherManifests",
+        {"manifests": {"old": {"copy": "kube-apiserver.yaml"}}},
+        "replace add remove renewCertificates fence",
+    ),
+    "no copies": ("OtherManifests", {"manifests": {"backup.yaml": SCRIPT, "notes": "about etcd"}}, ""),
+    "etcd's CA": (
+        "MemberCertificates",
+        {"certificates": {"etcd/ca.crt": {"by": "new"}, "peer.crt": {"names": OWN, "by": "new"}}},
+        STARTS,
+    ),
+    "a CA in rotation": (
+        "MemberCertificates",
+        {"certificates": {"etcd/ca.crt": certificate(by="new") + certificate()}},
+        "",
+    ),
+    "Kubernetes' CA": ("MemberCertificates", {"certificates": {"pki/ca.crt": {"by": "new"}}}, "replace add"),
+    "token key": ("MemberCertificates", {"certificates": {"sa.pub": "other\n"}}, "replace add"),
+    "issuer": ("MemberCertificates", {"certificates": {"peer.crt": {"names": OWN, "by": "new"}}}, STARTS),
+    "names": ("MemberCertificates", {"certificates": {"peer.crt": {"names": "DNS:m1"}}}, STARTS),
+    "expired": (
+        "MemberCertificates",
+        {"certificates": {"peer.crt": {"names": OWN, "days": -1, "started": 9}}},
+        "replace add",
+    ),
+    "lost key": ("MemberCertificates", {"certificates": {"peer.key": "missing\n"}}, "replace add"),
+    "firewall": ("PeerPorts", answer("neighbours.REACH", "0 10.0.1.10", "124 10.0.1.10"), "replace add"),
+    "port": ("Listeners", answer("listeners.LOOK", '"etcd",pid=100', '"nc",pid=7'), f"{STARTS} remove"),
+    "mount": ("DataDirectory", answer("mounts.LOOK", "hidden ..", "member-mounted"), "replace add remove"),
+    "old etcd": ("NewcomerFits", etcd_yaml("3.5.24", "3.4.13"), "replace add"),
+    "quota": ("NewcomerFits", etcd_yaml("--name=m2", "--name=m2\n    - --quota-backend-bytes=9"), "replace add"),
+    "disk": ("DisksWork", {}, f"{STARTS} remove"),
+}
+VERBS = f"{STARTS} remove renewCertificates prepareRestore fence".split()
+
+
+def found(entries: str, checks: set[str], *changes) -> list:
+    made = plan(entries)
+    targets = [Target(made, BOUND, node) for node in made.nodes]
+    asked = LISTS["repair"].only(lambda check: check.id() in checks)
+    return bad(inspect(asked, made, BOUND, FakeHosts(made, changes), targets, FakeClock()))
+
+
+def blocks(entries: str, fault: str) -> bool:
+    def down(n, command, result):
+        if n.name == "m2" and fault == "disk" and "/var/lib/etcd" in command.argv:
+            return replace(result, out="read-only /var/lib/etcd")
+        return replace(result, code=1, out="") if n.name == "m2" and "status" in command.argv else result
+
+    check, differs, _ = FAULTS[fault]
+    blocking = [f for f in found(entries, {check}, Case(hosts={"m2": differs}).change, down) if f.severity == "blocks"]
+    assert {f.host for f in blocking} <= {"m2"}, blocking
+    return bool(blocking)
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_fault_blocks_only_the_repairs_that_it_concerns(fault: str) -> None:
+    assert {verb for verb in VERBS if blocks(f"{verb}: m2", fault)} == {*FAULTS[fault][2].split()}
+    assert not [entries for entries in ("clearAlarm: NOSPACE", "restart: m3", "replace: m3") if blocks(entries, fault)]
+
+
+def test_a_renewal_first_cures_dates_and_keys_but_no_names() -> None:
+    faults = ("expired", "lost key", "names")
+    assert [fault for fault in faults if blocks("renewCertificates: m2; replace: m2", fault)] == ["names"]
+
+
+@pytest.mark.parametrize("verb", VERBS)
+def test_healthy_hosts_get_no_warning(verb: str) -> None:
+    assert found(f"{verb}: m2", {check for check, *_ in FAULTS.values()} | {"PodNames", "OtherJobs"}) == []
+
+
+def test_the_printed_command_gives_a_copied_certificate_the_hosts_names(tmp_path: Path) -> None:
+    ca = Authority("etcd-ca")
+    copied = dict(zip(("peer.crt", "peer.key"), ca.issue("m1", [SERVER], sans=["10.0.1.10"]), strict=True))
+    for name, content in (ca.files("ca") | copied).items():
+        (tmp_path / name).write_bytes(content)
+    node = replace(NODES[1], paths=replace(NODES[1].paths, etcd_ca=f"{tmp_path}/ca.crt"))
+    subprocess.run(["sh", "-c", reissue(node, f"{tmp_path}/peer.crt").partition(": ")[2]], check=True)
+    new = certificates.certificate(text := (tmp_path / "peer.crt").read_text())
+    assert ({*new.names}, new.for_clients) == ({"m2", "10.0.1.11", "localhost", "127.0.0.1", "::1"}, True)
+    assert certificates.issued(text, ca.crt.decode())
