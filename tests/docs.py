@@ -128,7 +128,7 @@ def rows_of_webhooks() -> list[str]:
 def rows_of_checks() -> list[str]:
     """A row for each check, and one for the files that must be readable before any host is asked."""
     local = f"| `{reference(LOCAL_FILES)}` | may block | {LOCAL_FILES_TITLE}. | Correct the path in the plan. |"
-    checks = [check for group in GROUPS for check in all_checks(group)]
+    checks = {check.id(): check for group in GROUPS for check in all_checks(group)}.values()
     causes = [f"| `{cause}` | may block | {means} | {do} |" for cause, (means, do) in MEANINGS.items()]
     found = [f"| `{c.reference()}` | {SAYS[c.severity]} | {c.title()}. | {c.advice} |" for c in checks]
     return [local, found[0], *causes, *found[1:]]

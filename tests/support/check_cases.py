@@ -170,4 +170,4 @@ def _certificate(path: str, told: Any) -> str:
     if isinstance(told, str):
         return told
     made = certificate(**told)
-    return base64.b64encode(made.encode()).decode() if path.endswith(".conf") else made
+    return base64.b64encode(made.encode()).decode() + "\n" if path.endswith(".conf") else made

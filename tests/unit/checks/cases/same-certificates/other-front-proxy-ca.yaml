@@ -7,3 +7,4 @@ finds:
 - host: plan
   severity: warns
   saw: front-proxy-ca.crt
+also: [chain]

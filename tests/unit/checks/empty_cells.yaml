@@ -1,0 +1,141 @@
+# Why an operation lacks a check; see test_guard_table.py. Keys are checks, and below them operations.
+# `rollback` is one that restores the old data. `restores`, `repairs` and `joins` stand for several operations.
+
+# The hosts and their programs
+Distribution:
+  rollback: The run has restored these hosts, so they belong to no other distribution.
+  newMachines: NewMachines refuses a host with pods, or with the ports of a control plane in use.
+  repairs: A repair knows etcd only by the plan's manifest, unit and certificates, which such a host lacks.
+Locks:
+  rollback: The rollback takes the locks again before its first step.
+OtherJobs:
+  clearAlarm: It stops no member and moves no file.
+  fence: It moves no data, and wrong data must stop serving at once.
+Tools EtcdTools StepCommands ClientCertificate:
+  rollback: The run's first checks have tried the programs, and its directory keeps etcd's.
+  repairs: RepairFiles, RepairRoom and Renewal look for the programs, and Quorum tries etcdctl where a step needs it.
+Tools:
+  newMachines: MachinePrograms takes the same inventory.
+StepCommands ClientCertificate:
+  newMachines: There is no server to try, and the run issues the certificates.
+EtcdVersion NewerVersions:
+  rollback: The old data returns to the etcd that wrote it.
+EtcdVersion:
+  newMachines: All hosts get the bundle's image, whose tools the run takes by default.
+  repairs: No tool writes etcd's files. NewcomerFits compares a newcomer's server with the cluster's.
+KubeletActive Runtime RuntimeAfterUpload KubeletObeys:
+  newMachines: The run sets the kubelet up, and NewMachines asks the runtime.
+  repairs: A repair starts the runtime and the kubelet where it needs them, which is the cure.
+KubeletObeys ApiAddress Webhooks:
+  rollback: It only informs, and the run's question has done so.
+Workers:
+  newMachines: No API server can say beforehand which Nodes work.
+  repairs: No repair waits for a worker.
+
+# The network
+PeerNames:
+  newMachines: BundleFits requires IP addresses in the peer URLs.
+PeerNames PeerPorts:
+  renewCertificates clearAlarm remove fence: No member has to find its peers anew.
+  prepareRestore: No member has to serve, and the restore has this check.
+Listeners ListenersAfterUpload:
+  newMachines: NewMachines refuses any listener on these ports.
+Listeners:
+  clearAlarm prepareRestore: It waits for no port.
+  fence: It stops what it can at once, and then halts if a port stays open.
+ListenersAfterUpload:
+  repairs: Without crictl, Listeners judges by the names of the processes.
+ApiAddress:
+  newMachines: The plan names the endpoint, and the hosts have no kubeconfig yet.
+  repairs: It concerns the outage of all API servers. Quorum warns if a repair stops the last one.
+
+# The services' settings
+Manifests PodNames EtcdManifest EtcdFlags EtcdUnit ApiServerManifest HostPath:
+  rollback: The files are compared with the run's copies, and a changed one is judged before it is accepted.
+Units:
+  rollback: The run itself may hold the units, and their files are compared with its copies.
+Manifests OtherManifests PodNames EtcdManifest EtcdFlags EtcdUnit Units ApiServerManifest:
+  newMachines: NewMachines requires hosts without manifests, and BundleFits judges those of the bundle.
+Manifests EtcdManifest EtcdFlags EtcdUnit Units:
+  repairs: RepairFiles, RepairSettings and RepairUnit judge the same, as it will be after the repair's own edit.
+ApiServerManifest:
+  repairs: Each API server stays with the etcd that it has. Listeners judges its port where it is stopped.
+PodNames:
+  restart prepareRestore: It stops a pod only to mend etcd.yaml, and moves no data.
+  clearAlarm: It stops no pod.
+  fence: It hides the manifests at once, and is judged by the closed ports.
+RepairFiles RepairSettings RepairUnit:
+  restores: The checks of manifests, units and the bundle judge the same.
+  clearAlarm: It only sends requests to members that serve.
+  fence: It takes a host in any state, and starts nothing.
+
+# Certificates and keys
+Certificates NamedCertificates SameCertificates Chain SnapshotsCluster Encryption:
+  newMachines: All hosts get their CAs and keys from the bundle, which BundleFits compares with the snapshot.
+Certificates NamedCertificates SameCertificates Chain:
+  repairs: MemberCertificates judges the members that are started, without what a renewal cures.
+MemberCertificates:
+  restores: Certificates, SameCertificates, Chain and BundleFits judge all hosts.
+  clearAlarm remove fence: It starts no member.
+  prepareRestore: No member has to serve, and the restore checks the certificates.
+Renewal:
+  restores restart clearAlarm remove joins prepareRestore fence: It signs no certificate again.
+
+# Disks
+DiskSpace Quota:
+  repairs: They measure a snapshot. RepairRoom and NewcomerFits measure the running database.
+RepairRoom:
+  restores: DiskSpace measures the snapshot.
+  restart renewCertificates prepareRestore fence: It copies no database, and writes each small file beside the old one.
+DataDisk:
+  rollback: It requires this run's data in place on each host, which a missing mount would hide.
+DataDirectory:
+  newMachines: NewMachines requires that there is no data.
+  restart renewCertificates clearAlarm prepareRestore fence: It moves no data.
+HostPath OldDirectory:
+  newMachines repairs: It does not have the strategy new-directory.
+OldDirectory:
+  rollback: The restore has already set that directory aside.
+Ownership OwnerExists:
+  rollback: The data gets its owner as in the restore, and before anything is stopped.
+  repairs: etcd writes its own data. RepairUnit requires the directory of a unit that has a user.
+Ownership:
+  newMachines: There is no old data whose owner would be copied.
+WayBack KeptServer:
+  rollback: It has read the kept data by then, or failed without a change.
+  newMachines repairs: Its rollback restores no data.
+
+# The snapshot
+FollowedLogEnd SnapshotChoice SnapshotWhole SnapshotContent KnownObjects SnapshotsCluster Token Bump:
+  rollback: It makes its snapshot of the cluster's own kept data, and sets token and revision itself.
+  repairs: It restores no snapshot.
+Encryption:
+  repairs: It restores no snapshot, and changes no API server's keys.
+RestoreNeeded WhatIsLost:
+  rollback: Its own question says what is discarded.
+  repairs: It keeps the data that the cluster serves.
+RestoreNeeded:
+  newMachines: OldClusterGone refuses while the old cluster answers.
+
+# The members
+Members ControlPlaneNodes ApiServersListed Peers:
+  repairs: It founds no cluster, so a host outside the plan stays in the same one. Quorum counts its member.
+Members ControlPlaneNodes ApiServersListed:
+  newMachines: The hosts have no etcd and no API server to ask. OldClusterGone looks for the old ones.
+ControlPlaneNodes:
+  rollback: Members, Peers and ApiServersListed find a control plane that has joined since.
+Quorum SameData NewcomerFits BlankHosts:
+  restores: All members begin anew from one snapshot, and none joins.
+SameData:
+  restart renewCertificates prepareRestore fence: It copies no member's data, and disarms no alarm.
+NewcomerFits BlankHosts:
+  restart renewCertificates clearAlarm remove prepareRestore fence: No member joins.
+FenceSafe:
+  restores restart renewCertificates clearAlarm remove joins prepareRestore: It fences no host.
+StaysFenced:
+  restores joins: The host gets other data, which is what lifts a fence.
+  clearAlarm remove prepareRestore fence: It waits for no service of a fenced host.
+
+# New machines
+NewMachines MachinePrograms OldClusterGone BundleFits:
+  restore rollback repairs: It uses no bundle, and the cluster keeps its hosts. BlankHosts judges an empty newcomer.
