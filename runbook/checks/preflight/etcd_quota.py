@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import size
-from runbook.base.untrusted import ParseError
 from runbook.checks.commands import is_member, ssh_command
-from runbook.checks.host_configs import member_configs, read_config
+from runbook.checks.host_configs import member_configs, plane_of, read_config
 from runbook.checks.preflight.disk_space import DiskSpace, snapshot_size
 from runbook.cluster.host_config import MemberConfig
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
-from runbook.supervisors.kubeadm import control_plane
 
 DEFAULT = 2 << 30
 """Bytes: etcd's own quota if ``--quota-backend-bytes`` is not set, or 0."""
@@ -50,9 +47,8 @@ class Quota(DiskSpace, id="Quota"):
         if octets is None:
             return  # reported by the snapshot's own check
         configs = member_configs(plan, answers)
-        if plan.fresh_hosts and (bundle := plan.restore.snapshot.bundle):
-            with contextlib.suppress(ParseError):  # reported by the bundle's own check
-                configs = dict.fromkeys((node.name for node in plan.members), control_plane.of(bundle).member)
+        if plan.fresh_hosts and (plane := plane_of(plan)):
+            configs = {node.name: plane.member for node in plan.members}
         for node, _ in heard(answers, [n for n in plan.members if n.name in configs]):
             member = configs[node.name]
             edit = ssh_command(node, "vi", member.origin)

@@ -28,6 +28,8 @@ KubeletActive Runtime RuntimeAfterUpload KubeletObeys:
   repairs: A repair starts the runtime and the kubelet where it needs them, which is the cure.
 KubeletObeys ApiAddress Webhooks:
   rollback: It only informs, and the run's question has done so.
+WorkspacePrograms:
+  rollback: It runs its programs in that directory while it prepares, before anything is stopped.
 Workers:
   newMachines: No API server can say beforehand which Nodes work.
   repairs: No repair waits for a worker.
@@ -114,6 +116,13 @@ Encryption:
 RestoreNeeded WhatIsLost:
   rollback: Its own question says what is discarded.
   repairs: It keeps the data that the cluster serves.
+NewerData:
+  restores: WhatIsLost, and the rollback's question, name the writes that are lost.
+  restart renewCertificates clearAlarm prepareRestore fence: It sets no data aside.
+  remove: It concerns a host outside the member list, and a removal names one inside it.
+AdmissionWebhooks:
+  rollback: It brings back the webhooks that the cluster had before the restore.
+  repairs: It restores no snapshot, so the webhooks and their pods stay as they are.
 RestoreNeeded:
   newMachines: OldClusterGone refuses while the old cluster answers.
 
@@ -139,3 +148,5 @@ StaysFenced:
 # New machines
 NewMachines MachinePrograms OldClusterGone BundleFits:
   restore rollback repairs: It uses no bundle, and the cluster keeps its hosts. BlankHosts judges an empty newcomer.
+EndpointServed:
+  restore rollback repairs: The cluster keeps its endpoint.
