@@ -103,6 +103,8 @@ def _host(m: Member) -> Diagnosis | None:
         return Diagnosis(m, "kubelet-expired", says, "renew the kubelet's certificate", KUBELET, of_host=True)
     if m.kubelet_fails and not (m.bare or m.full or RUNTIME in m.stopped):
         says = f"the kubelet on {m.name} ends each time that systemd starts it"
+        if said := m.complaint_about():
+            return Diagnosis(m, "kubelet-fails", f"{says}: {said.line}", said.remedy, KUBELET, of_host=True)
         return Diagnosis(m, "kubelet-fails", says, "correct what the kubelet's log names", KUBELET, of_host=True)
     return None
 
@@ -177,6 +179,9 @@ def _client(c: Cluster, m: Member) -> Diagnosis | None:
 
 
 def _pod(m: Member, pod: str) -> Diagnosis | None:
+    if pod in m.stopped and (said := m.complaint_about(pod)):
+        says = f"the kubelet on {m.name} refuses {pod}.yaml: {said.line}"
+        return Diagnosis(m, "manifest-refused", says, said.remedy, KUBELET, of_host=pod == ETCD)
     if ended := m.exit_of(pod):
         if _is_over(m, ended):
             return Diagnosis(

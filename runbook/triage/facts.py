@@ -10,6 +10,7 @@ from urllib.parse import quote
 from runbook.base.text import listed
 from runbook.cluster.certificates import BACKDATED
 from runbook.cluster.identity import BY_KUBEADM, Setup
+from runbook.cluster.kubelet_log import Complaint
 from runbook.discovery.draft import Source
 from runbook.model import services
 from runbook.model.plan import Node
@@ -118,6 +119,8 @@ class Member:
     api_said: str = ""
     kubelet_fails: bool = False
     """Whether systemd starts the kubelet again and again."""
+    complaints: tuple[Complaint, ...] = ()
+    """The last errors in the kubelet's log."""
     kubelet_certificate: str = ""
     """The file in ``expired`` that is the kubelet's own."""
     premature: tuple[str, ...] = ()
@@ -194,6 +197,10 @@ class Member:
     def unit_of(self, service: str) -> str:
         """Return the unit of a service; "" for a static pod."""
         return self.unit if service == ETCD else f"{service}.service" * self.client_units
+
+    def complaint_about(self, pod: str = "") -> Complaint | None:
+        """Return why the kubelet refuses this pod, or, without one, why the kubelet itself last ended."""
+        return next((one for one in self.complaints if one.pod == pod), None)
 
     def exit_of(self, pod: str) -> Exit | None:
         """Return why that pod fails, if it does."""

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused
+from runbook.cluster.tested_versions import untested
 from runbook.discovery import api_hosts
 from runbook.discovery.init import Request, ask_hosts, plan_from
 from runbook.planfile import load as planfile
@@ -72,6 +73,9 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     if membership.lacks_nodes(seen) and any(not (s.silent or s.place.host in known) for s in seen):
         notes.append(("nodes-unread", "no API server listed the Nodes, which show whether that host should join again"))
     notes += [("api-host-missing", text) for text in made.draft.notes("api hosts")]
+    versions = [*(s.member.version for s in seen if s.member), *(e.version for s in seen for e in s.statuses)]
+    if newer := untested(kubernetes=(s.api.version for s in seen if s.api), etcd=versions):
+        notes.append(("newer-versions", newer))
     if snapshot.damage:
         notes.append(("snapshot-doubtful", snapshot.damage))
     ways = list(map(with_steps, decide(cluster)))

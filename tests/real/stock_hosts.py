@@ -94,6 +94,26 @@ def test_new_user(desk: RealDesk) -> None:
         user.runbook("finish", "--yes")
 
 
+def test_kubelet_errors(desk: RealDesk) -> None:
+    """One kubelet has a flag that it does not know, and another refuses a manifest. Triage quotes both logs."""
+    lab, (_, second, third) = desk.lab, desk.lab.nodes
+    files = {second: "/var/lib/kubelet/kubeadm-flags.env", third: "/etc/kubernetes/manifests/kube-scheduler.yaml"}
+    broken = {second: "KUBELET_KUBEADM_ARGS=--removed-flag", third: " misindented: ["}
+    originals = {host: sh(lab, host, f"cat {file}") for host, file in files.items()}
+    scheduler = "crictl ps -q --name '^kube-scheduler$'"
+    try:
+        for host, file in files.items():
+            sh(lab, host, f"cat >> {file}; systemctl restart kubelet", f"\n{broken[host]}\n")
+        eventually("the kubelet ends the pod", lambda: sh(lab, third, scheduler))
+        why = desk.recommended("investigate")["why"]
+    finally:
+        for host, file in files.items():
+            sh(lab, host, f"cat > {file}; systemctl restart kubelet", originals[host])
+    eventually("the pod is back", lambda: "" if sh(lab, third, scheduler) else "not yet")
+    assert "unknown flag: --removed-flag" in why
+    assert "couldn't parse as pod" in why
+
+
 def test_idle(desk: RealDesk) -> None:
     """Nobody uses the cluster. All that it writes by itself is a heartbeat, and none of that counts as lost."""
     lab = desk.lab

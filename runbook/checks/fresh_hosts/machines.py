@@ -80,7 +80,7 @@ class MachinePrograms(Check, id="MachinePrograms"):
                 found.append(self.blocks(place.name, f"missing on the host: {listed(lack.programs)}", lack.do))
             if isinstance(place, Node) and plane:
                 *programs, enabled, images = own
-                faults = blank_hosts.unfit(place, programs, plane.api.version)
+                faults = blank_hosts.unfit(place, programs, plane.api.version, plane.bundle)
                 found += [self.blocks(place.name, *fault) for fault in faults]
                 if enabled.out.strip() == "disabled":
                     do = "type `systemctl enable kubelet` there"

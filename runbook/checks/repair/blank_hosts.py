@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -11,6 +10,7 @@ from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError
 from runbook.checks.commands import ask, is_member, script
 from runbook.checks.static_pods import manifests
+from runbook.cluster.tested_versions import series
 from runbook.model import repair_order
 from runbook.model.bundle import Bundle
 from runbook.model.check import Answers, Check, heard
@@ -20,7 +20,7 @@ from runbook.model.plan import Node, Plan
 from runbook.model.repair import Verb
 from runbook.model.services import API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.supervisors.kubeadm import capture, comparison, donation, kubelet, needs
+from runbook.supervisors.kubeadm import capture, comparison, donation, kernel, kubelet, needs
 from runbook.supervisors.kubeadm.newcomer import Newcomer
 from runbook.supervisors.static_pods import blank_host, pod_manifest
 
@@ -33,6 +33,7 @@ PROGRAMS = (
     ask("systemctl", "show", "kubelet", "-p", "LoadState"),
     ask("ip", "-o", "addr"),
     ask("kubelet", "--version"),
+    script(kernel.READ),
 )
 """The questions to a host that kubeadm is to set up."""
 
@@ -69,7 +70,7 @@ class BlankHosts(Check, id="BlankHosts"):
 
     def _of_blank(self, plan: Plan, at: int, donor: Node, asked: Mapping[str, Sequence[Result]]) -> Iterator[Finding]:
         name = plan.repair[at].target
-        *_, kubeadm, unit, addresses, kubelet_version = asked[name]
+        *_, kubeadm, unit, addresses, kubelet_version, of_kernel = asked[name]
         try:
             given = capture.parse(donor, asked[donor.name][0])
         except ParseError as error:
@@ -80,6 +81,7 @@ class BlankHosts(Check, id="BlankHosts"):
         if not faults:
             version = needs.pods(new.bundle)[API_SERVER].version
             faults = [*_of_versions(version, SKEW, kubeadm=kubeadm, kubelet=kubelet_version)]
+            faults += kernel.refusals(of_kernel.out, kubelet_version.out, new.bundle)
         if faults:
             yield from (self.blocks(name, f"{BLANK}, and {saw}", do) for saw, do in faults)
             return
@@ -123,11 +125,15 @@ def _not_given(new: Newcomer, donor: Node, hosts: Mapping[str, Bundle]) -> Itera
             yield f"{listed(lacking)}, which {other.host} has and {donor.name} lacks"
 
 
-def unfit(node: Node, answers: Sequence[Result], version: str) -> list[tuple[str, str]]:
+def unfit(node: Node, answers: Sequence[Result], version: str, bundle: Bundle) -> list[tuple[str, str]]:
     """Judge the answers to :data:`PROGRAMS` for a new cluster of this version. A newer kubeadm may need other roles."""
-    kubeadm, unit, addresses, kubelet = answers
+    kubeadm, unit, addresses, kubelet, of_kernel = answers
     versions = _of_versions(version, SKEW | {"kubeadm": range(1)}, kubeadm=kubeadm, kubelet=kubelet)
-    return [*_of_newcomer(node, kubeadm, unit, addresses), *versions]
+    return [
+        *_of_newcomer(node, kubeadm, unit, addresses),
+        *versions,
+        *kernel.refusals(of_kernel.out, kubelet.out, bundle),
+    ]
 
 
 def _of_newcomer(node: Node, kubeadm: Result, kubelet: Result, addresses: Result) -> Iterator[tuple[str, str]]:
@@ -148,7 +154,8 @@ def _of_newcomer(node: Node, kubeadm: Result, kubelet: Result, addresses: Result
 
 
 def _minor(version: str) -> int | None:
-    return int(found[1]) if (found := re.search(r"(?<![\d.])1\.(\d{1,3})\.\d", version)) else None
+    major, minor = series(version) or (0, 0)
+    return minor if major == 1 else None
 
 
 def _of_versions(version: str, skew: Mapping[str, range], **programs: Result) -> Iterator[tuple[str, str]]:

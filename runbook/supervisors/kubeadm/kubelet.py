@@ -58,14 +58,15 @@ def node_ip(bundle: Bundle, old: str, new: str) -> str:
     return new if old in value.split(",") else ""
 
 
-def _patches(bundle: Bundle) -> list[File]:
+def patches(bundle: Bundle) -> list[File]:
+    """Return kubeadm's patches for the kubelet's configuration."""
     files = (file for file in bundle.files if needs.is_within(file.path, needs.PATCHES))
     return [file for file in files if posixpath.basename(file.path).startswith("kubeletconfiguration")]
 
 
 def takes_patches(bundle: Bundle, address: str) -> bool:
     """Return True if the bundle has patches for the kubelet, and none is only for its own host at this address."""
-    texts = [file.text for file in _patches(bundle)]
+    texts = [file.text for file in patches(bundle)]
     return bool(texts) and not any("providerID" in text or whole_word(address).search(text) for text in texts)
 
 
@@ -77,5 +78,5 @@ def not_passed_on(bundle: Bundle, address: str, has: Collection[str] = ()) -> It
     if flags:
         shown = listed(f"--{name}={value}" if value else f"--{name}" for name, value in flags.items())
         yield printable(f"the kubelet's {shown}")
-    if _patches(bundle) and not takes_patches(bundle, address):
+    if patches(bundle) and not takes_patches(bundle, address):
         yield f"the kubelet's patches in {needs.PATCHES}, which name one machine"

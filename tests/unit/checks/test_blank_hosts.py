@@ -6,9 +6,10 @@ import pytest
 
 from runbook.checks.repair.blank_hosts import BlankHosts
 from runbook.lab.manifests import KUBERNETES
+from runbook.model.bundle import Bundle
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.step import Result, RunInputs, Target
-from runbook.supervisors.kubeadm import capture
+from runbook.supervisors.kubeadm import capture, kernel
 from tests.support.kubeadm_host import API, FLAGS, MANIFESTS, KubeadmHost, pod
 from tests.support.repair_plans import plan
 
@@ -28,9 +29,10 @@ def first_answer(host) -> Result:
     return host.ask(BlankHosts().asks(Target(ADDING, RunInputs(), ADDING.node(host.name)))[0])
 
 
-def judged(hosts, kubeadm: str = "v1.31.4", kubelet: Result | None = None) -> list[Finding]:
+def judged(hosts, kubeadm: str = "v1.31.4", kubelet: Result | None = None, signs: str = "") -> list[Finding]:
     answers = {name: (first_answer(host),) for name, host in hosts.items()}
     answers["m3"] += (Result(0), Result(0, kubeadm), Result(0, "LoadState=loaded"), Result(1), kubelet or Result(0))
+    answers["m3"] += (Result(0, signs),)
     return list(BlankHosts().judge(ADDING, RunInputs(run="r"), answers))
 
 
@@ -96,3 +98,24 @@ def test_a_version_outside_the_skew_policy_blocks(hosts, kubeadm: str, kubelet: 
     assert found.severity is Severity.BLOCKS
     assert words in found.saw
     assert "1.31" in found.do
+
+
+def test_swap_on_the_newcomer_blocks(hosts) -> None:
+    (found,) = judged(hosts, kubelet=Result(0, "Kubernetes v1.31.4"), signs="swap")
+    assert (found.severity, "swapoff" in found.do) == (Severity.BLOCKS, True)
+
+
+@pytest.mark.parametrize(
+    ("signs", "version", "configuration", "refused"),
+    [
+        ("", "v1.37.3", "", 0),
+        ("swap cgroup-v1", "v1.35.0", "kind: KubeletConfiguration", 2),
+        ("swap cgroup-v1", "v1.35.0", "{failSwapOn: false, failCgroupV1: false}", 0),
+        ("swap --fail-swap-on=false", "v1.35.0", "failSwapOn: true", 0),
+        ("cgroup-v1", "v1.34.3", "", 0),
+        ("cgroup-v1", "v1.34.3", "failCgroupV1: true", 1),
+    ],
+)
+def test_what_a_kubelet_refuses_depends_on_its_version_and_settings(signs, version, configuration, refused) -> None:
+    bundle = Bundle("m1", MANIFESTS, (), "", configuration)
+    assert len(list(kernel.refusals(signs, version, bundle))) == refused

@@ -1,0 +1,45 @@
+"""What a kubelet refuses in a new machine's kernel: swap, and cgroup v1. kubeadm's own preflight is not run there."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from runbook.base.shell import load
+from runbook.cluster.kubelet_log import TURN_SWAP_OFF, USE_CGROUP_V2
+from runbook.cluster.tested_versions import Series, series
+from runbook.model.bundle import Bundle
+from runbook.supervisors.kubeadm import kubelet
+
+READ = load(__file__, "kernel", "kubeadm.KERNEL")
+
+
+@dataclass(frozen=True)
+class _Refusal:
+    """``sign`` is what :data:`READ` prints. From the version ``since`` on, ``setting`` and ``flag`` default to true."""
+
+    sign: str
+    setting: str
+    flag: str
+    since: Series
+    saw: str
+    do: str
+
+
+_REFUSALS = (
+    _Refusal("swap", "failSwapOn", "--fail-swap-on", (1, 8), "swap is turned on", TURN_SWAP_OFF),
+    _Refusal("cgroup-v1", "failCgroupV1", "--fail-cgroupv1", (1, 35), "it has cgroup v1", USE_CGROUP_V2),
+)
+
+
+def refusals(said: str, version: str, bundle: Bundle) -> Iterator[tuple[str, str]]:
+    """Yield why a kubelet of this version would not start with the bundle's settings, and what to do."""
+    signs, own = said.split(), series(version)
+    for one in _REFUSALS:
+        if one.sign not in signs or f"{one.flag}=false" in signs:
+            continue
+        if any(one.setting in patch.text for patch in kubelet.patches(bundle)):
+            continue
+        value = kubelet.setting(bundle.kubelet_configuration, one.setting).lower()
+        if value == "true" or (not value and own and own >= one.since):
+            yield f"{one.saw}, so its kubelet would not start", one.do
