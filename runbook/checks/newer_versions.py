@@ -15,7 +15,7 @@ from runbook.model.step import Command, RunInputs, Target
 
 
 class NewerVersions(Check, id="NewerVersions"):
-    """Kubernetes and etcd are no newer than the versions that runbook was tested with."""
+    """Kubernetes and etcd are no newer than the tested versions."""
 
     advice = "Go on, and upgrade runbook when there is time."
     severity = Severity.WARNS
