@@ -51,9 +51,11 @@ def judge(n: Target, answers: Mapping[str, Result]) -> Read:
             found.append(other)
         else:
             warnings.append(f"the bundle has nothing from {name}, which does not have the same CA as {n.name}")
+    # The four manifests have their host's address, so they all come from the first host that has them all.
+    found.sort(key=lambda one: not needs.has_components(one))
     if differences := "; ".join(comparison.differences(found)):
         warnings.append(
-            f"the hosts differ, so the bundle has the files of {n.name} and what only others have: {differences}"
+            f"the hosts differ, so the bundle has the files of {found[0].host} and what only others have: {differences}"
         )
     bundle = capture.within_limit(reduce(comparison.united, found))
     if lacks := needs.lacks(bundle):

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from runbook.backup import metrics
 from tests.faults.kit import begins
 from tests.lab.repairkit import LEFT, MANIFESTS
 from tests.lab.test_snapshot_save import Keeper
@@ -30,7 +31,7 @@ def desk(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Keeper:
     """The hosts are empty, and the store has a snapshot with a bundle."""
     made = Keeper(fresh_lab(), tmp_path)
     made.store.mkdir(mode=0o700)
-    made.write_backup(bundle=True)
+    made.write_backup(bundle=True, metrics=str(tmp_path))
     on(made, f"echo 'kind: Policy' > {POLICY}")
     made.lab.exec("m2", ["sh", "-c", f'printf %s "$0" > {FIFTH}', pod("fifth", command=["sleep", "1000"])], check=True)
     made.save()
@@ -46,9 +47,19 @@ def init(desk: Keeper, code: int = 0, count: int = 3) -> dict:
     return json.loads(desk.runbook("init", "--fresh-hosts", *hosts, *login, *options, code=code).stdout)
 
 
+def save_an_incomplete_bundle(desk: Keeper) -> None:
+    """The restore then takes the missing key from the earlier bundle."""
+    on(desk, "rm /etc/kubernetes/pki/front-proxy-ca.key")
+    assert json.loads(desk.save(code=3).stdout)["reference"] == "bundle-not-stored"
+    assert metrics.read(metrics.file(desk.home, "test"))["last_run_success"] == 0
+    stored = sorted(desk.listed()["snapshots"], key=lambda one: one["at"])
+    assert [(one["good"], one["bundle"]["complete"]) for one in stored] == [(True, True), (True, False)]
+
+
 def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(desk: Keeper) -> None:
     key = on(desk, "cat /etc/kubernetes/pki/ca.key")[0]
     assert init(desk, 3)["reference"] == "host-not-fresh"
+    save_an_incomplete_bundle(desk)
     on(desk, f"kubeadm reset --force; echo other > {POLICY}")
     empty = on(desk, FILES)
     assert init(desk)["plan"]["spec"]["restore"]["freshHosts"]["removeNodes"] == ["m1", "m2", "m3"]

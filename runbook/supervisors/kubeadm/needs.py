@@ -84,6 +84,11 @@ def pods(bundle: Bundle) -> dict[str, StaticPod]:
     return found
 
 
+def has_components(bundle: Bundle) -> bool:
+    """Return True if kubeadm's four manifests are there, and can be parsed."""
+    return pods(bundle).keys() >= set(COMPONENTS)
+
+
 def of(bundle: Bundle) -> list[Need]:
     """Return the paths that matter, without the files that kubeadm issues for each host."""
     stems = (f"{bundle.pki}/ca", f"{bundle.pki}/front-proxy-ca", f"{bundle.etcd_pki}/ca")

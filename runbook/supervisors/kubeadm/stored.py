@@ -11,7 +11,6 @@ from typing import Any
 
 from runbook.base.text import listed, plural
 from runbook.model.bundle import Bundle
-from runbook.model.services import COMPONENTS
 from runbook.snapshots import bundles
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.sealing import Locked, Unsealable
@@ -38,7 +37,7 @@ def read_completed(
         return own
     with contextlib.suppress(bundles.NoBundle, Unsealable):
         other = bundles.read(store, bundles.nearest(store, replace(sidecar, bundle=None), signed_by), keys)
-        if not set(COMPONENTS) <= needs.pods(own).keys():  # manifests have their host's address, so they do not mix
+        if not needs.has_components(own):  # manifests have their host's address, so they do not mix
             return other
         is_ours = comparison.same_cluster(own, other)
         if planned:

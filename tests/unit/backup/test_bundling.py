@@ -146,3 +146,9 @@ def test_a_key_that_differs_between_the_hosts_is_named(host, tmp_path):
     (other := KubeadmHost(tmp_path, 2)).put({f"{TOP}/pki/sa.key": "other"})
     (warning,) = read(host, other).warnings
     assert f"{TOP}/pki/sa.key" in warning
+
+
+def test_a_host_without_one_of_the_four_manifests_only_warns_if_another_has_them(host, tmp_path):
+    host.at(API).unlink()
+    found = read(host, KubeadmHost(tmp_path, 2))
+    assert (found.why, control_plane.of(found.bundle).address, len(found.warnings)) == ("", "10.0.1.11", 1)
