@@ -100,3 +100,8 @@ def kubelet_started(n: Target) -> str:
 def fenced_by_run(n: Target) -> str:
     """Return the directory that has a file for each manifest and each unit that this run has fenced."""
     return in_run(n, "fenced")
+
+
+def virtual_ips(n: Target) -> str:
+    """Return the file that lists the addresses of a fenced host's kube-vip."""
+    return in_run(n, "vip-addresses")

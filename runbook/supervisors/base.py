@@ -168,7 +168,7 @@ class Editor(Supervisor):
         """Remove what :meth:`retire` has kept."""
 
     @abstractmethod
-    def fence(self) -> list[Command]:
+    def fence(self) -> list[Action]:
         """Stop all its services, so that they stay stopped beyond the run; see ``runbook.supervisors.fence``."""
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
@@ -33,6 +34,20 @@ def _targets(plan: Plan) -> list[str]:
     return [repair.target for repair in plan.repair if repair.verb is Verb.FENCE]
 
 
+class _Answers(NamedTuple):
+    """One host's answers to :class:`FenceSafe`. Only a member that has a status is asked the last four questions."""
+
+    status: Result
+    settings: Result
+    log: Result
+    port: Result
+    api: Result
+    listing: Result = Result(1)
+    everyone: Result = Result(1)
+    kubeadm_config: Result = Result(1)
+    workloads: Result = Result(1)
+
+
 @dataclass(frozen=True)
 class _Copy:
     """What a host shows of its data. ``empty``: its etcd has answered, and has neither sign of a real cluster."""
@@ -47,21 +62,20 @@ class _Copy:
     empty: bool
 
     @classmethod
-    def of(cls, results: Sequence[Result]) -> _Copy:
-        own, _, log, port, api, listing, everyone, config, workloads = (*results, *[Result(1)] * 4)[:9]
+    def of(cls, said: _Answers) -> _Copy:
         try:
-            members = etcd.member_list(listing.out).members if listing.ok else ()
+            members = etcd.member_list(said.listing.out).members if said.listing.ok else ()
         except ParseError:
             members = ()
         return cls(
-            own=next(iter(statuses(own)), None),
-            has_log=bool(log.out.strip()),
-            listens=bool(port.out.strip()),
-            api_ready=api.ok,
+            own=next(iter(statuses(said.status)), None),
+            has_log=bool(said.log.out.strip()),
+            listens=bool(said.port.out.strip()),
+            api_ready=said.api.ok,
             members=members,
-            everyone=statuses(everyone),
-            by_kubeadm=bool(config.out.strip()),
-            empty=all(one.ok and not one.out.strip() for one in (config, workloads)),
+            everyone=statuses(said.everyone),
+            by_kubeadm=bool(said.kubeadm_config.out.strip()),
+            empty=all(one.ok and not one.out.strip() for one in (said.kubeadm_config, said.workloads)),
         )
 
 
@@ -89,9 +103,9 @@ class FenceSafe(Check, id="FenceSafe"):
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
         """A member that answers is asked for its cluster."""
-        if not (results and statuses(results[0])):
+        if not (results and statuses(_Answers(*results).status)):
             return ()
-        api = config_of(n.plan, n.node, results[1]).api
+        api = config_of(n.plan, n.node, _Answers(*results).settings).api
         return self._of_cluster(n, api.etcd_prefix if api else ETCD_PREFIX)
 
     def may_follow(self, n: Target) -> Sequence[Command]:
@@ -104,9 +118,9 @@ class FenceSafe(Check, id="FenceSafe"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each host is judged as if all of the plan's fences stood."""
-        asked = list(heard(answers, plan.members))
-        fenced = {node.name for node, results in asked if config_of(plan, node, results[1]).fenced}
-        copies = {node.name: _Copy.of(results) for node, results in asked if node.name not in fenced}
+        asked = [(node, _Answers(*results)) for node, results in heard(answers, plan.members)]
+        fenced = {node.name for node, said in asked if config_of(plan, node, said.settings).fenced}
+        copies = {node.name: _Copy.of(said) for node, said in asked if node.name not in fenced}
         others = {name: c for name, c in copies.items() if name not in _targets(plan) and c.has_log and not c.empty}
         for name in _targets(plan):
             if not plan.node(name).is_member:

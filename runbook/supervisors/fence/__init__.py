@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 from runbook.base.shell import Script, load
 from runbook.cluster import repair_files
 from runbook.cluster.commands import in_run, look, script, silent
-from runbook.model.step import Command, Probe, Target
+from runbook.model.step import Action, Command, Probe, Target
 from runbook.supervisors.registry import editors
 from runbook.supervisors.systemd import unit
 from runbook.supervisors.systemd.supervisor import Units
@@ -28,8 +28,8 @@ LEFT = load(__file__, "left", "fence.LEFT")
 LIFT = load(__file__, "lift", "fence.LIFT")
 
 
-def put_up(n: Target) -> list[Command]:
-    """Return the commands that fence the host. The API server stops before etcd."""
+def put_up(n: Target) -> list[Action]:
+    """Return the actions that fence the host. The API server stops before etcd."""
     services = [command for each in reversed(editors(n)) for command in each.fence()]
     if not n.node.is_api_host:
         return services
@@ -59,4 +59,4 @@ def _places(n: Target, only_own: bool) -> tuple[str, ...]:
 
 def _address_words(n: Target) -> tuple[str, str]:
     own = (urlsplit(url).hostname or "" for url in (*n.node.peer_urls, *n.node.client_urls))
-    return n.node.paths.manifests, " ".join(dict.fromkeys((n.node.host, *own)))
+    return repair_files.virtual_ips(n), " ".join(dict.fromkeys((n.node.host, *own)))

@@ -15,10 +15,11 @@ from runbook.cluster.file_edits import edit_file
 from runbook.cluster.host_config import HostConfig
 from runbook.cluster.tools import with_crictl
 from runbook.model import data_places
-from runbook.model.services import ADDRESS_HOLDERS, CLIENTS, COMPONENTS, ETCD, KUBE_SYSTEM
+from runbook.model.services import CLIENTS, COMPONENTS, ETCD, KUBE_SYSTEM
 from runbook.model.step import NOTHING, Action, Command, Probe, Result, Target, probe
 from runbook.supervisors.base import Mover
 from runbook.supervisors.static_pods import (
+    address_holders,
     by_hand,
     container_logs,
     crictl,
@@ -301,14 +302,23 @@ class StaticPods(Mover):
         files = (f"{self.n.node.paths.manifests}/.{name}.yaml.removed" for name in COMPONENTS)
         return [script(repair_scripts.FORGET_RETIRED, *files, timeout=self._wait)]
 
-    def fence(self) -> list[Command]:
+    def fence(self) -> list[Action]:
         """Hide the manifests as ``.FILE.fenced``, and stop their pods. etcd is last, and may take half a minute."""
         places = (self.n.node.paths.manifests, repair_files.fenced_by_run(self.n))
-        holders = "|".join(ADDRESS_HOLDERS) if self.n.node.is_api_host else ""
-        hide = script(repair_scripts.HIDE, *places, holders, *self.config_files(), timeout=self._wait)
-        stop_holders = script(repair_scripts.STOP_HOLDERS, holders, timeout=self._wait, optional=True)
-        clients = [*self._stop(places, CLIENTS), with_crictl(self.n, stop_holders)] if holders else []
-        return [*self.start_runtime(), hide, *clients, *self._stop(places, [ETCD])]
+        files, names = in_run(self.n, "vip-manifests"), in_run(self.n, "vip-containers")
+        hide = script(repair_scripts.HIDE, *places, files, *self.config_files(), timeout=self._wait)
+        if not self.n.node.is_api_host:
+            return [*self.start_runtime(), hide, *self._stop(places, [ETCD])]
+        return [
+            *self.start_runtime(),
+            address_holders.write_list(self.n, files, address_holders.manifests),
+            hide,
+            *self._stop(places, CLIENTS),
+            address_holders.write_list(self.n, names, address_holders.containers),
+            address_holders.write_list(self.n, repair_files.virtual_ips(self.n), address_holders.addresses),
+            with_crictl(self.n, script(repair_scripts.STOP_HOLDERS, names, timeout=self._wait, optional=True)),
+            *self._stop(places, [ETCD]),
+        ]
 
     def wake(self, *services: str) -> Command:
         """Start the kubelet, or restart it if one of these components does not run."""

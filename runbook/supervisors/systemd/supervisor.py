@@ -214,7 +214,7 @@ class Units(Editor):
         """The start has removed the drop-in."""
         return []
 
-    def fence(self) -> list[Command]:
+    def fence(self) -> list[Action]:
         """Give each unit a drop-in that belongs to no run, and stop it."""
         return [self.fence_units(grace, *units) for group, grace in GRACE if (units := self._units(group))]
 

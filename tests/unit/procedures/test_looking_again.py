@@ -119,3 +119,10 @@ def test_finish_needs_the_revision_of_the_snapshot(kept: int, covered: bool) -> 
 def test_a_member_that_leads_an_empty_cluster_with_the_old_ids_does_not_serve() -> None:
     everyone = json.loads(status(1, 3).out) + json.loads(status(2, leader=2).out)
     assert not passes(etcd.keeps_quorum(M1, REPLACING.repair[0], votes=False), listing(1, 2, 3), json.dumps(everyone))
+
+
+def test_finish_asks_the_host_that_keeps_a_copy_of_the_history() -> None:
+    planned = plan("restart: m1, keepHistory: m2")
+    assert [n.name for n in planned.nodes if for_plan(planned).serves(Target(planned, RunInputs(), n)).questions] == [
+        "m2"
+    ]

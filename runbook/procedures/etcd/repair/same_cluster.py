@@ -65,8 +65,8 @@ def note(n: Target) -> Command:
     return script(scripts.NOTE_CLUSTER, in_run(n, NOTE), *_etcdctl(n).words(), timeout=4 * ANSWER)
 
 
-def as_noted(n: Target) -> Probe:
-    """The host's own member has the noted cluster, and has not gone back in time."""
+def as_noted(n: Target, kept: str = SNAPSHOT) -> Probe:
+    """The host's own member has the noted cluster, and has not gone back in time. Without a note, ``kept`` tells."""
 
     def judge(result: Result) -> str:
         if result.code == NOT_IN_SNAPSHOT:
@@ -81,7 +81,7 @@ def as_noted(n: Target) -> Probe:
             return f"etcd is at revision {now.revision}, but was at {then.revision} when the repair began"
         return ""
 
-    words = (in_run(n, NOTE), in_run(n, SNAPSHOT), *_etcdctl(n).words())
+    words = (in_run(n, NOTE), in_run(n, kept), *_etcdctl(n).words())
     ask = script(scripts.COMPARE_CLUSTER, *words, timeout=4 * ANSWER)
     return probe("etcd has the cluster with which the repair began", ask, judge, slow=True)
 

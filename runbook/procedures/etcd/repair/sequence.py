@@ -8,6 +8,7 @@ from itertools import groupby
 from typing import assert_never
 
 from runbook.cluster.commands import in_run
+from runbook.cluster.repair_files import HISTORY
 from runbook.model import repair_order
 from runbook.model.procedure import Procedure
 from runbook.model.repair import JOINING, LEAVING, NOSPACE, Repair, Verb
@@ -108,7 +109,8 @@ def _doubted(n: Target) -> set[str]:
 def _serves(n: Target) -> Probe:
     """Before `finish` removes old data and the snapshot, each witness must serve the cluster that was repaired."""
     if n.name not in repair_order.witnesses(n.plan, n.bound.absent):
-        return NOTHING
+        keeps_history = _is_member(n) and any(repair.keep_history == n.name for repair in n.plan.repair)
+        return same_cluster.as_noted(n, HISTORY).within(5) if keeps_history else NOTHING
     return (etcd.has_leader(n) & same_cluster.as_noted(n) & same_cluster.covers_snapshot(n)).within(5)
 
 

@@ -1,4 +1,4 @@
-# Arguments: manifest directory, the run's directory for what it fences, a pattern for the holders of a virtual IP or "",
+# Arguments: manifest directory, the run's directory for what it fences, the list of the holders of a virtual IP,
 # files. Copies these manifests to ``.FILE.fenced``, which the kubelet ignores; ``stop.sh`` then removes them. A holder's
 # manifest is removed at once.
 
@@ -21,7 +21,7 @@ for path in "$from"/*; do
   case " $* " in
     *" $f "*) hide "$f" ;;
     *)
-      if [ -n "$holders" ] && { printf '%s\n' "$f"; cat -- "$path"; } | grep -Eq -- "$holders"; then
+      if grep -qsxF -e "$f" -- "$holders"; then
         hide "$f"
         rm -f -- "$path"
       fi ;;

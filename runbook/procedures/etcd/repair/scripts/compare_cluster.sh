@@ -1,5 +1,5 @@
 # Arguments: the file of note_cluster.sh, the repair's snapshot, then etcdctl with its flags. Prints the member's identity
-# now, and as noted. A run of 0.3.0 has no note: its snapshot must then have the UID, or this ends with 4. Read-only.
+# now, and as noted. Without a note, as in a run of 0.3.0, the snapshot must have the UID, or this ends with 4. Read-only.
 # shellcheck disable=SC2154 # identity.sh sets `identity` and `key`
 
 note=$1 snapshot=$2

@@ -1,0 +1,55 @@
+"""Find the static pods that hold a virtual IP, for a fence. Each function reads ``manifest_files.READ``'s output."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from itertools import pairwise
+
+from runbook.model.services import ADDRESS_HOLDERS
+from runbook.model.step import Target, Upload
+from runbook.supervisors.static_pods import manifest_files
+from runbook.supervisors.static_pods.pod_manifest import Container
+
+VARIABLES, FLAGS = ("address", "vip_address"), ("--address", "--vip")
+"""Where kube-vip is told its address. That may be a DNS name, or two addresses with a comma."""
+
+
+def _holders(text: str) -> list[tuple[str, Container]]:
+    files = manifest_files.files(text).values()
+    pods = {file.name: file.pod for file in files if file.pod and file.name not in manifest_files.FOUR}
+    return [
+        (name, container)
+        for name, pod in pods.items()
+        for container in pod.containers
+        if any(program in pod.name or container.runs(program) for program in ADDRESS_HOLDERS)
+    ]
+
+
+def manifests(text: str) -> list[str]:
+    """Return the names of their files."""
+    return [name for name, _ in _holders(text)]
+
+
+def containers(text: str) -> list[str]:
+    """Return the names of their containers."""
+    return [container.name for _, container in _holders(text)]
+
+
+def addresses(text: str) -> list[str]:
+    """Return the addresses that they name. keepalived has its own in a configuration file."""
+    found = []
+    for _, container in _holders(text):
+        words = [part for word in container.command for part in word.split("=", 1)]
+        found += [value for flag, value in pairwise(words) if flag in FLAGS]
+        found += [value.text for name, value in container.variables.items() if name in VARIABLES]
+    return [one.strip() for value in found for one in value.split(",")]
+
+
+def write_list(n: Target, path: str, find: Callable[[str], list[str]]) -> Upload:
+    """Return the action that writes the result of one of these functions to the host, one entry on each line."""
+
+    def lines(text: str) -> str:
+        return "".join(f"{one}\n" for one in find(text))
+
+    what = f"the {find.__name__} of {' and '.join(ADDRESS_HOLDERS)}"
+    return Upload(path, "", what, timeout=n.plan.timeouts.command, printed_by=manifest_files.read_all(n), through=lines)
