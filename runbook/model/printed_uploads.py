@@ -27,4 +27,6 @@ def filled(upload: Upload, ask: Callable[[Command], Result]) -> Upload | Result:
     except ParseError as error:
         return Result(1, err=f"cannot write {what}: {error}")
     digest = sha256(content).hexdigest()
-    return replace(upload, sha256=digest, content=content, source_node=None, printed_by=None, secret=bool(content))
+    source = upload.source if content else ""  # without data to receive, a host takes the source for a path
+    made = replace(upload, source=source, source_node=None, printed_by=None)
+    return replace(made, sha256=digest, content=content, secret=bool(content))

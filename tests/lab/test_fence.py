@@ -125,7 +125,8 @@ def test_a_fence_on_another_layout(layout: dict, fresh_lab, tmp_path: Path) -> N
         key: part for key, part in whole["spec"].items() if key not in ("snapshot", "cluster", "restore", "workers")
     }
 
-    spec["verify"] = {"rbac": ["clusterrole/cluster-admin"]}
+    if has_api:
+        spec["verify"] = {"rbac": ["clusterrole/cluster-admin"]}
 
     def repair(*entries: dict) -> None:
         (file := tmp_path / "repair.yaml").write_text(
