@@ -3,11 +3,21 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
-from runbook.cluster.identity import Marks
+from runbook.base.errors import Refused
+from runbook.cluster.identity import BY_KUBEADM, Marks
+from runbook.restore.rollback_source import KeptData
+from runbook.snapshots import scratch
+from runbook.snapshots.format.bolt_writer import write_snapshot
+from runbook.snapshots.recovery.disks import CopiedDisk
 from runbook.snapshots.recovery.election import Standing, elect, field_of
+from runbook.snapshots.recovery.keyspace import ENCRYPTED, Keyspace
+from runbook.snapshots.recovery.rebuild import opened
+from runbook.snapshots.wal.requests import PUT
+from tests.support.wal import proto
 from tests.unit.snapshots.recovery.test_election import Kept, member, wiped
 
 IN_USE = Marks("a", workloads=True)
@@ -46,3 +56,29 @@ def test_a_database_without_its_log_is_judged_by_its_uid(uid: str, histories: tu
     assert elect([*logs, last]).histories == histories
     named = elect([*logs, last], "m1")
     assert (named.dispute, named.standing["m3"]) == ("", Standing.OTHER if histories else Standing.NO_LOG)
+
+
+@pytest.mark.parametrize("marks", [Marks("a"), Marks("a", set_up=True)], ids=["empty", "built anew"])
+def test_a_rollback_takes_no_new_cluster_for_a_database_that_it_cannot_restore(marks: Marks) -> None:
+    new = [replace(member(n, 90, history="masterleases"), marks=marks) for n in (1, 2)]
+    last = replace(member(3, 50), log=None, entries=Kept(), marks=Marks("b", set_up=True))
+    disks = [CopiedDisk(Path("/nonexistent"), one.name) for one in (*new, last)]
+    for disk, one in zip(disks, (*new, last), strict=True):
+        disk.close()
+        disk.log, disk.entries, disk.position, disk.marks = one.log, one.entries, one.database, one.marks
+    with pytest.raises(Refused) as caught:
+        KeptData(disks, []).source()
+    assert caught.value.reference == "members-disagree"
+
+
+def test_an_encrypted_kube_system_identifies_its_cluster_until_it_is_written_again() -> None:
+    def uid(*values: bytes) -> str:
+        with scratch.room(0) as empty, scratch.room(0) as spool:
+            write_snapshot(empty, {b"key": ()})
+            keyspace = Keyspace(opened(empty), spool)
+            for value in values:
+                keyspace.apply(proto((PUT, proto((1, b"/registry/namespaces/kube-system"), (2, ENCRYPTED + value)))))
+            return keyspace.marks(BY_KUBEADM).uid
+
+    assert uid(b"one") == uid(b"one") != uid(b"other")
+    assert not uid(b"one", b"other")
