@@ -145,7 +145,14 @@ def _replace(c: Cluster) -> Work:
     by_hand = [_new_host(m) if c.stacked else _new_member(m) for m in gone]
     if not c.stacked and (misled := [m for m in failed if m.data in (Data.EMPTY, Data.FOREIGN, Data.CORRUPT)]):
         by_hand.append(f"then restart each API server, one at a time: it may have cached wrong data of {names(misled)}")
-    return Work([*renewed, *repairs], by_hand)
+    return Work(_empty_stopped_first(c, [*renewed, *repairs]), by_hand)
+
+
+def _empty_stopped_first(c: Cluster, repairs: list[Repair]) -> list[Repair]:
+    """Put fences before a replacement, unless it begins by stopping the only API server that reads an empty cluster."""
+    empty = [m.name for m in fencing.serving_empty(c) if not m.no_manifest]
+    at_once = c.stacked and empty == [one.target for one in repairs[:1] if one.verb is not Verb.RENEW]
+    return repairs if at_once else [*(Repair(Verb.FENCE, name) for name in empty), *repairs]
 
 
 def before_restore(c: Cluster, *, starts_kubelets: bool) -> Work:
@@ -180,9 +187,9 @@ def keeping_history(c: Cluster, repairs: Sequence[Repair]) -> Sequence[Repair]:
 
     A fence starts nothing, and the other entries begin with a snapshot anyway.
     """
-    first, *others = repairs
-    starts = first.verb in (Verb.RESTART, Verb.RENEW, Verb.ADD, Verb.PREPARE)
-    return [replace(first, keep_history=keeper(c)), *others] if starts else repairs
+    first = next((one for one in repairs if one.verb is not Verb.FENCE), None)
+    unsaved = (Verb.RESTART, Verb.RENEW, Verb.ADD, Verb.PREPARE)
+    return [replace(one, keep_history=keeper(c)) if one is first and one.verb in unsaved else one for one in repairs]
 
 
 def after_investigation(c: Cluster) -> Work:

@@ -53,3 +53,12 @@ def test_no_repair_starts_a_fenced_host_on_its_own_data(state, expired):
             starts = one.target == "m1" and one.verb in (Verb.RESTART, Verb.RENEW) and not one.files_only
             assert not starts, other
             assert "m1" not in one.then_start, other
+
+
+@pytest.mark.parametrize(
+    ("states", "stacked", "fenced"),
+    [("empty up up", True, []), ("empty up up", False, ["m1"]), ("empty empty up up up", True, ["m1", "m2"])],
+)
+def test_a_replacement_begins_with_a_fence_unless_it_stops_the_empty_cluster_at_once(states, stacked, fenced):
+    repairs = REPAIRS[Kind.REPLACE](cluster(states, stacked=stacked)).repairs
+    assert [(at, one.target) for at, one in enumerate(repairs) if one.verb is Verb.FENCE] == list(enumerate(fenced))
