@@ -72,6 +72,8 @@ class Way:
     digest: str = ""
     losses: tuple[Loss, ...] = ()
     """What ``loses`` says, for programs."""
+    extract: str = ""
+    """The command that saves a deleted namespace's objects from ``source``, without a restore."""
 
 
 def decide(cluster: Cluster) -> list[Way]:

@@ -50,7 +50,8 @@ _MESSAGES = {
     Cause.FLAG: "flag provided but not defined|unknown flag|invalid (?:boolean )?value |failed to verify flags"
     "|couldn't find local name|but missing from --initial-|has duplicate url|conflicting environment variable",
     Cause.VERSION: "invalid downgrade|cannot be downgraded|incompatible with current running cluster"
-    "|illegal v2store content|cannot detect storage schema version",
+    "|illegal v2store content|cannot detect storage schema version"
+    r"|version \W*[\d.]+\W* is not supported|too many learner members in cluster",
     Cause.INCONSISTENT: "found data inconsistency with peers",
     Cause.REMOVED: "has been permanently removed from the cluster",
     Cause.JOIN: "has already been bootstrapped|cannot fetch cluster info from peer urls|error validating peerURLs",

@@ -18,6 +18,7 @@ from runbook.discovery.output_file import free_name, write
 from runbook.model.plan import BY_TRIAGE
 from runbook.triage.by_hand import by_hand
 from runbook.triage.decision import Kind, Way
+from runbook.triage.deletions import to_undo
 from runbook.triage.facts import KUBELET, Data, names
 from runbook.triage.fencing import real_data, serving_empty
 from runbook.triage.repair_plans import Writer
@@ -91,6 +92,10 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
         api = f"the API on {names(wiped)}" if cluster.stacked else "the API"
         steps.append(by_hand(f"keep the workers away from {api} until the run stops it: {danger}"))
     way = replace(way, plan=str(file) if out else "", steps=tuple(steps))
+    if out and way.id is Kind.POINT and not cluster.lacks_object:
+        lost = to_undo(cluster.deletions)[-1].namespace
+        words = ("runbook", "snapshot", "extract", way.source, "--plan", str(file), "-n", lost, "-o", f"{lost}.yaml")
+        way = replace(way, extract=shlex.join(words))
     way = writer.with_run(way, needed.repairs, f"before-{way.id}", "puts etcd.yaml right, and starts the kubelets")
     steps, name = list(way.steps), shlex.quote(str(file))
     steps.append(NextStep(preview_command(made.draft, there, name), "shows what is lost; changes nothing"))

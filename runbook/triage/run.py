@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
@@ -15,7 +15,6 @@ from runbook.planfile import load as planfile
 from runbook.triage import membership, restores, unnamed_hosts
 from runbook.triage.by_hand import investigation
 from runbook.triage.decision import Kind, Way, choices, decide, warnings, with_fence_first
-from runbook.triage.deletions import to_undo
 from runbook.triage.examine import examine, refuse_locked
 from runbook.triage.facts import Cluster
 from runbook.triage.repair_plans import Digest, Writer
@@ -81,7 +80,8 @@ def run(asked: Request, since: float, out: Path | None, digest: Digest, tell: Ca
     ways = list(map(with_steps, decide(cluster)))
     if not stops_empty_cluster(cluster, ways[0]):
         ways = with_fence_first(ways)
-    notes += _extraction(cluster, ways)
+    for way in (way for way in ways if way.extract):
+        notes.append(("extract-instead", f"to save a deleted namespace without a restore, type `{way.extract}`"))
     histories = {
         hosts: restores.with_plan(way, writer, asked, seen, f"history-{hosts[0]}")
         for hosts, way in choices(cluster).items()
@@ -94,12 +94,3 @@ def _again(asked: Request, cluster: Cluster, user: str, out: Path | None) -> Nex
     more = [f"{user}@[{host}]" if ":" in host else f"{user}@{host}" for host in unnamed_hosts.to_name(cluster)]
     typed = asked.to([*asked.hosts, *more]) + (f" -o {shlex.quote(str(out))}" if out else "")
     return NextStep(typed, "reads all hosts" if cluster.runs_elsewhere else "afterwards: shows what is left to do")
-
-
-def _extraction(cluster: Cluster, ways: Sequence[Way]) -> Iterator[tuple[str, str]]:
-    """Yield the warning with the command that saves a deleted namespace, which needs no restore and no quorum."""
-    point = next(way for way in ways if way.id is Kind.POINT)
-    if point.plan and not (point.digest or cluster.lacks_object):
-        name = to_undo(cluster.deletions)[-1].namespace
-        words = ("runbook", "snapshot", "extract", point.source, "--plan", point.plan, "-n", name, "-o", f"{name}.yaml")
-        yield "extract-instead", f"to save the objects of {name} without a restore, type `{shlex.join(words)}`"

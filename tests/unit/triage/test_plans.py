@@ -13,7 +13,7 @@ from runbook.triage.decision import Kind, decide
 from runbook.triage.repair_plans import Writer
 from runbook.triage.restores import with_plan
 from tests.unit.discovery.test_init import ALL, Desk
-from tests.unit.triage.test_decision import cluster
+from tests.unit.triage.test_decision import DELETED, cluster
 
 
 def test_a_plan_shows_that_triage_chose_its_source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -40,3 +40,13 @@ def test_only_the_restore_of_a_dead_cluster_starts_its_kubelets(
     way = with_plan(way, Writer(c, Draft(), tmp_path, str), *calls[0][:2])
     assert load(tmp_path / "snapshot.yaml").restore.start_kubelet == starts
     assert Path(way.plan).name == ("before-snapshot.yaml" if prepared else "snapshot.yaml")
+
+
+def test_the_objects_can_be_extracted_before_the_hosts_are_prepared(tmp_path, monkeypatch):
+    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from
+    monkeypatch.setattr(init, "plan_from", lambda *given: calls.append(given) or plan_from(*given))
+    desk.init(*ALL)
+    c = cluster("up up stopped", deletions=DELETED)
+    way = next(way for way in decide(c) if way.id is Kind.POINT)
+    way = with_plan(way, Writer(c, Draft(), tmp_path, str), *calls[0][:2])
+    assert f"--plan {tmp_path}/point-in-time.yaml -n payments" in way.extract
