@@ -11,11 +11,22 @@ import pytest
 from tests.real import customs, members
 from tests.real.cluster import is_serving
 from tests.real.desk import RealDesk
-from tests.real.judge import NOTES, eventually
+from tests.real.judge import NOTES, eventually, servers_not_ready
 from tests.real.repairs import assert_whole, loop
 from tests.real.writer import Writer
 
 pytestmark = [pytest.mark.real, pytest.mark.never_restored]
+
+
+def list_only_itself(desk: RealDesk) -> None:
+    """Give the first node the etcd.yaml of `kubeadm init` or `upgrade` again, if a replacement has changed it."""
+    lab, first, file = desk.lab, desk.lab.nodes[0], f"{customs.MANIFESTS}/etcd.yaml"
+    alone = f"--initial-cluster={first.name}=https://{first.ip}:2380"
+    edit = f'/--initial-cluster-state/d; s|--initial-cluster=[^" ]*|{alone}|'
+    lab.exec(first.name, ["sh", "-ec", 'sed "$0" "$1" > /root/new; mv /root/new "$1"', edit, file], check=True)
+    runs = ["pgrep", "-f", f"^etcd .*{alone} "]
+    eventually("etcd runs with it", lambda: "" if lab.exec(first.name, runs).stdout else "not yet")
+    eventually("the API servers are ready", lambda: servers_not_ready(lab))
 
 
 def start_empty(desk: RealDesk) -> None:
@@ -51,6 +62,7 @@ def test_one_host_named(desk: RealDesk) -> None:
     """The first node is wiped. The responder names only that host, and an old snapshot."""
     lab, (first, second, third) = desk.lab, desk.lab.nodes
     customs.customise(lab)
+    list_only_itself(desk)
     desk.take_snapshot()
     named = ("--host", f"root@{first.ip}", *map(str, desk.hosts()[-4:]), "--snapshot", str(desk.snapshot))
     with Writer(lab, third) as writer:
@@ -73,6 +85,7 @@ def test_fenced_first(desk: RealDesk) -> None:
     """Two disks are wiped, and the third host's certificates have expired. The first run ends the empty cluster."""
     lab, (first, second, third) = desk.lab, desk.lab.nodes
     customs.customise(lab)
+    list_only_itself(desk)
     # The namespace `default` exists in an empty cluster too.
     with Writer(lab, third) as before, Writer(lab, into="default") as anywhere:
         before.wait_for(40)
