@@ -10,6 +10,7 @@ from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.commands import is_member, script, ssh_command
 from runbook.checks.scripts import shell
+from runbook.model import data_places
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
@@ -50,7 +51,7 @@ class DataDirectory(Check, id="DataDirectory"):
     def asks(self, n: Target) -> Sequence[Command]:
         """Data and WAL directory: type, mount points, hidden files."""
         moves = is_member(n) and concerns.moves_data(n.plan, n.node)
-        return [script(LOOK, n.node.paths.data_dir, n.node.paths.wal_dir)] if moves else ()
+        return [script(LOOK, data_places.before_swap(n), n.node.paths.wal_dir)] if moves else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The directory itself may be a mount point, because only its children are renamed."""
