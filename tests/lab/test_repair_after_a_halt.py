@@ -17,6 +17,7 @@ pytestmark = pytest.mark.lab
 
 def restart_with(desk: Responder, host: str, flag: str) -> None:
     do(desk, f"stop {host}")
+    on(desk, host, "crictl pods -q --label component=etcd | xargs -r crictl stopp")
     on(desk, host, f"sed -i 's/^\\( *- \\)--name=.*/&\\n\\1{flag}/' {MANIFESTS}/etcd.yaml")
     do(desk, f"start {host}")
     eventually("etcd answers", lambda: desk.etcdctl(host, "get", "x", "-w", "json"), every=1)

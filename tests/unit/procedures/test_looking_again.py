@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+from itertools import takewhile
 
 import pytest
 
@@ -126,3 +127,14 @@ def test_finish_asks_the_host_that_keeps_a_copy_of_the_history() -> None:
     assert [n.name for n in planned.nodes if for_plan(planned).serves(Target(planned, RunInputs(), n)).questions] == [
         "m2"
     ]
+
+
+@pytest.mark.parametrize(
+    "entries", ["add: m1; add: m3", "remove: m1; remove: m3; add: m1; add: m3", "replace: m1; replace: m3"]
+)
+def test_no_newcomer_is_asked_for_the_cluster_before_it_has_joined(entries: str) -> None:
+    planned = plan(entries)
+    early = takewhile(lambda step: not step.id().startswith("StartClients"), for_plan(planned).steps)
+    assert [
+        step.id() for step in early if step.elsewhere(Target(planned, RunInputs(), planned.node("m1"))).questions
+    ] == []

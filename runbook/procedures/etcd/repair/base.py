@@ -23,6 +23,8 @@ class RepairStep(Step, base=True):
 
     def __init__(self, at: int, repair: Repair, nodes: Sequence[str] = ()) -> None:
         self.at, self.repair, self.nodes = at, repair, tuple(nodes) or (repair.target,)
+        self.runs_at = at
+        """The entry whose members etcd has when the step runs: an earlier one if the step is brought forward."""
         it = ", ".join(self.nodes)
         self.short, self.after, self.stays = (text.format(it=it) for text in (self.label, self.after, self.stays))
 
@@ -42,7 +44,7 @@ class RepairStep(Step, base=True):
 
     def witness(self, n: Target) -> str:
         """Return the node through whose member the step's repair talks to etcd."""
-        return repair_order.witness_of(n.plan, self.at, n.bound.absent)
+        return repair_order.witness_of(n.plan, self.runs_at, n.bound.absent)
 
     def still_safe(self, n: Target) -> Probe:
         """Return what must hold on the step's own host. Unlike ``ready``, it is asked before every attempt."""

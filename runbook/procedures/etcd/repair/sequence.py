@@ -119,11 +119,13 @@ def _steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:
     saved = issued = False
     for verb, group in groupby(enumerate(repairs), lambda entry: entry[1].verb):
         entries = list(group)
-        yield from (KeepHistory(at, one, [one.keep_history]) for at, one in entries if one.keep_history)
+        yield from (
+            _before(entries, KeepHistory(at, one, [one.keep_history])) for at, one in entries if one.keep_history
+        )
         if verb in (*LEAVING, *JOINING) and not issued:
             issued = True
             for at in repair_order.newcomers(repairs).values():
-                yield _until_promoted(issuing.IssueFiles, at, repairs[at])
+                yield _before(entries, _until_promoted(issuing.IssueFiles, at, repairs[at]))
         steps = list(_of_group(verb, entries, repairs, nodes))
         if verb in (*LEAVING, Verb.CLEAR_ALARM) and not saved:
             saved = True
@@ -160,11 +162,9 @@ def _of_group(verb: Verb, entries: Entries, repairs: Sequence[Repair], nodes: Se
 def _add(entries: Entries) -> Iterator[Step]:
     """All newcomers are prepared first: two voters survive no failure, so that time must be short."""
     for entry in entries:
-        yield from (
-            members.StopClients(*entry),
-            members.StopMember(*entry),
-            _until_promoted(members.SetDataAside, *entry),
-        )
+        yield _before(entries, members.StopClients(*entry))
+        yield _before(entries, members.StopMember(*entry))
+        yield _before(entries, _until_promoted(members.SetDataAside, *entry))
     for entry in entries:
         yield from _join(*entry)
 
@@ -193,7 +193,13 @@ def _remove(at: int, repair: Repair, nodes: Sequence[str], later: Sequence[Repai
         yield alarms.DisarmCorrupt(at, repair)
 
 
-def _until_promoted(kind: type[RepairStep], at: int, repair: Repair) -> Step:
+def _before(entries: Entries, step: RepairStep) -> Step:
+    """Return a step that runs before the first of these entries, when none of their newcomers can be its witness."""
+    step.runs_at, _ = entries[0]
+    return step
+
+
+def _until_promoted(kind: type[RepairStep], at: int, repair: Repair) -> RepairStep:
     """Return a step whose undo would stop a voter."""
     step = kind(at, repair)
     step.until = members.Promote(at, repair).id()
