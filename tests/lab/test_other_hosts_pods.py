@@ -257,7 +257,7 @@ def test_a_living_member_whose_clients_are_elsewhere(third: Desk) -> None:
         put(third.lab, "m1", "etcd.yaml", before)
         eventually("etcd listens on its port again", lambda: listens(2379) and listens(2380))
     assert mentions(said, "m1", "https://10.0.1.10:2380", "etcd.yaml", "m3"), said
-    assert third.blocker("Peers", "https://10.0.1.10:2380")["do"] != ADD_MEMBER, "it is not known to be a member"
+    assert third.blocker("Peers", "https://10.0.1.10:2380")["do"] == ADD_MEMBER, "its peer port lists the members"
 
 
 def test_members_that_cannot_be_known(third: Desk) -> None:

@@ -16,7 +16,7 @@ WORKSPACE, MEMBER = "/var/lib/etcd-runbook", "/var/lib/etcd/member"
 
 
 def warnings(desk: Responder) -> list[dict]:
-    found = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json").stdout)["findings"]
+    found = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json", code=None).stdout)["findings"]
     return [one for one in found if (one["check"], one["severity"]) == ("WayBack", "warns")]
 
 

@@ -53,7 +53,8 @@ class WayBack(Check, id="WayBack"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only warn: the restore itself needs none of this."""
         snapshot = snapshot_size(plan, answers) or 0
-        yield from self._old_data(plan, answers)
+        if not bound.joining:  # one node that catches up says nothing about the others
+            yield from self._old_data(plan, answers)
         for node, (look, mount, _) in heard(answers, plan.members):
             words = [line.split() for line in look.out.splitlines()]
             numbers = {kind: [[whole(w) for w in row[1:]] for row in words if row[:1] == [kind]] for kind in KINDS}
