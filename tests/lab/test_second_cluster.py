@@ -54,3 +54,14 @@ def test_a_copy_on_a_host_outside_the_cluster_goes_on_with_a_warning(desk: Respo
     assert not list(desk.home.glob("state/runs/*/grow.yaml"))
     again = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json", code=None).stdout)["findings"]
     assert [one["do"] for one in again if one["check"] == "Peers"] == [KEEP_APART]
+
+
+def test_the_newer_data_of_hosts_that_were_left_out_can_be_restored(desk: Responder) -> None:
+    do(desk, "stop m2 m3")
+    desk.runbook("run", desk.plan, "--yes")
+    assert desk.triage()["recommended"] == "investigate"
+    for name in ("m2", "m3"):
+        on(desk, name, "systemctl start kubelet")
+    desk.runbook("init", *desk.logins(), "--snapshot", "member://m2?force=true", "-o", desk.plan, "--force")
+    desk.runbook("run", desk.plan, "--yes")
+    assert [desk.get(name, "era") for name in members(desk)] == ["lost"] * 3

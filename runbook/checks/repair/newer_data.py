@@ -125,8 +125,9 @@ class NewerData(Check, id="NewerData"):
         data = f"{node.paths.data_dir}/member"
         rename = ssh_command(node, "mv", "-T", data, f"{data}.unwanted")
         do = (
-            f"to keep it, restore all hosts from it with a plan of `runbook init --snapshot member://{node.name}`; to "
-            f"give it up, keep etcd there stopped and rename it: {rename}"
+            f"to keep it, restore all hosts with spec.snapshot.from set to member://{node.name}?force=true, which "
+            "drops what the cluster has written since; to give it up, keep etcd there stopped and rename it: "
+            f"{rename}"
         )
         return self.blocks(node.name, saw, do)
 
