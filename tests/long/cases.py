@@ -18,6 +18,7 @@ from tests.real.__main__ import SCENARIOS
 from tests.real.building import NEWEST
 
 OLDER_KUBERNETES = {
+    "1.34.3": "later_kubeadm",
     "1.31.4": "plain rollback destroyed corrupt_member reset_host phantom_voter expired last_disk",
     "1.29.4": "plain rollback destroyed",
 }
