@@ -75,7 +75,7 @@ def restore_twice(desk: Responder) -> None:
     assert not fence_files(desk, "m1")
 
 
-def test_a_fence_lasts_until_the_host_is_replaced(desk: Responder) -> None:
+def test_a_fence_lasts_until_the_host_joins_again(desk: Responder) -> None:
     desk.runbook("run", plan(desk, {"fence": "m2"}), "--yes", code=3)
     assert desk.blocker("FenceSafe", "")
     alone = plan(desk, {"fence": "m1"}, nodes="m1")
@@ -91,11 +91,13 @@ def test_a_fence_lasts_until_the_host_is_replaced(desk: Responder) -> None:
     do(desk, "crash m1", "boot m1")
     desk.runbook("run", plan(desk, {"restart": "m1"}), "--yes", code=3)
     assert desk.blocker("StaysFenced", "")
+    desk.runbook("run", plan(desk, {"remove": "m1"}), "--yes")
+    desk.runbook("finish", "--yes")
     desk.kill_at(
-        ("run", plan(desk, {"replace": "m1"}), "--yes"),
+        ("run", plan(desk, {"add": "m1"}), "--yes"),
         lambda line: (line.get("step"), line["event"]) == ("StartLearner-1", "end"),
     )
-    desk.runbook("rollback", "--give-up")
+    desk.runbook("rollback")
     desk.runbook("finish", "--yes")
     assert (fence_files(desk, "m1"), on(desk, "m1", f"ls {MANIFESTS}"), is_silent(desk, "m1")) == (before, "", True)
     desk.runbook("run", plan(desk, {"add": "m1"}), "--yes")
@@ -125,8 +127,7 @@ def test_a_fence_on_another_layout(layout: dict, fresh_lab, tmp_path: Path) -> N
         key: part for key, part in whole["spec"].items() if key not in ("snapshot", "cluster", "restore", "workers")
     }
 
-    if has_api:
-        spec["verify"] = {"rbac": ["clusterrole/cluster-admin"]}
+    spec.pop("verify", None)  # the lab's API server turns to another member only when it is asked for its health
 
     def repair(*entries: dict) -> None:
         (file := tmp_path / "repair.yaml").write_text(

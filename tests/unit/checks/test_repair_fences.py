@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from runbook.checks.repair.fences import FencedAddress, FenceSafe
-from runbook.model.step import Result, RunInputs
+from runbook.checks.verify.workloads import Secrets
+from runbook.model.step import Result, RunInputs, Target
 from tests.support.repair_plans import plan
 from tests.unit.checks.test_repair_quorum import status
 from tests.unit.procedures.test_looking_again import listing
@@ -49,3 +52,9 @@ def test_an_address_that_stays_is_named_with_its_command() -> None:
     (found,) = FencedAddress().judge(plan("fence: m1"), RunInputs(), {"m1": (NO, Result(0, "10.0.1.99/32 eth0\n"))})
     assert found.severity == "warns"
     assert "ip address del 10.0.1.99/32 dev eth0" in found.do
+
+
+def test_the_plans_secrets_are_not_read_on_a_fenced_host() -> None:
+    planned = plan("fence: m1")
+    planned = replace(planned, verify=replace(planned.verify, secrets=("default/known",)))
+    assert [n.name for n in planned.nodes if Secrets().asks(Target(planned, RunInputs(), n))] == ["m2", "m3"]

@@ -1,0 +1,30 @@
+"""Where a repair leaves a fenced manifest, in a real shell."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+from runbook.supervisors import fence
+from runbook.supervisors.static_pods import repair_scripts, scripts
+
+
+def test_only_a_start_that_lifts_gives_it_to_the_kubelet_and_the_undo_hides_it_again(tmp_path: Path) -> None:
+    (manifests := tmp_path / "manifests").mkdir()
+    hidden, places = [".etcd.yaml.fenced", ".vip.yaml.fenced"], (manifests, tmp_path / "saved")
+    for name in hidden:
+        (manifests / name).write_text(name)
+
+    def after(script: str, *words: object) -> list[str]:
+        subprocess.run(["sh", "-c", script, "runbook", *map(str, words)], check=True, capture_output=True)
+        return sorted(file.name for file in manifests.iterdir())
+
+    assert after(repair_scripts.KEEP, *places, "", "etcd.yaml") == hidden
+    assert after(scripts.START, *places, "run", "", "", "etcd") == hidden
+    assert after(scripts.START, *places, "run", "", "lift", "etcd") == [".vip.yaml.fenced", "etcd.yaml"]
+    after(repair_scripts.KEEP, *places, "", "etcd.yaml")
+    after(scripts.PARK, *places, "etcd")
+    assert after(repair_scripts.PUT_BACK, scripts.START, *places, "run", "etcd") == hidden
+    assert after(repair_scripts.RETIRE, *places) == hidden
+    assert after(fence.LIFT, manifests, tmp_path, tmp_path / "of-another-run", tmp_path) == hidden
+    assert after(fence.LIFT, manifests, tmp_path, "", tmp_path) == ["etcd.yaml", "vip.yaml"]
