@@ -119,6 +119,8 @@ def test_a_restore_lifts_the_fence(desk: Responder) -> None:
 )
 def test_a_fence_on_another_layout(layout: dict, fresh_lab, tmp_path: Path) -> None:
     desk = furnished(Responder(fresh_lab(**layout), tmp_path))
+    if layout.get("units") == "all":  # such a lab has none, and `assert_whole` looks for it
+        desk.put("/registry/configmaps/kube-system/kubeadm-config", "{}")
     has_api = "units" in layout
     if has_api:
         on(desk, "m1", KEEPALIVED)
