@@ -72,7 +72,11 @@ def statements(past: RunState) -> list[str]:
     """Return what the run's state means for the cluster."""
     stays = what_stays(past)
     kept = [] if past.closed or past.finishing or not changed(past) else [KEPT]
+    if all(repair.verb is Verb.FENCE for repair in past.repairs):
+        kept = []
     if past.state == "complete":
+        if fenced := listed(repair_order.fenced(past.repairs)):
+            kept.append(f"the fence on {fenced} outlasts a reboot and `finish`; `replace`, `add` or a restore lifts it")
         done = listed(str(repair) for repair in past.repairs)
         return [f"the repair was verified at {stamp(past.done_at(past.step_that(Effect.VERIFIES)))}: {done}", *kept]
     if not changed(past):

@@ -69,13 +69,14 @@ def without_undo(procedure: Procedure) -> list[str]:
 def question(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequence[Finding]) -> str:
     """Return the question before a repair. ``findings`` are those of its first checks."""
     screen, groups, final = Screen.current(), finding_text.grouped(findings), without_undo(procedure)
+    kept = "No data changes." if all(repair.verb is Verb.FENCE for repair in plan.repair) else KEPT
     facts = [
         *((label.capitalize(), text) for label, text in rows(plan)),
         ("Hosts", listed(f"{n.name} ({n.host})" for n in plan.nodes if n.name not in bound.absent)),
         ("", f"without {listed(bound.absent)}" if bound.absent else ""),
         *(("" if at else "Service", text) for at, text in enumerate(service(plan))),
         ("No undo", "; ".join(final)),
-        ("Way back", f"`runbook rollback`{', until a step without an undo begins' if final else ''}. {KEPT}"),
+        ("Way back", f"`runbook rollback`{', until a step without an undo begins' if final else ''}. {kept}"),
     ]
     lines = [line for label, text in facts for line in screen.labelled(label, printable(text), LABEL)]
     lines += [line for said in finding_text.as_lines(groups) for line in screen.wrapped(said, "", "  ")]

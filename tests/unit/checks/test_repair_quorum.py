@@ -71,3 +71,8 @@ def test_workloads_count_without_kubeadm_unless_a_disk_may_have_the_real_cluster
     answers = serving(members, config="", workloads=workloads) | {"m2": (Result(1), Result(1), Result(0, log))}
     found = quorum.Quorum().judge(plan(entry, len(answers)), RunInputs(run="r"), answers)
     assert [one.severity for one in found if one.host == "m1"] == [severity]
+
+
+def test_nobody_is_told_to_put_a_fence_off() -> None:
+    found = quorum.Quorum().judge(plan("fence: m1", 1), RunInputs(run="r"), serving(1))
+    assert [one.severity for one in found] == [Severity.OK]
