@@ -72,7 +72,7 @@ def _verified(cluster: Cluster, disks: Sequence[HostDisk], found: Mapping[str, R
             try:
                 with scratch.room(0) as copy, scratch.room(0) as spool, readable():
                     disk.download(path, copy)
-                    facts = inspect_open(Path(path), copy.fileno(), allow_missing_trailer=False, sha256="")
+                    facts = inspect_open(Path(path), copy.fileno())
                     marks = Keyspace(opened(copy), spool).marks(cluster.setup)
             except (Refused, SourceTrouble):
                 continue
