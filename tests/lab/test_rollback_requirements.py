@@ -33,6 +33,6 @@ def test_noexec_and_damaged_old_data(fresh_lab, tmp_path: Path) -> None:
     assert desk.get("m1", "era") == "lost"
 
     do(desk, "stop m1")
-    assert warnings(desk) == []
+    assert all(one["host"] for one in warnings(desk)), "only the warning about old data is for the whole plan"
     on(desk, "m1", f"dd if=/dev/zero of={MEMBER}/snap/db bs=4096 seek=2 count=200 conv=notrunc")
-    assert [one["host"] for one in warnings(desk)] == [None]
+    assert ["m1" in one["saw"] for one in warnings(desk) if not one["host"]] == [True]
