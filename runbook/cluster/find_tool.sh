@@ -13,7 +13,9 @@ labels='--label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.co
 containerd() { ctr --connect-timeout 3s -n k8s.io "$@" 2> /dev/null; }
 # The host of an external etcd may have no kubectl. There, the image is that of the newest container.
 images() {
-  in_yaml "$manifests/etcd.yaml" '{{range .spec.containers}}{{println .image}}{{end}}' && return
+  for manifest in "$manifests/etcd.yaml" "$manifests/.etcd.yaml.fenced"; do
+    in_yaml "$manifest" '{{range .spec.containers}}{{println .image}}{{end}}' && return
+  done
   for id in $(crictl ps -a -q $labels 2> /dev/null); do
     is_static "$id" && crictl inspect -o go-template --template '{{.status.image.image}}' "$id" 2> /dev/null && return
   done
@@ -24,6 +26,8 @@ read_image() {
   series=$(printf '%s\n' "${image%%@*}" | sed -n -E 's/.*:v?([0-9]+\.[0-9]+)\.[^:/]*$/\1/p')
   searched=
 }
+# In place of ``read_image``, which starts kubectl: every etcdctl since 3.5 can ask every member.
+any_image() { if [ -n "$manifests" ]; then image='' series=3 searched=''; else read_image; fi; }
 in_layers() { while read -r layer; do printf '%s\n' "$layer/usr/local/bin" "$layer/opt/bitnami/etcd/bin"; done; }
 of_containerd() {
   filter='labels."io.kubernetes.pod.namespace"==kube-system,labels."io.kubernetes.container.name"==etcd'
@@ -82,6 +86,7 @@ fitting() {
   runs "$1" "$path"
   case $2 in /*) return 0 ;; esac
   [ -n "$manifests" ] || return 0
+  case $series:$version in 3:3.[0-4].*) return 1 ;; esac
   case $version in 3.5.[0-9]) return 1 ;; "${series:-none}".*) ;; *) return 1 ;; esac
 }
 # Arguments: etcdctl or etcdutl, and the plan's name or path for it. Sets ``tool``, ``origin`` and ``version``.

@@ -10,7 +10,7 @@
 
 name=$1 manifests=$2 port=$3 own=$4
 shift 4
-read_image
+if [ "$name" = etcdctl ]; then any_image; else read_image; fi
 if choose "$name" "$own"; then
   if [ -n "$port" ] && open=$(ss -Hltn sport = ":$port" 2> /dev/null) && [ -z "$open" ]; then
     "$tool" "$@" --dial-timeout=500ms --command-timeout=500ms && exit

@@ -151,6 +151,23 @@ def test_an_image_without_a_container_is_mounted_only_by_a_run(host: Host, own: 
     assert host.staged("etcdutl") == "etcdutl version: 3.5.24"
 
 
+def test_a_fenced_host_has_no_container_and_still_finds_its_image(host: Host) -> None:
+    host.program("bin/ctr", CTR)
+    host.etcd_tools("packed/usr/local/bin", "3.5.24")
+    (host.root / "etcd.yaml").rename(host.root / ".etcd.yaml.fenced")
+    assert host.found() == both("unopened", "")
+    assert host.gather().ok
+
+
+@pytest.mark.parametrize(("own", "used"), [("3.4.30", "3.5.24"), ("3.6.5", "3.6.5")])
+def test_a_question_to_etcd_starts_no_kubectl(host: Host, own: str, used: str) -> None:
+    host.program("bin/kubectl", ': > "$HOME/started"')
+    host.etcd_tools("bin", own)
+    host.container("dead", "3.5.24")
+    assert used in host.ask(Command((*tools.early(host.target, "etcdctl"), "version"))).out
+    assert not (host.root / "started").exists()
+
+
 def test_a_tool_that_no_check_has_judged_does_not_replace_those_that_the_image_lacks(host: Host) -> None:
     host.program("bin/ctr", CTR)
     (host.root / "packed").mkdir()
