@@ -1,6 +1,6 @@
 # Arguments: HOST:PORT of etcd's client URL, CA, seconds, then pairs of certificate and key. Prints for each pair:
 # `accepted`, `refused`, `silent`, or `unusable` if the files do not match; the certificate; OpenSSL's reason.
-# Stops at the first pair that is accepted or silent; exit code 124 if there was no answer in time. etcdctl would
+# Stops at the first pair that is accepted or silent; it fails as a client does if etcd lets it wait. etcdctl would
 # report a refused certificate only as "deadline exceeded".
 
 export LC_ALL=C
@@ -19,7 +19,7 @@ while [ $# -gt 1 ]; do
   esac
   why=$(printf '%s\n' "$said" | grep -a -m 1 -e alert -e 'verify error' -e mismatch -e 'nable to load' -e 'ould not')
   printf '%s %s %s\n' "$verdict" "$1" "$why"
-  [ "$code" != 124 ] || [ "$verdict" != silent ] || exit 124
+  [ "$code" != 124 ] || [ "$verdict" != silent ] || { echo 'the handshake timed out' >&2; exit 1; }
   case $verdict in refused | unusable) shift 2 ;; *) break ;; esac
 done
 :
