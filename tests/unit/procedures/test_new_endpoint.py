@@ -15,6 +15,7 @@ from tests.support.acting import act
 
 CONFIG = 'clusters:\n- cluster: {server: "https://old:1"}  # ours\n'
 KUBECTL = """for last; do :; done
+echo "E0101 memcache.go:287] couldn't get resource list for metrics.k8s.io/v1beta1" >&2
 case "$*" in *"configmap cluster-info"*) cat stored ;; *" replace "*) cp "$last" stored ;; esac"""
 
 
@@ -31,7 +32,7 @@ def host(tmp_path, monkeypatch):
     return Target(whole, BOUND, replace(whole.nodes[0], paths=Paths(workspace=str(tmp_path))))
 
 
-def test_the_config_maps_that_exist_get_it(host):
+def test_the_config_maps_that_exist_get_it_although_kubectl_warns(host):
     Path("stored").write_text(json.dumps({"data": {"kubeconfig": CONFIG}}))
     assert act(steps.MoveEndpoint().commands(host)).ok
     assert json.loads(Path("stored").read_text())["data"]["kubeconfig"] == CONFIG.replace("old:1", "new:2")

@@ -7,11 +7,11 @@ shift
 give_up() { printf '%s\n' "$said" >&2; exit 1; }
 patiently() {
   unanswered=
-  until said=$("$@" 2>&1); do
+  until said=$("$@" 2>&1 >&3); do
     [ "$(cut -d. -f1 /proc/uptime)" -lt "$end" ] || give_up
     # The controllers are stopped, so nothing would start a webhook's pod. It gets one more try.
     case $said in *'failed calling webhook'*) [ -z "$unanswered" ] || give_up; unanswered=yes ;; esac
     sleep 1
-  done
-  printf '%s\n' "$said"
+  done 3>&1
+  [ -z "$said" ] || printf '%s\n' "$said" >&2 # a warning must not mix with output that is parsed
 }
