@@ -227,7 +227,7 @@ def test_a_node_that_is_not_ready(lab: Lab, plan: Plan) -> None:
     assert told(asked(lab, plan, "NodesReady", group="verify")) == set()
     node = json.loads(etcdctl(lab, "get", "/registry/minions/m3", "--print-value-only"))
     node["metadata"]["name"] = "w9"
-    node["metadata"]["labels"] = {}  # a worker: of a control plane outside the plan, the check only warns
+    node["metadata"]["labels"] = {}  # a worker that was not seen to work before the run
     for condition in node["status"]["conditions"]:
         condition["status"] = "False"
     try:
@@ -235,7 +235,7 @@ def test_a_node_that_is_not_ready(lab: Lab, plan: Plan) -> None:
         found = asked(lab, plan, "NodesReady", group="verify")
     finally:
         etcdctl(lab, "del", "/registry/minions/w9")
-    assert told(found) == {("NodesReady", "", "blocks")}
+    assert told(found) == {("NodesReady", "", "warns")}
     assert "w9" in saws(found, "NodesReady")
 
 

@@ -156,7 +156,7 @@ def test_half_dead_and_full_of_secrets(lab: Lab, desk: Desk) -> None:
         "etcd-log.txt": ["this line is harmless", '"msg":"', "••• ("],
         "kubelet-log.txt": ["this line is harmless", "https://ops:•••@10.0.1.10:2379/"],
         "manifests.txt": ["--initial-advertise-peer-urls=https://10.0.1.10:2380", "name: SOMETHING", "kind: Secret"],
-        "encryption.txt": ["aescbc", "name: key1", "identity"],
+        "encryption.txt": ["aescbc", "name key1", "identity"],
         "restore.txt": ["RestoreAside.do.1.0", "Error: disk full", "exit code: 1"],
         "etcd-status.txt": ["https://10.0.1.10:2379", "no leader"],
         "etcd-members.txt": ["context deadline exceeded", '"peerURLs":["https://10.0.1.12:2380"]'],
