@@ -14,6 +14,7 @@ import pytest
 from runbook.checks.preflight import client_access, distribution, ownership, peer_network, running_jobs
 from runbook.checks.preflight.peer_network import _answered, _why
 from runbook.model.step import Result
+from runbook.model.timeouts import TIMED_OUT, timed_out
 from tests.support.golden import golden
 from tests.support.kubeconfigs import kubeconfig
 from tests.unit.checks.test_scripts import sh
@@ -216,4 +217,5 @@ def test_handshakes_by_a_real_openssl(tmp_path: Path) -> None:
     assert result.code == 0
     with socket.create_server(("127.0.0.1", 0)) as mute:
         late = sh(client_access.TRY, f"127.0.0.1:{mute.getsockname()[1]}", f"{a}.crt", "1", f"{a}.crt", f"{a}.key")
-    assert late.code == 124
+    assert timed_out(late), "so it is asked again"
+    assert late.code != TIMED_OUT, "an etcd without a quorum is silent, which is no check that ran out of time"
