@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from runbook.base.shell import Script
 from runbook.base.text import listed, size
 from runbook.base.untrusted import whole
 from runbook.checks.commands import is_member, script, ssh_command
@@ -23,7 +24,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 
-LOOK = shell("rollback_requirements", "way_back.LOOK")
+LOOK = Script("way_back.LOOK", tools.FIND + shell("rollback_requirements", ""))
 FAULT = shell("old_data_fault", "way_back.FAULT")
 READING = 60.0
 """Seconds for etcdutl to check the pages of a database."""
@@ -44,8 +45,9 @@ class WayBack(Check, id="WayBack"):
             return ()
         paths, plan_etcd = n.node.paths, n.plan.tools.etcd
         fault = script(FAULT, paths.data_dir, paths.wal_dir, *tools.early(n, "etcdutl"), timeout=READING)
+        words = (paths.data_dir, paths.wal_dir, paths.workspace, plan_etcd, data_places.hidden(n), paths.manifests)
         return [
-            script(LOOK, paths.data_dir, paths.wal_dir, paths.workspace, plan_etcd, data_places.hidden(n)),
+            script(LOOK, *words),
             noexec_mount(n),
             replace(fault, parallel=True),
         ]

@@ -207,7 +207,8 @@ class StaticPods(Mover):
 
     def keep_etcd_server(self, destination: str, series: str) -> Command:
         """Copy the plan's server, the running container's, or that of the image."""
-        words, wait = (destination, self.n.plan.tools.etcd, series), self.n.plan.timeouts.restore
+        words = (destination, self.n.plan.tools.etcd, series, self.n.node.paths.manifests)
+        wait = self.n.plan.timeouts.restore
         return with_crictl(self.n, script(scripts.KEEP_SERVER, *words, timeout=wait, optional=not series))
 
     def follow_data(self) -> list[Action]:

@@ -11,16 +11,19 @@ from pathlib import Path
 
 import pytest
 
+from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.cluster import clients, tools
 from runbook.model.plan import Paths, Tools
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import timed_out
+from runbook.supervisors.registry import supervisor
 from tests.support.healthy_cluster import NODES, PLAN, manifest
 
 COMMON = ("sh", "sed", "head", "tail", "grep", "cut", "tr", "env", "cat", "readlink", "timeout", "ss")
 COMMON += ("cp", "mv", "rm", "ln", "chmod", "sync", "mkdir", "rmdir", "kubectl")
 IMAGE = "registry.k8s.io/etcd:3.5.24-0"
-CTR = """shift 4
+CTR = """[ "$1" = -n ] || shift 2
+shift 2
 case "$1 $2" in
   "containers list") echo "CONTAINER IMAGE RUNTIME"; cat "$HOME/containers" ;;
   "snapshots mounts") echo "mount -t overlay overlay / -o upperdir=$HOME/upper,lowerdir=$HOME/$4:$HOME/base" ;;
@@ -270,3 +273,15 @@ def test_without_kubectl_the_container_names_the_image(host: Host) -> None:
     host.container("dead", "3.5.24")
     host.etcd_tools("bin", "3.5.16")
     assert host.found() == both("host", "3.5.16")
+
+
+@pytest.mark.parametrize("has_image", [True, False])
+def test_a_fenced_host_keeps_the_server_of_its_image_for_a_rollback(host: Host, has_image: bool) -> None:
+    host.program("bin/ctr", CTR if has_image else "")
+    host.program("bin/crictl", "")
+    host.program("packed/usr/local/bin/etcd", "echo etcd Version: 3.5.24")
+    (host.root / "etcd.yaml").rename(host.root / ".etcd.yaml.fenced")
+    look, *_ = WayBack().asks(host.target)
+    assert ("server image" in host.ask(look).out) == has_image
+    assert host.ask(supervisor(host.target).keep_etcd_server(str(host.root / "kept"), "")).ok == has_image
+    assert {file.name for file in host.root.glob("kept*")} == ({"kept", "kept.version"} if has_image else set())

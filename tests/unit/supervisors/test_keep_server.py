@@ -53,7 +53,7 @@ class Host:
         self.etcd("in-image", version)
 
     def keep(self, own: str = "", series: str = "") -> subprocess.CompletedProcess[str]:
-        argv = ["sh", "-c", pod_scripts.KEEP_SERVER, "runbook", str(self.to), own, series]
+        argv = ["sh", "-c", pod_scripts.KEEP_SERVER, "runbook", str(self.to), own, series, str(self.place)]
         env = {"PATH": f"{self.place}:/usr/bin:/bin"}
         return subprocess.run(argv, env=env, capture_output=True, text=True, timeout=20, check=False)
 

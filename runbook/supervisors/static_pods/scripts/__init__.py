@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from runbook.base.shell import load
+from runbook.base.shell import Script, load
+from runbook.cluster import tools
 
 ACCEPT = load(__file__, "ACCEPT")
 AWAIT_STOPPED = load(__file__, "AWAIT_STOPPED")
 IN_PLACE = load(__file__, "IN_PLACE")
 KEEP_LOGS = load(__file__, "KEEP_LOGS")
-KEEP_SERVER = load(__file__, "KEEP_SERVER")
+KEEP_SERVER = Script("KEEP_SERVER", "set -u" + tools.FIND + load(__file__, "KEEP_SERVER"))
 LAST_WORDS = load(__file__, "LAST_WORDS")
 MANIFESTS_PRESENT = load(__file__, "MANIFESTS_PRESENT")
 PARK = load(__file__, "PARK")

@@ -2,11 +2,15 @@
 # the plan, the running etcd, its image, or PATH. Each is started once, for its version. While a run prepares, only the
 # plan's etcd will do, if it names one; once a series is known, another server is better than none. The version is saved
 # last, so it marks a complete copy.
+#
+# The last argument is the kubelet's directory, for find_tool.sh: on a fenced host, only the manifest names the image.
+# shellcheck disable=SC2034 # find_tool.sh reads `manifests`
 
 set -u
 to=$1
 own=$2
 series=$3
+manifests=$4
 fits() {
   read -r _ _ version < "$1" || return 1
   [ -n "$version" ] || return 1
@@ -42,6 +46,17 @@ keep() {
   sync -d -- "${to%/*}"
   exit 0
 }
+from_image() {
+  # containerd 2.3 refuses a target that it has used before.
+  target=$to.image.$(cut -c 1-8 /proc/sys/kernel/random/uuid)
+  mkdir -p -m 700 -- "$target"
+  found=
+  if ctr -n k8s.io images mount "$1" "$target" > /dev/null; then
+    if cp -- "$target/usr/local/bin/etcd" "$to.part"; then found=yes; fi
+  fi
+  unmount
+  if [ -n "$found" ]; then keep "the image $1"; fi
+}
 trap unmount EXIT
 trap 'exit 143' HUP INT TERM
 unmount
@@ -56,19 +71,13 @@ if [ -z "$own" ] || [ -n "$series" ]; then
     pid=$(crictl inspect --output go-template --template '{{.info.pid}}' "$id")
     if cp -L -- "/proc/$pid/exe" "$to.part"; then keep "the running etcd"; fi
   done
+  image=
   for id in $(crictl ps -a -q --label io.kubernetes.pod.namespace=kube-system \
     --label io.kubernetes.container.name=etcd); do
     image=$(crictl inspect --output go-template --template '{{.status.image.image}}' "$id")
-    # containerd 2.3 refuses a target that it has used before.
-    target=$to.image.$(cut -c 1-8 /proc/sys/kernel/random/uuid)
-    mkdir -p -m 700 -- "$target"
-    found=
-    if ctr -n k8s.io images mount "$image" "$target" > /dev/null; then
-      if cp -- "$target/usr/local/bin/etcd" "$to.part"; then found=yes; fi
-    fi
-    unmount
-    if [ -n "$found" ]; then keep "the image $image"; fi
+    from_image "$image"
   done
+  if [ -z "$image" ] && image=$(read_image && unopened && echo "$image"); then from_image "$image"; fi
   path=$(command -v etcd)
   if [ -n "$path" ] && cp -L -- "$path" "$to.part"; then keep "$path"; fi
 fi
