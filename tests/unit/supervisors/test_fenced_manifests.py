@@ -28,3 +28,10 @@ def test_only_a_start_that_lifts_gives_it_to_the_kubelet_and_the_undo_hides_it_a
     assert after(repair_scripts.RETIRE, *places) == hidden
     assert after(fence.LIFT, manifests, tmp_path, tmp_path / "of-another-run", tmp_path) == hidden
     assert after(fence.LIFT, manifests, tmp_path, "", tmp_path) == ["etcd.yaml", "vip.yaml"]
+
+
+def test_a_missing_crictl_is_not_taken_for_a_stopped_runtime(tmp_path: Path) -> None:
+    words = ["/bin/sh", "-c", f'systemctl() {{ echo "$*"; false; }}; {repair_scripts.RUNTIME}']
+    done = subprocess.run(words, env={"PATH": str(tmp_path)}, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (1, "")
+    assert "crictl" in done.stderr

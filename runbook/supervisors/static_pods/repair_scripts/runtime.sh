@@ -7,6 +7,7 @@ answers() {
     sleep 1
   done
 }
+command -v crictl > /dev/null || { echo "the program crictl is missing: install it on this host" >&2; exit 1; }
 answers 1 2 3
 # Docker brings a containerd along, which runs while Docker and cri-dockerd are stopped.
 if systemctl show -p UnitFileState cri-docker.socket cri-docker.service | grep -qx UnitFileState=enabled; then
