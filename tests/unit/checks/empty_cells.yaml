@@ -69,7 +69,7 @@ PodNames:
 RepairFiles RepairSettings RepairUnit:
   restores: The checks of manifests, units and the bundle judge the same.
   clearAlarm: It only sends requests to members that serve.
-  fence: It takes a host in any state, and starts nothing.
+  fence: It takes the files in any state, and starts no member. Without crictl, its step halts and says so.
 
 # Certificates and keys
 Certificates NamedCertificates SameCertificates Chain SnapshotsCluster Encryption:
@@ -88,7 +88,7 @@ DiskSpace Quota:
   repairs: They measure a snapshot. RepairRoom and NewcomerFits measure the running database.
 RepairRoom:
   restores: DiskSpace measures the snapshot.
-  restart renewCertificates prepareRestore fence: It copies no database, and writes each small file beside the old one.
+  restart renewCertificates prepareRestore fence: Only keepHistory copies a database, and its step measures first.
 DataDisk:
   rollback: It requires this run's data in place on each host, which a missing mount would hide.
 DataDirectory:

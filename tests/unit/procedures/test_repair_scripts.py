@@ -131,3 +131,11 @@ def test_a_removed_member_that_ends_with_its_etcdctl_is_no_member(ends: bool, co
     etcdctl = ("sh", "-c", f'touch "{tmp_path}/{"ended" if ends else "asked"}"; exit 127', "etcdctl")
     words = (60 if ends else 1, "m2", "", "https://m1:2379", 2379, *etcdctl)
     assert sh(scripts.IS_NO_MEMBER, *words, PATH=f"{tmp_path}:{os.environ['PATH']}") == code
+
+
+@pytest.mark.parametrize(("blocks", "copied"), [(10, False), (100_000, True)])
+def test_a_copy_of_the_history_leaves_room_for_etcd(tmp_path: Path, blocks: int, copied: bool) -> None:
+    (tmp_path / "db").write_text("pages")
+    disk = f'stat() {{ case $3 in %a) echo {blocks} ;; %S) echo 4096 ;; *) command stat "$@" ;; esac; }}'
+    assert (sh(disk + scripts.KEEP_HISTORY, tmp_path / "copy", tmp_path / "db", "false") == 0) == copied
+    assert set(files(tmp_path)) == ({"db", "copy"} if copied else {"db"})

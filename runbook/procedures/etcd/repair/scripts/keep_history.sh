@@ -12,6 +12,13 @@ copied() {
   cat -- "$db" > "$file.new" || exit 1
   [ "$(first_pages "$db")" = "$(first_pages "$file.new")" ] || { rm -f -- "$file.new"; false; }
 }
+rm -f -- "$file.new" "$file.new.part"
+# The disk may be etcd's, which ends if there is no room for the next two files of its log.
+size=$(stat -L -c %s -- "$db") blocks=$(stat -f -c %a -- "${file%/*}") block=$(stat -f -c %S -- "${file%/*}")
+[ "$(( blocks * block - size ))" -ge 128000000 ] || {
+  echo "${file%/*} has no room for a copy of $db: free space there, or run a plan without keepHistory" >&2
+  exit 1
+}
 copied || "$@" snapshot save "$file.new" || copied || copied || copied || {
   echo "etcd keeps writing to $db, and gives no snapshot; to do without the copy, run a plan without keepHistory" >&2
   exit 1
