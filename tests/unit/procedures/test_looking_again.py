@@ -10,6 +10,7 @@ import pytest
 
 from runbook.model.repair import Verb
 from runbook.model.step import Effect, Phase, Probe, Result, RunInputs, Step, Target
+from runbook.procedures.etcd.procedure import ON_FRESH_HOSTS
 from runbook.procedures.etcd.repair import etcd, same_cluster
 from runbook.procedures.registry import RESTORE, for_plan
 from tests.fake.sessions import plan as restore_plan
@@ -38,6 +39,13 @@ def test_every_step_of_a_repair_without_an_undo_looks_again() -> None:
     final = {step.id(): looks_again(step, one) for step, one in steps if not step.undo_short}
     assert {"RemoveMember-5", "Promote-5", "Compact-4", "Retire-6"} <= set(final)
     assert [name for name, looks in final.items() if not looks] == []
+
+
+def test_every_step_on_new_machines_that_changes_the_cluster_for_good_looks_again() -> None:
+    steps = [step for step in ON_FRESH_HOSTS.steps if step.phase is Phase.OUTAGE]
+    final = {step.id(): step for step in steps if not step.undo_short or Effect.EXPOSES_DATA in step.effects}
+    assert {"StartApiServers", "MoveEndpoint", "RemoveOldNodes"} <= set(final)
+    assert [name for name, step in final.items() if not looks_again(step, restore_plan())] == []
 
 
 def test_a_restore_looks_again_before_clients_see_its_data() -> None:
@@ -138,3 +146,10 @@ def test_no_newcomer_is_asked_for_the_cluster_before_it_has_joined(entries: str)
     assert [
         step.id() for step in early if step.elsewhere(Target(planned, RunInputs(), planned.node("m1"))).questions
     ] == []
+
+
+@pytest.mark.parametrize("entries", ["add: m2; remove: m1", "replace: m2; remove: m1"])
+def test_finish_does_not_ask_a_witness_that_the_repair_has_removed(entries: str) -> None:
+    planned = plan(entries, nodes=2)
+    asked = [n.name for n in planned.nodes if for_plan(planned).serves(Target(planned, RunInputs(), n)).questions]
+    assert asked == ["m2"]

@@ -14,6 +14,7 @@ from runbook.model.services import API_SERVER
 from runbook.model.step import Action, Command, Effect, Phase, Probe, Step, Target, Upload, probe
 from runbook.procedures.etcd import cluster, data, host
 from runbook.procedures.etcd.fresh import check_lists
+from runbook.procedures.etcd.proof import planned_members
 from runbook.procedures.etcd.steps import outage, prepare, verify
 from runbook.supervisors.kubeadm import kubelet_access, new_machine, registration
 from runbook.supervisors.kubeadm.capture import ASKING
@@ -158,6 +159,11 @@ class _Once(Step, base=True):
     """A step that leaves no other sign on the host than a marker."""
 
     phase = Phase.OUTAGE
+    asks_everywhere = True
+
+    def elsewhere(self, n: Target) -> Probe:
+        """Changes through the API have no undo, and a member may have lost its data during a halt."""
+        return planned_members(n).within(n.plan.timeouts.quorum) if self.phase is Phase.OUTAGE else Probe()
 
     def commands(self, n: Target) -> Sequence[Action]:
         """Return what the step does."""

@@ -107,9 +107,11 @@ def _doubted(n: Target) -> set[str]:
 
 
 def _serves(n: Target) -> Probe:
-    """Before `finish` removes old data and the snapshot, each witness must serve the cluster that was repaired."""
+    """Before `finish` removes old data and the snapshot, each witness that stays must serve the repaired cluster."""
+    if not _is_member(n):
+        return NOTHING
     if n.name not in repair_order.witnesses(n.plan, n.bound.absent):
-        keeps_history = _is_member(n) and any(repair.keep_history == n.name for repair in n.plan.repair)
+        keeps_history = any(repair.keep_history == n.name for repair in n.plan.repair)
         return same_cluster.as_noted(n, HISTORY).within(5) if keeps_history else NOTHING
     return (etcd.has_leader(n) & same_cluster.as_noted(n) & same_cluster.covers_snapshot(n)).within(5)
 
