@@ -153,3 +153,16 @@ def test_finish_does_not_ask_a_witness_that_the_repair_has_removed(entries: str)
     planned = plan(entries, nodes=2)
     asked = [n.name for n in planned.nodes if for_plan(planned).serves(Target(planned, RunInputs(), n)).questions]
     assert asked == ["m2"]
+
+
+@pytest.mark.parametrize(
+    ("entries", "until"),
+    [
+        ("fence: m1; renewCertificates: m3", ""),
+        ("fence: m1; remove: m1", "RemoveMember-2"),
+        ("fence: m1; replace: m1", "RemoveMember-2"),
+        ("fence: m1; fence: m2; add: m1; add: m2", "Promote-3"),
+    ],
+)
+def test_a_rollback_lifts_a_fence_only_until_the_first_step_without_an_undo(entries: str, until: str) -> None:
+    assert for_plan(plan(entries)).step("Fence-1").until == until

@@ -83,6 +83,9 @@ def procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked: bool 
     steps = [step for step in _steps(repairs, nodes) if not isinstance(step, unused)]
     for step in () if stacked else steps:
         step.after = step.after_alone or step.after
+    for step in steps:
+        if isinstance(step, fencing.Fence):  # lifted in a repair that is given up, it could start an empty cluster
+            step.until = next((later.id() for later in steps if later.stays), "")
     return Procedure(
         name=NAME,
         steps=(CheckRepair(), LockHosts(), StagePlan(), *steps, *renewal.last_steps(repairs), VerifyRepair()),
