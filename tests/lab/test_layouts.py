@@ -229,8 +229,8 @@ def test_triage_prefers_the_last_disk_to_a_majority_that_has_started_empty(desk:
         on(desk, name, "systemctl start etcd")
     takes_writes(desk, "m1")
     assert not desk.get("m1", "era")
-    for step in desk.triage("-o", "first")["ways"]["survivor"]["steps"][:2]:
-        desk.paste(step["command"])
+    desk.runbook("run", desk.home / desk.triage("-o", "first")["ways"]["fence"]["plan"], "--yes")
+    desk.runbook("finish", "--yes")
     assert [on(desk, name, "pgrep -x etcd || :") for name in ("m1", "m2")] == ["", ""]
     assert desk.mend() == ["survivor"]
     desk.serves("lost")
