@@ -378,7 +378,8 @@ def _survivor(c: Cluster) -> Way:
         if cut := [m for m in c.members if m.fault == "log-damaged"]:
             loses = f"writes after the damage in the log of {names(cut)}, unless another member's log has them"
             losses = (Loss("after-log-damage", tuple(m.name for m in cut)),)
-    source = with_option(source, "force=true") if c.quorum else source
+    if c.quorum and source.startswith("member://"):
+        source = with_option(source, "force=true")
     why = f"{state}; {what} can restore the cluster"
     return _restore(c, Way(Kind.SURVIVOR, True, why, later, loses, source=source, losses=losses))
 
@@ -503,7 +504,7 @@ def warnings(c: Cluster) -> Iterator[tuple[str, str]]:
         elif not _nothing(c).open:
             said += ", or what a repair or restore from here keeps on the hosts; `runbook finish` removes that"
         yield "window-closes", said
-    elif c.saved_since is not None and c.saved_since < c.deletions[-1].revision:
+    elif c.saved_since is not None and any(c.saved_since < one.revision for one in c.deletions):
         yield (
             "window-closes",
             "etcd has compacted, but a repair has kept what undoes the deletion until `runbook finish`",

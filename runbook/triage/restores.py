@@ -67,7 +67,9 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     init = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file, start_kubelet=starts)
     init = replace(init, after_a_restore=way.id is Kind.POINT and not (cluster.quorum and cluster.viable))
     there = list(kept.values())
-    source = cluster.snapshot if way.source == cluster.snapshot.url else Source(way.source)
+    source = next(
+        (one for one in (cluster.snapshot, cluster.kept) if one and one.url == way.source), Source(way.source)
+    )
     made = plan_from(init, there, replace(source, hints=(BY_TRIAGE, *source.hints)))
 
     def again(other: Path) -> str:

@@ -14,7 +14,7 @@ from runbook.model.step import Result
 from runbook.snapshots.format.content import Content
 from runbook.triage import given_snapshot, host_state, unnamed_hosts
 from runbook.triage.decision import RESTORES, Kind, decide, warnings
-from runbook.triage.facts import Hindrance
+from runbook.triage.facts import Hindrance, Salvage
 from runbook.triage.repairs import REPAIRS, keeping_history
 from tests.unit.triage.test_decision import DELETED, cluster
 
@@ -86,3 +86,12 @@ def test_the_front_proxys_certificate_is_read():
 def test_a_restart_first_copies_the_newest_database_that_has_a_deletion(compacted, keeper):
     c = cluster("stopped no-api no-api", deletions=DELETED, compacted=compacted)
     assert [one.keep_history for one in keeping_history(c, REPAIRS[Kind.RESTART](c).repairs)] == [keeper, "", ""]
+
+
+def test_data_that_was_set_aside_need_not_have_the_deletion_that_a_repair_has_saved():
+    assert "window-closes" not in dict(warnings(cluster("wiped", saved_since=400)))
+
+
+def test_a_kept_snapshot_is_a_plain_file_also_while_corrupt_members_serve():
+    kept = Salvage("host://m1/run/before-repair.db", 700, "the kept snapshot", "later changes")
+    assert decide(cluster("corrupt corrupt corrupt", snapshot=SNAPSHOT, salvage=kept))[0].source == kept.url
