@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from runbook.runs.journal import Journal
     from runbook.view.progress.listener import Progress
 
+UNDO_FIRST = "To undo a deletion from before this run, do that first: it may need these files."
+
 
 def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress: Progress) -> tuple[RunState, str]:
     """Remove everything that the run left on the hosts.
@@ -54,10 +56,12 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
 def _question(plan: Plan, past: RunState) -> str:
     names = ", ".join(n.name for n in plan.nodes if n.name not in past.away)
     if plan.repair:
-        return f"Remove what the repair has kept (old data, old files, the snapshot) from {names}?"
+        return f"{UNDO_FIRST}\nRemove what the repair has kept (old data, old files, the snapshot) from {names}?"
     old = "the files that were in the way" if plan.fresh_hosts else "the old data"
     kept = "the discarded restored data" if past.state == "rolled-back" else old
     said = f"Remove {kept}, the snapshot copies and the run's directory from {names}?"
+    if not plan.fresh_hosts:
+        said = f"{UNDO_FIRST}\n{said}"
     if past.only_copy:
         said = f"The old data on {', '.join(past.only_copy)} may be the only copy of some writes.\n{said}"
     return f"{said} A rollback is impossible afterwards."
