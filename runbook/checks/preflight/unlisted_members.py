@@ -39,6 +39,7 @@ KEEP_APART = (
     "keep the copy away from the original's workers, volumes and cloud account; to recover the original instead, type "
     "`runbook triage` with its hosts"
 )
+READ_IT = "try again, with room for the snapshot in TMPDIR, or name a copy on a local disk in spec.snapshot.from"
 TRIAGE = "type `runbook triage` with all hosts: that member may have newer data, so that no restore is needed"
 
 
@@ -49,6 +50,11 @@ def _search(n: Target, results: Sequence[Result], looked: Sequence[Result]) -> S
     stored = named_in(Content.from_json(looked[0].out), n.node) if looked and looked[0].ok else []
     on_host = named_on_host(config, data.out.splitlines(), members.members if members else ())
     return Search(n, [*on_host, *stored], config.member)
+
+
+def _remembers_peers(search: Search) -> bool:
+    """Return True if the host's data lists several members. A wiped host lists none, or only itself."""
+    return len({known.peer_urls for known in search.known if known.source in (Source.LISTING, Source.DATA)}) > 1
 
 
 class Peers(Check, id="Peers"):
@@ -98,6 +104,10 @@ class Peers(Check, id="Peers"):
         if originals and not bound.back.number:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
             said.append(self.warns("", saw, KEEP_APART, COPY))
+        unread = any(result.code == snapshot_content.UNREAD for result in answers[""])
+        if unread and searches and not any(_remembers_peers(search) for search, _ in searches):
+            saw = "the snapshot was not read, and no host's data shows whether the cluster has other members"
+            said.append(self.blocks("", saw, READ_IT))
         yield from said or [self.ok("", "no member of this cluster is known outside the plan")]
 
     def _unfinished(self, search: Search, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
