@@ -11,6 +11,7 @@ from runbook.base.errors import HostLocked
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.preflight.members import statuses
+from runbook.checks.repair import newer_data
 from runbook.cluster import data_location, etcd
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import setup_of
@@ -105,7 +106,14 @@ def examine(
             if any(deletion.revision <= cluster.compacted for deletion in cluster.deletions):
                 cluster = replace(cluster, saved_since=kept_history.first_revision(nodes, disks, cluster.logged))
             found = {name: a["set aside"] for name, a in answers.items()}
-            return unexamined.marked(other_data.search(cluster, nodes, disks, found, since), places)
+            cluster = other_data.search(cluster, nodes, disks, found, since)
+            return unexamined.marked(_with_newer_data(cluster, hosts, nodes, disks, prefix), places)
+
+
+def _with_newer_data(c: Cluster, hosts: Hosts, nodes: Sequence[Target], disks: Sequence[Disk], prefix: str) -> Cluster:
+    """This is the last look at the disks, because the comparison keeps only the end of a log."""
+    targets, read = {n.name: n for n in nodes}, {disk.name: disk for disk in disks}
+    return hindrances.with_newer_data(c, lambda name, by: newer_data.objection(read[name], hosts, targets[by], prefix))
 
 
 def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, Answers]:

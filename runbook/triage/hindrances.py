@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 
 from runbook.base.untrusted import ParseError
 from runbook.checks.preflight import certificates
+from runbook.checks.repair.newer_data import keep_or_give_up
 from runbook.cluster.certificates import with_another_ca
 from runbook.discovery.observations import HostSurvey
 from runbook.model.step import Result
 from runbook.triage.facts import Cluster, Hindrance
 
-MANIFEST_COPY, OTHER_CA = "manifest-copy", "other-ca"
+MANIFEST_COPY, OTHER_CA, NEWER_DATA = "manifest-copy", "other-ca", "newer-data"
 
 
 def manifest_copies(name: str, seen: HostSurvey, copies: Mapping[str, str]) -> Iterator[Hindrance]:
@@ -42,3 +43,18 @@ def with_other_cas(c: Cluster, answers: Mapping[str, Result]) -> Cluster:
             remedy = f"copy the cluster's CA to {paths[name]} on {name}, and issue that host's certificates from it"
             found[name].append(Hindrance(OTHER_CA, says, remedy))
     return replace(c, members=tuple(replace(m, hindrances=tuple(found[m.name])) for m in c.members))
+
+
+def with_newer_data(c: Cluster, objection: Callable[[str, str], str]) -> Cluster:
+    """Mark the former members with writes that the cluster lacks. ``objection`` compares one with a serving member."""
+    if c.dispute or not (c.sound and c.viable):
+        return c
+    members, in_list = [], {entry.id for entry in c.roster}
+    for m in c.members:
+        would_join = m.id not in in_list and (m.broken or not m.serves) and not m.silent
+        if would_join and m.has_database and (newer := objection(m.name, c.sound[0].name)):
+            found = Hindrance(NEWER_DATA, f"the data of {m.name} {newer}", keep_or_give_up(m.node))
+            members.append(replace(m, hindrances=(*m.hindrances, found)))
+        else:
+            members.append(m)
+    return replace(c, members=tuple(members))

@@ -107,8 +107,11 @@ class NewerData(Check, id="NewerData"):
         """A member only warns: a majority has overruled its data, or the restore was meant for its host too."""
         for found in (json.loads(result.out) for result in answers[""]):
             node = plan.node(found["host"])
-            if found.get("missing") or found.get("unread"):
-                yield self._at_stake(node, found.get("missing", ""), found.get("unread", ""), found["is_member"])
+            newer = _at_stake(found)
+            if newer and found["is_member"]:
+                yield self.warns(node.name, f"the data here {newer}", KEPT)
+            elif newer:
+                yield self.blocks(node.name, f"the data here {newer}", keep_or_give_up(node))
             elif keys := found.get("overwritten"):
                 yield self.warns(node.name, f"the cluster has overwritten the last changes here, to {keys}", KEPT)
             elif found.get("damage") and not found["is_member"]:
@@ -116,20 +119,28 @@ class NewerData(Check, id="NewerData"):
             else:
                 yield self.ok(node.name, "no usable data here is newer than the cluster's")
 
-    def _at_stake(self, node: Node, missing: str, unread: str, is_member: bool) -> Finding:
-        saw = f"the data here is newer than the cluster's, which lacks the last changes to {missing}"
-        if unread:
-            saw = f"the data here may be newer than the cluster's, and could not be compared: {unread}"
-        if is_member:
-            return self.warns(node.name, saw, KEPT)
-        data = f"{node.paths.data_dir}/member"
-        rename = ssh_command(node, "mv", "-T", data, f"{data}.unwanted")
-        do = (
-            f"to keep it, restore all hosts with spec.snapshot.from set to member://{node.name}?force=true, which "
-            "drops what the cluster has written since; to give it up, keep etcd there stopped and rename it: "
-            f"{rename}"
-        )
-        return self.blocks(node.name, saw, do)
+
+def objection(disk: Disk, hosts: Hosts, witness: Target, prefix: str) -> str:
+    """Return why the check would not let a former member join, as words that follow "the data"; "" if it would."""
+    return _at_stake(_compared(disk, _Serving(hosts, witness, prefix)))
+
+
+def keep_or_give_up(node: Node) -> str:
+    """Return a person's two choices for a former member's newer data."""
+    data = f"{node.paths.data_dir}/member"
+    rename = ssh_command(node, "mv", "-T", data, f"{data}.unwanted")
+    return (
+        f"to keep it, restore all hosts with spec.snapshot.from set to member://{node.name}?force=true, which "
+        f"drops what the cluster has written since; to give it up, keep etcd there stopped and rename it: {rename}"
+    )
+
+
+def _at_stake(found: dict[str, str]) -> str:
+    if unread := found.get("unread"):
+        return f"may be newer than the cluster's, and could not be compared: {unread}"
+    if missing := found.get("missing"):
+        return f"is newer than the cluster's, which lacks the last changes to {missing}"
+    return ""
 
 
 def _compared(disk: Disk, serving: _Serving) -> dict[str, str]:

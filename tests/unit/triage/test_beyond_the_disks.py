@@ -12,9 +12,9 @@ from runbook.discovery.draft import Source
 from runbook.discovery.observations import HostSurvey
 from runbook.model.step import Result
 from runbook.snapshots.format.content import Content
-from runbook.triage import given_snapshot, host_state, unnamed_hosts
+from runbook.triage import given_snapshot, hindrances, host_state, unnamed_hosts
 from runbook.triage.decision import RESTORES, Kind, decide, warnings
-from runbook.triage.facts import Hindrance, Salvage
+from runbook.triage.facts import Data, Hindrance, Salvage
 from runbook.triage.repairs import REPAIRS, keeping_history
 from tests.unit.triage.test_decision import DELETED, cluster
 
@@ -95,3 +95,14 @@ def test_data_that_was_set_aside_need_not_have_the_deletion_that_a_repair_has_sa
 def test_a_kept_snapshot_is_a_plain_file_also_while_corrupt_members_serve():
     kept = Salvage("host://m1/run/before-repair.db", 700, "the kept snapshot", "later changes")
     assert decide(cluster("corrupt corrupt corrupt", snapshot=SNAPSHOT, salvage=kept))[0].source == kept.url
+
+
+@pytest.mark.parametrize(
+    ("listed", "objection", "kind"),
+    [(2, "is newer", Kind.INVESTIGATE), (2, "", Kind.REPLACE), (3, "is newer", Kind.REPLACE)],
+)
+def test_a_former_member_with_newer_data_is_left_to_a_person(listed, objection, kind):
+    c = cluster("up up stopped", voters=listed)
+    former = replace(c.members[2], data=Data.FOREIGN, has_database=True)
+    c = replace(c, members=(*c.members[:2], former), roster=c.roster[:listed])
+    assert [way.id for way in decide(hindrances.with_newer_data(c, lambda *_: objection)) if way.open] == [kind]
