@@ -98,15 +98,16 @@ def examine(
             tell("the members' hashes")
             cluster = _with_etcds_view(_with_etcds_hashes(cluster, hosts, nodes, hosts_of), views)
             cluster = hindrances.with_other_cas(cluster, {name: a["certificates"] for name, a in answers.items()})
-            tell("the snapshot, and members on other hosts")
+            tell("the snapshot")
             content = given_snapshot.content(cluster, disks)
-            cluster = unnamed_hosts.added(cluster, unnamed_hosts.find(hosts, nodes, hosts_of, content), seen)
             cluster = given_snapshot.judged(cluster, content)
             tell("data that was set aside")
             if any(deletion.revision <= cluster.compacted for deletion in cluster.deletions):
                 cluster = replace(cluster, saved_since=kept_history.first_revision(nodes, disks, cluster.logged))
             found = {name: a["set aside"] for name, a in answers.items()}
             cluster = other_data.search(cluster, nodes, disks, found, since)
+            tell("members on other hosts")
+            cluster = unnamed_hosts.added(cluster, unnamed_hosts.find(cluster, hosts, nodes, hosts_of, content), seen)
             return unexamined.marked(_with_newer_data(cluster, hosts, nodes, disks, prefix), places)
 
 

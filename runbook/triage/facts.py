@@ -11,6 +11,7 @@ from runbook.base.text import listed
 from runbook.cluster.certificates import BACKDATED
 from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.cluster.kubelet_log import Complaint
+from runbook.cluster.member_database import Written
 from runbook.discovery.draft import Source
 from runbook.model import services
 from runbook.model.plan import Node
@@ -269,6 +270,8 @@ class Salvage:
     loses: str
     has_log: bool = False
     """Whether it has a log of its own. The cluster's deletions are then those in that log."""
+    members: tuple[Written, ...] = ()
+    """The members that data which was set aside names."""
 
 
 @dataclass(frozen=True)

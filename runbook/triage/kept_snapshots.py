@@ -18,10 +18,12 @@ from runbook.planfile.locations import snapshot_url
 from runbook.runs.directory import state_path
 from runbook.snapshots import scratch
 from runbook.snapshots.format.integrity import inspect_open
+from runbook.snapshots.format.position import position_of
 from runbook.snapshots.recovery.disks import HostDisk
 from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import opened, readable
 from runbook.triage.facts import Cluster, Salvage
+from runbook.triage.member_data import members_in
 
 _RUNS = 10
 """How many of this machine's newest runs are asked for their workspace."""
@@ -74,8 +76,9 @@ def _verified(cluster: Cluster, disks: Sequence[HostDisk], found: Mapping[str, R
                     disk.download(path, copy)
                     facts = inspect_open(Path(path), copy.fileno())
                     marks = Keyspace(opened(copy), spool).marks(cluster.setup)
+                    members = members_in(position_of(opened(copy)))
             except (Refused, SourceTrouble):
                 continue
             read.add(path)
             if marks.set_up or marks.workloads:
-                yield Source(url, facts.sha256, facts.revision)
+                yield Source(url, facts.sha256, facts.revision, members=members)

@@ -8,7 +8,9 @@ from dataclasses import replace
 
 from runbook.base.errors import Refused
 from runbook.cluster.identity import Marks
+from runbook.cluster.member_database import Written
 from runbook.model.recovery_url import FRESHEST
+from runbook.snapshots.format.position import Position
 from runbook.snapshots.recovery.candidate import Candidate, voters_at_start
 from runbook.snapshots.recovery.disks import Disk, State, Verdict, in_parallel
 from runbook.snapshots.recovery.election import APART, Election, Standing, elect, field_of, undisputed
@@ -84,6 +86,11 @@ def judge(
     intact = {m.name for m in members if m.data is Data.INTACT}
     prints = {disk.name: one for disk in disks if disk.name in intact and (one := verdicts[disk].fingerprint)}
     return hashes.of_disks(cluster, prints)
+
+
+def members_in(position: Position) -> tuple[Written, ...]:
+    """Return the members that a database lists."""
+    return tuple(Written(peer.name, tuple(sorted(peer.peer_urls)), ()) for peer in position.members.values())
 
 
 def _candidates(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool]) -> list[Candidate]:

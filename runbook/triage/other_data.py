@@ -33,7 +33,7 @@ from runbook.triage import kept_snapshots
 from runbook.triage.decision import with_option
 from runbook.triage.deletions import deletions
 from runbook.triage.facts import Cluster, Data, Salvage, SetAside
-from runbook.triage.member_data import NO_LOG_LOSES
+from runbook.triage.member_data import NO_LOG_LOSES, members_in
 
 FIND = load(__file__, "set_aside", "triage.SET_ASIDE")
 _DISCARDED = ".discarded/member"
@@ -108,7 +108,7 @@ def _with_set_aside(
     if best.log:
         logged, deleted = deletions(events(best), since)
         cluster = replace(cluster, compacted=best.compacted, logged=logged, deletions=deleted)
-    return replace(cluster, salvage=Salvage(url, data.revision, what, loses, bool(best.log)))
+    return replace(cluster, salvage=Salvage(url, data.revision, what, loses, bool(best.log), members_in(best.position)))
 
 
 def _unusable(cluster: Cluster, disk: Disk) -> str:

@@ -6,7 +6,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base.text import listed
-from runbook.cluster.outside_members import Known, Outsider, Search, Source, named_on_host, outsiders
+from runbook.checks.commands import ask
+from runbook.cluster.clients import peer_port
+from runbook.cluster.outside_members import Known, Outsider, Search, Source, named_on_host, outsiders, url_of
 from runbook.discovery.observations import HostSurvey
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
@@ -17,20 +19,44 @@ from runbook.triage.facts import NOT_NAMED, Cluster, Member, Unnamed
 
 
 def find(
-    hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, HostSurvey], snapshot: Content | None
+    c: Cluster, hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, HostSurvey], snapshot: Content | None
 ) -> list[Outsider]:
-    """Ask the addresses that the hosts' settings, their data and the snapshot name."""
+    """Ask the addresses that the hosts' settings, their data and the snapshot name, and a wiped host's callers."""
     searches = {}
+    is_wiped = c.began_empty or not c.roster
+    callers = _callers(hosts, nodes) if is_wiped else []
     for n in nodes:
         s = seen[n.name]
         known = list(named_on_host(s.looked.config, members=s.members.members if s.members else ()))
         known += [Known(w.name, w.peer_urls, w.client_urls, "etcd's data", Source.DATA) for w in s.written]
         known += named_in(snapshot, n.node) if snapshot else []
+        if is_wiped and (c.empty_snapshot or not snapshot):
+            known += _in_older_data(c)
+        known += [caller for caller in callers if all(caller.hosts != one.hosts for one in known)]
         searches[n.name] = Search(n, known, s.member)
     asked = {name: questions for name, search in searches.items() if (questions := search.questions())}
     answers = hosts.ask(asked) if asked else {}
     own = {status.member_id for s in seen.values() for status in s.statuses}
     return outsiders(nodes[0].plan, [(search, answers.get(name, ())) for name, search in searches.items()], own)
+
+
+def _in_older_data(c: Cluster) -> list[Known]:
+    """Return the members in the data that a way would restore."""
+    older = (*c.snapshot.members, *(c.salvage.members if c.salvage else ()))
+    return [Known(w.name, w.peer_urls, (), "older data", Source.SNAPSHOT) for w in older]
+
+
+def _callers(hosts: Hosts, nodes: Sequence[Target]) -> list[Known]:
+    """Return who connects to the peer ports. A wiped member's peers keep doing so, also if it has its own cluster."""
+    found = []
+    asked = {n.name: [ask("ss", "-Htn", "state", "connected", "sport", "=", f":{peer_port(n.node)}")] for n in nodes}
+    answers = hosts.ask(asked)
+    for n in nodes:
+        for line in answers[n.name][0].out.splitlines():
+            address = "".join(line.split()[-1:]).rpartition(":")[0].strip("[]").removeprefix("::ffff:")
+            url = url_of("https" if n.node.has_tls else "http", address, peer_port(n.node))
+            found.append(Known("", (url,), (), "connections to the peer port", Source.DATA))
+    return found
 
 
 def added(c: Cluster, found: Sequence[Outsider], seen: Sequence[HostSurvey]) -> Cluster:

@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
 from runbook.cluster import outside_members
 from runbook.cluster.identity import Identity
+from runbook.cluster.member_database import Written
 from runbook.discovery.draft import Source
 from runbook.discovery.observations import HostSurvey
-from runbook.model.step import Result
+from runbook.model.step import Result, Target
 from runbook.snapshots.format.content import Content
 from runbook.triage import given_snapshot, hindrances, host_state, unnamed_hosts
 from runbook.triage.decision import RESTORES, Kind, decide, warnings
 from runbook.triage.facts import Data, Hindrance, Salvage
 from runbook.triage.repairs import REPAIRS, keeping_history
-from tests.unit.triage.test_decision import DELETED, cluster
+from tests.support.healthy_cluster import BOUND, PLAN
+from tests.unit.triage.test_decision import ASIDE, DELETED, cluster
 
 SNAPSHOT = Source("file:///s", revision=500)
 
@@ -106,3 +109,30 @@ def test_a_former_member_with_newer_data_is_left_to_a_person(listed, objection, 
     former = replace(c.members[2], data=Data.FOREIGN, has_database=True)
     c = replace(c, members=(*c.members[:2], former), roster=c.roster[:listed])
     assert [way.id for way in decide(hindrances.with_newer_data(c, lambda *_: objection)) if way.open] == [kind]
+
+
+def alone(connections="", lists="", **facts):
+    """Only the wiped first node is named, and no snapshot."""
+    c = cluster("empty", roster=(), **facts)
+    node = c.members[0].node
+
+    def ask(asked):
+        return {"m1": [Result(0, connections if "ss" in one.argv else lists) for one in asked["m1"]]}
+
+    nodes, seen = [Target(replace(PLAN, nodes=(node,)), BOUND, node)], HostSurvey(node)
+    return unnamed_hosts.added(c, unnamed_hosts.find(c, SimpleNamespace(ask=ask), nodes, {"m1": seen}, None), [seen])
+
+
+@pytest.mark.parametrize("caller", ["10.0.1.11", "[::ffff:10.0.1.11]"])
+def test_a_peer_that_calls_the_wiped_host_is_found(caller):
+    connections = f"ESTAB 0 0 10.0.1.10:2380 {caller}:40112 \n"
+    c = alone(connections, "list https://10.0.1.11:2380 cp1 10.0.1.11 10.0.1.12")
+    assert (decide(c)[0].id, unnamed_hosts.to_name(c)) == (Kind.INVESTIGATE, ["10.0.1.11", "10.0.1.12"])
+    assert alone(connections) == alone(), "a caller without etcd is no member"
+
+
+@pytest.mark.parametrize(("count", "kind", "others"), [(1, Kind.SURVIVOR, []), (3, Kind.RESTART, ["cp2", "cp3"])])
+def test_the_members_in_an_old_copy_are_read_before_it_is_restored(count, kind, others):
+    members = tuple(Written(f"m{n}", (f"https://cp{n}:2380",), ()) for n in range(1, count + 1))
+    c = alone(salvage=replace(ASIDE, members=members))
+    assert (decide(c)[0].id, unnamed_hosts.to_name(c)) == (kind, others)
