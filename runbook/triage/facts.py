@@ -88,6 +88,7 @@ class Member:
     id: int = 0
     revision: int = 0
     has_database: bool = False
+    has_workloads: bool = False
     answers: bool = False
     serves: bool = False
     api_ready: bool = False

@@ -29,6 +29,8 @@ def real_data(c: Cluster) -> str:
         return ""
     if not all(m.answers for m in to_fence(c) if m.data is Data.EMPTY):
         return ""
+    if any(m.has_workloads for m in serving_empty(c)) and not any(m.data is Data.DAMAGED for m in c.members):
+        return ""
     if source := c.salvage.url if c.salvage else c.survivor:
         return f"in {source}"
     return "in the snapshot" if c.snapshot.revision and all(m.broken for m in c.members) else ""

@@ -148,6 +148,7 @@ def _with_disk(member: Member, disk: Disk, data: Data, verdict: Verdict, chosen:
         member,
         data=data,
         id=number,
+        has_workloads=bool(disk.marks and disk.marks.workloads),
         learner=bool(chosen and number in chosen.learners),
         unverified=data is Data.UNKNOWN and not disk.silent,
         why="" if data is Data.INTACT else why,

@@ -62,3 +62,10 @@ def test_no_repair_starts_a_fenced_host_on_its_own_data(state, expired):
 def test_a_replacement_begins_with_a_fence_unless_it_stops_the_empty_cluster_at_once(states, stacked, fenced):
     repairs = REPAIRS[Kind.REPLACE](cluster(states, stacked=stacked)).repairs
     assert [(at, one.target) for at, one in enumerate(repairs) if one.verb is Verb.FENCE] == list(enumerate(fenced))
+
+
+@pytest.mark.parametrize(("states", "fences"), [("empty wiped wiped", False), ("empty wiped expired", True)])
+def test_a_cluster_that_clients_have_filled_is_fenced_only_beside_a_members_data(states, fences):
+    c = cluster(states, snapshot=SNAPSHOT)
+    c = replace(c, members=(replace(c.members[0], has_workloads=True), *c.members[1:]))
+    assert (with_fence_first(decide(c))[0].id is Kind.FENCE) == fences
