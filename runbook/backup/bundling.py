@@ -39,7 +39,7 @@ def judge(n: Target, answers: Mapping[str, Result]) -> Read:
     try:
         own = capture.parse(n.node, answers[n.name])
     except ParseError as error:
-        return Read(why=f"cannot read the bundle on {n.name}: {error}")
+        return _of_others(n, answers, f"cannot read the bundle on {n.name}: {error}")
     found, warnings = [own.bundle], [f"the bundle from {n.name}: {text}" for text in own.warnings]
     for name in sorted(answers.keys() - {n.name}):
         try:
@@ -62,6 +62,22 @@ def judge(n: Target, answers: Mapping[str, Result]) -> Read:
         causes = f"; on {n.name}, {listed(own.causes)}" if own.causes else ""
         return Read(replace(bundle, complete=False), f"the bundle lacks {listed(lacks)}{causes}", tuple(warnings))
     return Read(replace(bundle, complete=True), "", (*warnings, *_unusable(bundle)))
+
+
+def _of_others(n: Target, answers: Mapping[str, Result], why: str) -> Read:
+    """Make the bundle without the files of ``n``. Only the others' agreement then shows which CA is the cluster's."""
+    others = {name: answers[name] for name in sorted(answers) if name != n.name}
+    found = {}
+    for name, answer in others.items():
+        with contextlib.suppress(ParseError):
+            found[name] = capture.parse(n.plan.node(name), answer).bundle
+    if not found:
+        return Read(why=why)
+    first = min(found)
+    if not all(comparison.same_cluster(found[first], one) for one in found.values()):
+        return Read(why=f"{why}; no common CA was found on {listed(found)}")
+    made = judge(replace(n, place=n.plan.node(first)), others)
+    return replace(made, warnings=(f"{why}; it has the files of {listed(found)} instead", *made.warnings))
 
 
 def _unusable(bundle: Bundle) -> Iterator[str]:

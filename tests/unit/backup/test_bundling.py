@@ -152,3 +152,12 @@ def test_a_host_without_one_of_the_four_manifests_only_warns_if_another_has_them
     host.at(API).unlink()
     found = read(host, KubeadmHost(tmp_path, 2))
     assert (found.why, control_plane.of(found.bundle).address, len(found.warnings)) == ("", "10.0.1.11", 1)
+
+
+def test_if_the_snapshots_host_cannot_be_read_the_others_give_the_bundle_if_they_agree(tmp_path):
+    second, third, failed = KubeadmHost(tmp_path, 2), KubeadmHost(tmp_path, 3), Result(None, err="no route")
+    found = read(second, third, m1=failed)
+    assert (found.why, found.bundle.complete, ["m1" in text for text in found.warnings]) == ("", True, [True])
+    third.put({f"{TOP}/pki/ca.crt": "x", f"{TOP}/pki/ca.key": "x"})
+    for found in (read(second, third, m1=failed), read(m1=failed, m2=failed)):
+        assert (found.bundle, "m1" in found.why) == (None, True)
