@@ -116,7 +116,7 @@ class Quorum(Check, id="Quorum"):
     def _interruptions(self, plan: Plan, views: dict[str, _View]) -> Iterator[Finding]:
         serving = {s.member_id for view in views.values() for s in view.everyone if s.leader and not s.is_learner}
         ready = [name for name, view in views.items() if view.api_ready]
-        stopped = {repair.target for repair in plan.repair if repair.verb in (Verb.RENEW, *LEAVING)}
+        stopped = {r.target for r in plan.repair if r.verb in (Verb.RENEW, *LEAVING) and not r.files_only}
         stopped -= {repair.target for repair in plan.repair if repair.verb is Verb.FENCE}  # a fence must not wait
         if saw := last_api_server(ready, stopped):
             yield self.warns("", saw, CHOOSE_A_TIME)

@@ -7,6 +7,7 @@ import json
 import os
 import shutil
 import subprocess
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -15,8 +16,11 @@ import yaml
 from cryptography import x509
 
 from runbook.checks.repair.hosts import RENEWAL_LACKS
+from runbook.checks.repair.quorum import Quorum
+from runbook.checks.repair.walk import INTERRUPTS
 from runbook.lab.pki import CLIENT, SERVER, Authority
 from runbook.model.repair import as_journalled
+from runbook.model.step import Result, RunInputs, Target
 from runbook.procedures.etcd.repair import scripts
 from runbook.procedures.registry import for_plan, of_run
 from runbook.supervisors.static_pods import mounting_pods
@@ -119,9 +123,12 @@ def test_hosts_take_turns_and_a_run_keeps_the_order_of_its_release(version: str,
 
 @pytest.mark.parametrize(
     ("entries", "restarts"),
-    [("fence: m1; renewCertificates: m1", []), ("renewCertificates: m1; replace: m1", ["RestartOtherPods-1"])],
+    [
+        ("fence: m1; renewCertificates: m1", ["RestartOtherPods-2"]),
+        ("renewCertificates: m1; replace: m1", ["RestartOtherPods-1"]),
+    ],
 )
-def test_nothing_is_restarted_on_wrong_data(entries: str, restarts: list[str]) -> None:
+def test_no_api_server_is_restarted_on_wrong_data(entries: str, restarts: list[str]) -> None:
     assert [step.id() for step in for_plan(plan(entries)).steps if step.id().startswith("Restart")] == restarts
 
 
@@ -136,3 +143,34 @@ def test_the_mounts_of_all_static_pods_but_etcd_are_listed() -> None:
     answer = f"{json.dumps({'containers': containers})}\n----\n{framed(four(NODES[0]) | {'vip.json': vip})}"
     assert mounting_pods.listing(["etcd"], answer) == "c0 running default vip-m1 a /etc/k 8s/admin.conf\n"
     assert not mounting_pods.listing(["etcd"], "").strip()
+
+
+def files_only():
+    whole = plan("renewCertificates: m1")
+    return replace(whole, repair=(replace(whole.repair[0], files_only=True),))
+
+
+@pytest.mark.parametrize("entries", ["", "fence: m1; renewCertificates: m1", "renewCertificates: m1; replace: m1"])
+def test_without_a_restart_of_the_host_the_other_pods_restart_and_again_in_the_undo(entries, monkeypatch):
+    made, spared = plan(entries) if entries else files_only(), []
+    monkeypatch.setattr(mounting_pods, "restart", lambda _n, _changed, names: spared.append(set(names)) or [])
+    n = Target(made, RunInputs(), made.nodes[0])
+    steps = {type(step).__name__: step for step in for_plan(made).steps}
+    steps["RestartOtherPods"].do(n)
+    steps["RenewCertificates"].undo(n)
+    assert spared == [{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}] * 2
+    old = of_run({"version": "0.3.0", "nodes": ["m1", "m2", "m3"], "repair": as_journalled(made.repair)})
+    assert not [step for step in old.steps if step.id().startswith("Restart")]
+
+
+@pytest.mark.parametrize("stopped", ["systemctl", "crictl"])
+def test_a_stopped_kubelet_or_runtime_leaves_no_pod_to_restart(stopped, tmp_path):
+    programs = f"systemctl() {{ :; }}; crictl() {{ echo x; }}; {stopped}() {{ return 1; }}\n"
+    done = Host(tmp_path).run(programs + mounting_pods.LOOK, tmp_path)
+    assert (done.returncode, done.stdout) == (0, "")
+
+
+def test_only_a_renewal_that_stops_the_last_api_server_warns_of_it():
+    answers = {"m1": [Result(1)] * 7 + [Result(0, "ok")]}
+    for made, warns in ((plan("renewCertificates: m1"), True), (files_only(), False)):
+        assert any(INTERRUPTS in one.saw for one in Quorum().judge(made, RunInputs(), answers)) == warns

@@ -145,6 +145,7 @@ def test_a_renewal_starts_nothing_of_an_empty_cluster() -> None:
         assert [type(step).__name__ for step in steps if step.repair.target == "m1"] == [
             "MendBeforeKey",
             "RenewCertificates",
+            "RestartOtherPods",
         ]
         assert "RestartClients" in [type(step).__name__ for step in steps if step.repair.target == "m3"]
 

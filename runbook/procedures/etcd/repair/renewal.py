@@ -40,9 +40,9 @@ def steps(entries: Sequence[tuple[int, Repair]], repairs: Sequence[Repair]) -> I
 
 
 def last_steps(repairs: Sequence[Repair]) -> Iterator[Step]:
-    """Return the steps that end the renewal of newcomers, once they have joined."""
+    """Return the steps that end the renewals which restart no API server. Newcomers have joined by then."""
     for at, repair in enumerate(repairs):
-        if repair.verb is Verb.RENEW and _joins_later(repairs, at) and not repair.files_only:
+        if repair.verb is Verb.RENEW and not _restarts(repairs, at):
             yield RestartOtherPods(at, repair)
 
 
@@ -105,12 +105,15 @@ class RenewCertificates(RepairStep, id="RenewCertificates"):
     def undo(self, n: Target) -> Sequence[Action]:
         """An API server that stays down does not hold the rollback up: it may have been down before the repair."""
         unrenew = script(scripts.UNRENEW, in_run(n, OLD), self.marker(n), timeout=n.plan.timeouts.command)
-        back, restarts = in_run(n, PUT_BACK), []
+        back = in_run(n, PUT_BACK)
         if _restarts(n.plan.repair, self.at):
             restarts = editors(n)[-1].restart_mounting(back, ETCD)
             if n.node.is_api_host:
                 restarts.append(replace(_await_api(n), optional=True))
-        return [unrenew, *_only_if("exists", back, _with_data(n, restarts)), remove(n, PUT_BACK)]
+            restarts = _with_data(n, restarts)
+        else:
+            restarts = _restart_others(n, PUT_BACK)
+        return [unrenew, *_only_if("exists", back, restarts), remove(n, PUT_BACK)]
 
     def undone(self, n: Target) -> Probe:
         return self.marked(n, there=False) & absent(n, PUT_BACK)
@@ -195,13 +198,14 @@ class RestartClients(RepairStep, id="RestartClients"):
 
 
 class RestartOtherPods(RepairStep, id="RestartOtherPods"):
-    """Restart the other static pods that mount a renewed file, such as kube-vip, on a host that has joined."""
+    """Restart the other static pods that mount a renewed file, such as kube-vip, if the kubelet runs."""
 
     label, changes_short = "Restart other pods on {it}, if needed", "such as kube-vip"
-    after = "the member has joined, and the pods that use its renewed certificates were restarted"
+    after = "the other pods that use the renewed certificates were restarted, if the kubelet runs"
 
     def do(self, n: Target) -> Sequence[Action]:
-        if n.plan.is_stacked or not n.node.is_api_host:
+        spares_api = self.repair.files_only or not _joins_later(n.plan.repair, self.at)
+        if spares_api or n.plan.is_stacked or not n.node.is_api_host:
             return [*_restart_others(n), self.mark(n)]
         # A unit joins under a running API server, which still has the old files.
         return [*editors(n)[-1].restart_mounting(in_run(n, OLD), ETCD), _await_api(n), self.mark(n)]
@@ -210,8 +214,8 @@ class RestartOtherPods(RepairStep, id="RestartOtherPods"):
         return self.marked(n)
 
 
-def _restart_others(n: Target) -> list[Action]:
-    return editors(n)[-1].restart_mounting(in_run(n, OLD), ETCD, *CLIENTS)
+def _restart_others(n: Target, changed: str = OLD) -> list[Action]:
+    return editors(n)[-1].restart_mounting(in_run(n, changed), ETCD, *CLIENTS)
 
 
 def _note(n: Target, file: str, question: Sequence[str]) -> Command:
