@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from runbook.base.errors import NextStep
 from runbook.base.text import listed
 from runbook.checks.commands import ssh_command
-from runbook.triage.decision import choices, to_investigate
+from runbook.triage.decision import choices, to_investigate, unjudged
 from runbook.triage.facts import KUBELET, Cluster
 from runbook.triage.host_state import OWN
 
@@ -23,7 +23,7 @@ def investigation(c: Cluster) -> Iterator[NextStep]:
         rivals = " or that of ".join(listed(history) for history in c.histories)
         yield by_hand(f"start and replace no member; decide which data is right: that of {rivals}")
         if choices(c):
-            yield by_hand("each history has a restore plan, whose `preview --check` shows what it has and loses")
+            yield by_hand("`preview --check` on a history's restore plan shows what it has and loses")
         if sum(any(m.serves and m.name in history for m in c.members) for history in c.histories) > 1:
             yield by_hand("several clusters serve now: stop etcd and the API server on the hosts with the wrong data")
     if c.disputed:
@@ -31,6 +31,9 @@ def investigation(c: Cluster) -> Iterator[NextStep]:
         yield by_hand("otherwise save a snapshot of each member, and compare them with `runbook snapshot diff`")
     if c.began_empty and not c.snapshot.url:
         yield by_hand("add --snapshot with any backup of this cluster: it shows whether this is the same cluster")
+    for m in () if c.dispute else (m for m in unjudged(c) if not m.unexamined):
+        cause = f" ({m.why})" if m.why else ""
+        yield by_hand(f"before you restore other data, find out why that of {m.name} could not be verified{cause}")
     for found in to_investigate(c):
         m = found.member
         if m.unexamined and m.unexamined.command:

@@ -87,6 +87,10 @@ def decide(cluster: Cluster) -> list[Way]:
         why = "the cluster is not healthy, and the evidence supports no repair and no restore"
         ways[Kind.INVESTIGATE] = Way(Kind.INVESTIGATE, True, why, "", "nothing", "until the cause is found")
     first, *others = sorted((ways[kind] for kind in _order(cluster, ways[Kind.POINT])), key=lambda way: not way.open)
+    if unjudged(cluster) and _passes_over_disks(cluster, first):
+        why = f"the data of {names(unjudged(cluster))} was not verified, and may be newer than what a restore would use"
+        others = [replace(first, why_not=why), *(way for way in others if way.id is not Kind.INVESTIGATE)]
+        first = Way(Kind.INVESTIGATE, True, why, "", "nothing", "until that data is verified, or given up")
     return [replace(first, why_not=""), *others]
 
 
@@ -112,6 +116,16 @@ def _unread(c: Cluster) -> str:
     """Return which disks may have newer data than a snapshot, as a sentence; "" if all were judged."""
     unread = [m for m in c.members if m.data is Data.UNKNOWN]
     return f"the data of {names(unread)} was not verified, and may be newer than any snapshot" if unread else ""
+
+
+def unjudged(c: Cluster) -> list[Member]:
+    """Return the members whose disks were read without a verdict, if the cluster may need a restore."""
+    return [] if c.quorum and c.viable else [m for m in c.members if m.data is Data.UNKNOWN and not m.silent]
+
+
+def _passes_over_disks(c: Cluster, way: Way) -> bool:
+    """Return True for a restore whose source is not the freshest of the members' logs."""
+    return way.id is Kind.SNAPSHOT or (way.id in RESTORES and bool(c.salvage or not c.survivor))
 
 
 def _unless_in_doubt(c: Cluster, way: Way) -> Way:

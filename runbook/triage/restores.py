@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -19,7 +19,7 @@ from runbook.model.plan import BY_TRIAGE
 from runbook.triage.by_hand import by_hand
 from runbook.triage.decision import Kind, Way
 from runbook.triage.deletions import to_undo
-from runbook.triage.facts import KUBELET, Data, names
+from runbook.triage.facts import KUBELET, RUNTIME, Data, Member, names
 from runbook.triage.fencing import real_data, serving_empty
 from runbook.triage.repair_plans import Writer
 from runbook.triage.repairs import before_restore, let_start
@@ -62,8 +62,14 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     file = (out or Path()) / f"{stem or way.id}.yaml"
     file = free_name(file) if os.path.lexists(file) else file
     # While the cluster serves, a kubelet must prove that it starts before anything is stopped.
+    # In a dispute, that proof would start a rival cluster.
+    proves = cluster.quorum and not cluster.dispute
     idle = any(KUBELET in m.stopped and not m.bare for m in (*cluster.members, *cluster.clients))
-    starts = bool(out) and not cluster.quorum and idle and not any(m.unit for m in cluster.members)
+    starts = bool(out) and not proves and idle and not any(m.unit for m in cluster.members)
+    needed = before_restore(cluster, starts_kubelets=starts)
+    prepared = {repair.target for repair in needed.repairs}
+    if cluster.dispute and (down := [m for m in cluster.members if m.name in prepared and (m.stopped or m.stray)]):
+        return replace(way, steps=tuple(map(by_hand, _prepare_without_a_start(down))))
     init = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file, start_kubelet=starts)
     init = replace(init, after_a_restore=way.id is Kind.POINT and not (cluster.quorum and cluster.viable))
     there = list(kept.values())
@@ -75,7 +81,6 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     def again(other: Path) -> str:
         return replace(init, out=other).typed().removesuffix(" --force")
 
-    needed = before_restore(cluster, starts_kubelets=starts)
     steps = list(map(by_hand, needed.by_hand))
     steps += [by_hand(f"make sure that {names(silent)} can never start with the old data")] if left_out else []
     if (left_out or gone) and not cluster.stacked:
@@ -110,3 +115,17 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     if left_out or gone:
         steps.append(by_hand("to grow the cluster again, run the repair plan that the result names, or else triage"))
     return replace(way, steps=tuple(steps))
+
+
+def _prepare_without_a_start(down: list[Member]) -> Iterator[str]:
+    """Yield a person's work in the place of the repair that prepares these hosts."""
+    yield f"there is no plan yet, because a repair that prepares {names(down)} could start a rival cluster"
+    for m in down:
+        yield f"make sure that the kubelet on {m.name} is stopped, and leave it so"
+        if RUNTIME in m.stopped:
+            yield f"start the {RUNTIME} on {m.name}"
+        if m.stray:
+            yield f"move {m.stray} back to {m.node.paths.manifests} on {m.name}"
+        if m.forces_new_cluster:
+            yield f"remove force-new-cluster from {m.config_file or m.settings_file} on {m.name}"
+    yield "run triage again with -o: its restore starts the kubelets once the chosen data is in place"

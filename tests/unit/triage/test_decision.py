@@ -407,3 +407,17 @@ def test_both_faults_of_a_host_are_shown() -> None:
     c = cluster("moved")
     text = report(replace(c, members=(replace(c.members[0], lost_files=("/pki/ca.crt",)),))).text()
     assert ("10.0.0.9" in text, "/pki/ca.crt" in text) == (True, True)
+
+
+@pytest.mark.parametrize("taken", [None, 600, 800])
+@pytest.mark.parametrize("deleted", [(), NEEDED])
+def test_older_data_is_not_recommended_beside_a_disk_without_a_verdict(taken, deleted):
+    snapshot = Source("file:///s", revision=taken) if taken else Source()
+    c = cluster("wiped wiped wiped", salvage=ASIDE, snapshot=snapshot, deletions=deleted)
+    *lost, last = c.members
+    damaged = replace(c, members=(*lost, replace(last, data=Data.DAMAGED)))
+    unjudged = replace(c, members=(*lost, replace(last, data=Data.UNKNOWN, unverified=True)))
+    first, second, *_ = decide(unjudged)
+    assert (first.id, second.id, second.open) == (Kind.INVESTIGATE, decide(damaged)[0].id, True)
+    assert "m3" in first.why
+    assert "m3" in str(list(investigation(unjudged)))

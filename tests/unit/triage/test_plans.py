@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -9,7 +10,8 @@ import pytest
 from runbook.discovery import init
 from runbook.discovery.draft import Draft, Source
 from runbook.planfile.load import load, read
-from runbook.triage.decision import Kind, decide
+from runbook.triage.decision import Kind, choices, decide
+from runbook.triage.facts import RUNTIME
 from runbook.triage.repair_plans import Writer
 from runbook.triage.restores import with_plan
 from tests.unit.discovery.test_init import ALL, Desk
@@ -50,3 +52,19 @@ def test_the_objects_can_be_extracted_before_the_hosts_are_prepared(tmp_path, mo
     way = next(way for way in decide(c) if way.id is Kind.POINT)
     way = with_plan(way, Writer(c, Draft(), tmp_path, str), *calls[0][:2])
     assert f"--plan {tmp_path}/point-in-time.yaml -n payments" in way.extract
+
+
+@pytest.mark.parametrize("fault", [{}, {"forces_new_cluster": True}, {"stopped": (RUNTIME,)}, {"stray": "/etcd.yaml"}])
+def test_no_plan_of_a_dispute_starts_the_stopped_side(fault, tmp_path, monkeypatch):
+    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from
+    monkeypatch.setattr(init, "plan_from", lambda *given: calls.append(given) or plan_from(*given))
+    desk.init(*ALL)
+    c = cluster("up stopped stopped", dispute="two histories", histories=(("m1",), ("m2", "m3")))
+    c = replace(c, members=(*c.members[:2], replace(c.members[2], **fault)))
+    for history in c.histories:
+        way = with_plan(choices(c)[history], Writer(c, Draft(), tmp_path, str), *calls[0][:2])
+        assert not list(tmp_path.glob("before-*"))
+        if fault:
+            assert (way.plan, any(step.command for step in way.steps), "m3" in str(way.steps)) == ("", False, True)
+        else:
+            assert load(Path(way.plan)).restore.start_kubelet
