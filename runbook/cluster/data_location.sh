@@ -24,7 +24,7 @@ is_mounted() {
     point == ENVIRON["POINT"] && !/ - autofs / { found = 1 } END { exit !found }' "$root/proc/self/mountinfo"
 }
 
-# Arguments: a path, and whether to follow a bind mount to its source. Unrelated mount points are not touched, because
+# Arguments: a path, and whether to follow a bind mount to its source. Unrelated mount points are left alone, because
 # that would hang on a dead NFS server.
 unmounted_above() {
   real=$(readlink -m -- "$1")

@@ -77,7 +77,11 @@ def _listed(path: Path, loss: at_the_stop.Loss) -> Mapping[str, str]:
     """Write the list of all objects. The counts do not depend on it."""
     lines = loss.changes.lines() if loss.changes else []
     for one in loss.beside:
-        lines += [f"{line}  (in the empty cluster on {', '.join(one.hosts)})" for line in Changes(one.keys).lines()]
+        # The restored cluster may have an object of the same name, so these are not "gone".
+        lines += [
+            f"{line}  (in the empty cluster on {', '.join(one.hosts)})"
+            for line in Changes(one.keys).lines("write discarded")
+        ]
     if not lines:
         return {}
     try:

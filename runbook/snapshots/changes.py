@@ -95,9 +95,11 @@ class Changes:
         found = [key for key in keys if kind_of(key) in _ACCESS]
         return sorted(found, key=lambda key: (namespace_of(key) in whole, _ACCESS.index(kind_of(key))))
 
-    def lines(self) -> list[str]:
-        """Return a line for each object, with the effect of the restore."""
-        return [f"{EFFECTS[verb]:15}  {shown(name_of(key))}" for verb, keys in self.keys().items() for key in keys]
+    def lines(self, effect: str = "") -> list[str]:
+        """Return a line for each object, with the effect of the restore, or with this one."""
+        return [
+            f"{effect or EFFECTS[verb]:15}  {shown(name_of(key))}" for verb, keys in self.keys().items() for key in keys
+        ]
 
 
 def compare(

@@ -25,7 +25,10 @@ def investigation(c: Cluster) -> Iterator[NextStep]:
         if choices(c):
             yield by_hand("`preview --check` on a history's restore plan shows what it has and loses")
         if sum(any(m.serves and m.name in history for m in c.members) for history in c.histories) > 1:
-            yield by_hand("several clusters serve now: stop etcd and the API server on the hosts with the wrong data")
+            yield by_hand(
+                "several clusters serve now: stop each host with the wrong data by a repair plan with `fence: NODE`; "
+                "if the others have a quorum, triage then replaces it without an outage"
+            )
     if c.disputed:
         yield by_hand("replace and restart no member; name every host with --host, so that a majority can be compared")
         yield by_hand("otherwise save a snapshot of each member, and compare them with `runbook snapshot diff`")

@@ -22,7 +22,7 @@ USE_SWAP = "set spec.restore.strategy to swap"
 
 
 class HostPath(OnManifests, id="HostPath"):
-    """One volume of etcd.yaml sets the data directory (new-directory only)."""
+    """One volume of etcd.yaml is the data directory (new-directory only)."""
 
     advice = "Use `strategy: swap`."
 

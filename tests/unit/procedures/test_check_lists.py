@@ -16,7 +16,10 @@ def test_every_check_with_an_id_is_in_a_list_and_no_id_is_used_twice() -> None:
     modules = [importlib.import_module(one.name) for one in pkgutil.walk_packages(checks.__path__, "runbook.checks.")]
     values = [value for module in modules for value in vars(module).values()]
     defined = {kind for kind in values if isinstance(kind, type) and issubclass(kind, Check) and vars(kind).get("_id")}
-    assert defined == {type(check) for check in known_checks().values()}
+    listed = known_checks().values()
+    second_parts = {check: part for check in listed if (part := check.afterwards())}
+    assert all(part.id() == check.id() for check, part in second_parts.items())
+    assert defined == set(map(type, (*listed, *second_parts.values())))
 
 
 def test_a_check_does_not_inherit_an_id() -> None:

@@ -67,7 +67,9 @@ def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch
     for name in Editor.__abstractmethods__:
         returns = getattr(Editor, name).__annotations__["return"]
         answers = {"Command": command, "Probe": NOTHING}
-        getattr(other, name).return_value = answers.get(returns, [command] if "Command" in returns else ["other"])
+        getattr(other, name).return_value = answers.get(
+            returns, [command] if "Command" in returns or "Action" in returns else ["other"]
+        )
     monkeypatch.setattr(registry, "StaticPods", lambda _: other)
     made = repair_plans.plan(entries) if entries else plan()
     targets = [Target(made, BOUND, node) for node in made.nodes]
