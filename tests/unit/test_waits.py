@@ -7,8 +7,8 @@ from pathlib import Path
 
 import runbook
 
-ASKED = {"checks/scripts/read_lock.sh", "checks/scripts/read_certificates.sh"}
-"""The scripts that ask for the date because it is what they report."""
+ASKED = {"checks/scripts/read_lock.sh", "checks/scripts/read_certificates.sh", "cluster/renewable.sh"}
+"""The scripts that ask for the date because it is what they report, or compare with a certificate's."""
 
 
 def test_only_reports_read_the_clock() -> None:
@@ -17,4 +17,4 @@ def test_only_reports_read_the_clock() -> None:
     found = {name: text for name, text in texts.items() if "date +%s" in text}
     assert set(found) == ASKED
     for text in found.values():
-        assert not re.search(r"\b(?:while|until|sleep)\b", text)
+        assert not re.search(r"\b(?:while(?! IFS= read )|until|sleep)\b", text)
