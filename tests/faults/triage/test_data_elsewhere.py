@@ -38,6 +38,7 @@ def test_a_data_directory_on_no_volume(up: Up) -> None:
     desk = up(nodes=1)
     do(desk, "stop m1")
     on(desk, f"sed -i -E 's#(--data-dir=| path: )/var/lib/etcd$#&-restored#' {MANIFEST}")
+    on(desk, "crictl pods -q | xargs -r crictl stopp")  # without an API server, the kubelet would keep the old pod
     do(desk, "start_empty m1")
     follow(desk, "investigate")
     on(desk, f"sed -i s/-restored// {MANIFEST}")
