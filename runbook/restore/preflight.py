@@ -188,9 +188,11 @@ def way_out(plan: Plan, bound: RunInputs, found: Sequence[Finding]) -> Sequence[
         return (after_lost_quorum(plan),)
     words = typed(plan, replace(bound, absent=(*bound.absent, *silent)))
     those = listed(silent)
-    run = NextStep(f"runbook run {words}", f"if {those} will not be back soon: `runbook resume` restores it later")
-    ask = NextStep(triage(plan), "first: the others may need no restore, or have newer data than the snapshot")
-    first = () if plan.compared_with_disks else (ask,)
+    first: tuple[NextStep, ...] = ()
+    condition = f"if {those} will not be back soon"
+    if not plan.compared_with_disks:
+        first, condition = (NextStep(triage(plan)),), f"if triage finds no better way, and {those} stays away"
+    run = NextStep(f"runbook run {words}", f"{condition}: `runbook resume` restores it later")
     if plan.snapshot.node not in silent:
         return (*first, run)
     copy = f"set spec.snapshot.from to a copy of the snapshot that is not on {plan.snapshot.node}"

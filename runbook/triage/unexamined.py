@@ -108,7 +108,12 @@ def _stop(m: Member) -> list[str]:
         return []
     if m.unit:
         return [f"systemctl stop {shlex.quote(m.unit)}"]
-    return [f"systemctl stop {KUBELET}", f'crictl ps -q {OWN} --name "^({"|".join(PODS)})$" | xargs -r crictl stop']
+    return [
+        f"systemctl stop {KUBELET}",
+        f'crictl ps -q {OWN} --name "^({"|".join(PODS)})$" | xargs -r crictl stop',
+        # A kubelet that starts without an API server keeps this pod, and would not start a corrected manifest.
+        f'crictl pods -q {OWN} --name "^etcd-" | xargs -r crictl stopp',
+    ]
 
 
 def _on(m: Member, *commands: str) -> str:

@@ -85,7 +85,7 @@ def test_new_user(desk: RealDesk) -> None:
     desk.destroy()
     with newcomer(desk.lab, desk.home) as user:
         said = user.runbook("triage", *HOSTS, "--snapshot", desk.snapshot, "-o", "plans", "--output=json")
-        report = json.loads(said.stdout)
+        report = json.loads(said)
         assert report["recommended"] == "snapshot"
         with desk.outage("run"):
             user.runbook("run", report["ways"][0]["plan"], "--yes")
@@ -125,8 +125,9 @@ def test_idle(desk: RealDesk) -> None:
         time.sleep(HEARTBEAT)
         assert desk.revision_shown() > revision
         found = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json").stdout)["findings"]
-        (loss,) = (one["data"] for one in found if one["check"] == "WhatIsLost" and "created" in one["data"])
-        return str(loss) if loss["created"] or loss["changed"] or loss["deleted"] else ""
+        loss = [one for one in found if one["check"] == "WhatIsLost"]
+        assert loss
+        return "; ".join(one["saw"] for one in loss if one["severity"] != "ok")
 
     # A kubelet reports its Node every five minutes, which is a real change. A heartbeat would be there at each try.
     eventually("nothing is lost", counted, 180)

@@ -59,6 +59,13 @@ class Member:
             time.sleep(0.02)
         raise AssertionError(self.box.log(self.name).read_text()[-2000:])
 
+    def has_cluster_version(self) -> bool:
+        """A new cluster serves before it has stored its version, by which a drill chooses its etcd."""
+        with contextlib.closing(http.client.HTTPConnection(self.host, self.port, timeout=30)) as connection:
+            connection.request("GET", "/version")
+            said = json.load(connection.getresponse())
+        return said["etcdcluster"].split(".")[:2] == said["etcdserver"].split(".")[:2]
+
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()

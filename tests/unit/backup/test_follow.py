@@ -22,6 +22,7 @@ from runbook.snapshots.followed import segment
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.files import Files
 from runbook.snapshots.upload import rfc3339
+from tests.lab.conftest import eventually
 from tests.support import wal
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID, namespace_json
 from tests.support.drills import Drills
@@ -202,6 +203,7 @@ def test_a_log_goes_with_its_base_and_no_other_snapshot_hides_it(site: Site) -> 
 
 
 def test_a_drill_restores_a_moment(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    eventually("etcd knows its version", site.members[0].has_cluster_version)
     drills, follower = Drills(site.home, monkeypatch), site.follow()
     times = [rfc3339(datetime.now(UTC) + timedelta(seconds=seconds)) for seconds in (10, 20, 30)]
     leases = [site.members[0].put("/registry/leases/a/b", json.dumps({"spec": {"renewTime": at}})) for at in times]

@@ -35,6 +35,7 @@ from runbook.model.transport import LOCK
 from runbook.procedures.etcd import data, scripts
 from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.etcd.steps.outage import CONTROLLERS, StopApiServers
+from runbook.supervisors import fence
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from tests.examples import examples
 from tests.fake.sessions import BOUND, RUN, plan
@@ -43,7 +44,15 @@ from tests.support.step_scripts import HOMES, all_scripts
 STEPS = kubeadm.STEPS
 TEXTS = set(all_scripts().values())
 TEXTS |= {'"$@" > /dev/null', clients.ONCE_ALLOWED, clients.WITHOUT_ETCD}
-TEXTS |= {tools.RUN, tools.GATHER, tools.WITH_CRICTL, file_edits.BEGIN_EDIT, file_edits.END_EDIT}
+TEXTS |= {
+    tools.RUN,
+    tools.GATHER,
+    tools.WITH_CRICTL,
+    file_edits.BEGIN_EDIT,
+    file_edits.END_EDIT,
+    fence.LIFT,
+    fence.LEFT,
+}
 """The shell texts that a command may hold: constants, every one."""
 
 PROGRAMS = ("sh", "rm", "cat", "crictl", "ss", "kubectl", "systemctl", "test")
