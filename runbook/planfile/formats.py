@@ -269,6 +269,7 @@ FORMATS: dict[str, Format] = {
     "sha256": Format("64 hexadecimal digits, as sha256sum prints them", sha256),
     "token": Format(f"{_NAME}, at most 128 characters; $RUN stands for the run ID", token),
     "member-name": Format(f"{_NAME}", member_name),
+    "member-name-or-empty": Format(f'{_NAME}; "" for none', or_empty(member_name)),
     "member-or-place": Format("local, all, or a node's name", MEMBER),
     "host": Format("a host name or an IP address", host),
     "endpoint": Format("HOST:PORT", lambda text: etcd_url(f"https://{text}")),

@@ -70,7 +70,7 @@ def _entry(view: View, at: Where, names: Sequence[str]) -> Iterator[Complaint]:
         if verb not in WITHOUT_MEMBER:
             allowed = ", ".join(WITHOUT_MEMBER)
             yield (*at, str(verb)), f"found {shown(entry[verb])}, which has no member; allowed there: {allowed}"
-    if "keepHistory" in entry:
+    if entry.get("keepHistory"):
         named.append(((*at, "keepHistory"), entry["keepHistory"]))
     yield from _in_layout(view, at, verb)
     for where, name in (*named, *view.texts((*at, "thenStart"))):

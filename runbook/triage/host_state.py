@@ -88,7 +88,7 @@ def second_questions(n: Target, seen: HostSurvey, first: Answers, quorum_possibl
     asked |= {f"exit {pod}": script(LAST_EXIT, pod) for pod in pods}
     asked |= {f"exit {name}": script(TELLING, *unit.last_exit(own).words()) for name, own in _units(n).items()}
     if stopped and n.plan.pods(n.node):
-        asked["kubelet log"] = script(kubelet_log.READ)
+        asked["complaints"] = script(kubelet_log.READ)
     return asked | renewal | _services(n)
 
 
@@ -157,7 +157,7 @@ def member(n: Target, seen: HostSurvey, first: Answers, second: Answers, asked: 
         stopped=tuple(_stopped(n, answers)),
         kubelet_fails=all("kubelet" in one and one["kubelet"].out.strip() == "activating" for one in (first, answers)),
         not_renewable=_not_renewable(second["renewal"]) if "renewal" in second else (),
-        complaints=kubelet_log.complaints(answers["kubelet log"].out) if "kubelet log" in answers else (),
+        complaints=kubelet_log.complaints(answers["complaints"].out) if "complaints" in answers else (),
         full=full,
         has_room=bool(free) and not full and "100%" not in answers["inodes"].out,
         room_to_defragment=not (own and free) or (free[0] - WAL_FILE_KIB) * 1024 > own[0].db_size,

@@ -340,6 +340,7 @@ SAFE = {
     "plan-name": r"[a-z0-9-]+",
     "host": r"[A-Za-z0-9._:][A-Za-z0-9._:-]*",
     "member-name": r"[A-Za-z0-9][A-Za-z0-9._-]*",
+    "member-name-or-empty": r"([A-Za-z0-9][A-Za-z0-9._-]*)?",
     "token": r"[A-Za-z0-9$][A-Za-z0-9._$-]*",
     "user": r"[A-Za-z0-9_][A-Za-z0-9._@+:-]*",
     "jump": r"([A-Za-z0-9_\[:.][A-Za-z0-9_.@:\[\]-]*)?",
