@@ -57,7 +57,9 @@ def test_data_that_was_deleted_under_a_running_etcd(up: Up) -> None:
 def test_the_snapshot_of_a_repair(up: Up) -> None:
     desk = up(nodes=1)
     do(desk, "space_alarm m1")
-    follow(desk, "clear-alarm")
+    repair = desk.triage("-o", "plans")["ways"]["clear-alarm"]
+    desk.etcdctl("m1", "alarm", "disarm")  # the restore of a snapshot with an alarm halts for a person
+    desk.follow(repair)
     do(desk, "stop m1", "wipe m1")
     assert desk.triage("--snapshot", desk.snapshot)["ways"]["survivor"]["source"].endswith("/before-repair.db")
     follow(desk, "snapshot")
@@ -67,7 +69,7 @@ def test_the_snapshot_of_a_repair(up: Up) -> None:
 @pytest.mark.parametrize("wal_dir", ["", WAL_DIR])
 def test_the_old_data_of_a_restore(up: Up, wal_dir: str) -> None:
     desk = up(nodes=1, wal_dir=wal_dir)
-    desk.runbook("run", desk.write_plan(), "--yes")
+    desk.runbook("run", desk.write_plan(paths={"walDir": wal_dir}), "--yes")
     do(desk, "stop m1")
     on(desk, f"rm -rf /var/lib/etcd/member {WAL_DIR}/*")
     found = follow(desk, "survivor")
