@@ -159,7 +159,7 @@ def test_a_member_that_was_restored_by_hand_beside_old_disks_is_left_to_a_person
     desk.lab.exec("m1", ["sh", "-c", f"{restore} && mv /root/new/member /var/lib/etcd"], check=True)
     do(desk, "start m1")
     takes_writes(desk, "m1")
-    found = desk.triage()
+    found = desk.triage("-o", "plans")
     assert found["recommended"] == "investigate"
     assert [sorted(history["hosts"]) for history in found["histories"]] == [["m1"], ["m2", "m3"]]
     assert all(history["plan"] for history in found["histories"])
