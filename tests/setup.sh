@@ -30,8 +30,9 @@ fi
 
 [ -x "$venv/bin/python" ] || "$python" -m venv "$venv" || say "$venv could not be made"
 # Only files whose hash is in the list are installed, whatever the index offers. That covers pip and setuptools too, so
-# our own package is built with what is already there.
-"$venv/bin/pip" install -qq --disable-pip-version-check --no-compile --require-hashes --requirement requirements-dev.txt ||
+# our own package is built with what is already there. The list is complete, so nothing is resolved: Debian's pip would
+# look for the newest release of a package that another one names with an extra, and then refuse it.
+"$venv/bin/pip" install -qq --disable-pip-version-check --no-compile --no-deps --require-hashes --requirement requirements-dev.txt ||
   say "the locked packages could not be installed: check the network, or PIP_INDEX_URL"
 "$venv/bin/pip" install -qq --disable-pip-version-check --no-deps --no-build-isolation --editable . ||
   say "runbook itself could not be installed"
