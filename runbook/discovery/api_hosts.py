@@ -44,8 +44,13 @@ def lacks_one(seen: Sequence[HostSurvey], stored: StoredNodes) -> bool:
 
 
 def _without_manifest(seen: Sequence[HostSurvey], stored: StoredNodes) -> list[HostSurvey]:
-    """Return the hosts that answered, and that the cluster knows as an API server's, but which have none."""
+    """Return the hosts that answered, and that the cluster knows as an API server's, but which have none.
+
+    If no host has one, nothing may list the Nodes. Then kubeadm's own files show a control plane.
+    """
     places = {place for called in known(seen, stored).values() for place in called}
+    if not places and not any(s.api for s in seen):
+        places = {place for s in seen if s.has_files_of_control_plane for place in s.called}
     return [s for s in seen if not (s.silent or s.api or (s.member and not s.runs_as.etcd_unit)) and places & s.called]
 
 

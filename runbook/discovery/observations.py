@@ -140,6 +140,12 @@ class HostSurvey:
         return bool(self.member and alone) and not self.api
 
     @property
+    def has_files_of_control_plane(self) -> bool:
+        """Whether it has kubeadm's admin.conf, and a kubelet's kubeconfig or the cluster's CA."""
+        words = self.looked.words
+        return words.get("kubeconfig", "").startswith("/etc/kubernetes/") and "standalone" not in words
+
+    @property
     def has_unstacked_etcd(self) -> bool:
         """Whether its member is a unit, or has no API server beside it."""
         return bool(self.etcd_only or self.runs_as.etcd_unit)

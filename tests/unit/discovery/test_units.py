@@ -147,3 +147,12 @@ def test_a_package_on_a_worker_of_a_stacked_cluster_is_ignored() -> None:
 def test_all_hosts_run_their_api_server_in_one_way() -> None:
     other = host("m3", with_flags("kube-apiserver", SERVERS), pods=False)
     assert refused(host("m1"), host("m2"), other) == "layout-mixed"
+
+
+def test_a_lone_control_plane_with_parked_manifests_is_no_external_etcd() -> None:
+    text, plan = written([host("m1", pods=False, api=False)])
+    assert plan.nodes[0].services == COMPONENTS
+    assert "move the manifests back" in text
+    with pytest.raises(Refused) as caught:
+        drafted([host("m1", pods=False, api=False, words={"kubeconfig": "/root/.kube/config"})])
+    assert caught.value.reference == "etcd-external"
