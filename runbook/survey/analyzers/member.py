@@ -28,9 +28,12 @@ RESTLESS = 8
 def peer_ports(facts: Facts) -> Iterator[Problem]:
     """A blocked connection is the problem of the end that has no leader. If both have one, older connections last."""
     members = {host.name: host.member for host in facts.hosts if host.member}
+    stopped = {host.name for host in facts.hosts if not may_run(host, ETCD)}
     groups: dict[str, list[tuple[HostFacts, Connection]]] = {}
     for host in (host for host in facts.hosts if host.member):
         for one in peers.blocked(host.name, members):
+            if one.refused and one.member in stopped:  # an etcd that crashes in a loop listens for a moment each time
+                continue
             is_cut_off = members[one.member].has_leader and not members[host.name].has_leader
             groups.setdefault(host.name if is_cut_off else one.member, []).append((host, one))
     for host in (host for host in facts.hosts if host.name in groups):

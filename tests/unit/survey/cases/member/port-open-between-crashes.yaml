@@ -1,0 +1,3 @@
+recorded: port-open-between-crashes.json
+problems: [{id: data-damaged}, {id: data-damaged}, {id: data-damaged}, {id: data-damaged}, {id: data-damaged}]
+way: snapshot
