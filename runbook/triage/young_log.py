@@ -29,7 +29,7 @@ def lacks_writes(disk: Disk) -> bool:
         return False
     if candidate.intact and candidate.is_set_up and not candidate.configured:
         return True
-    if not disk.applied or not any(change.forced for change in log.changes):
+    if not (disk.applied and disk.settled) or not any(change.forced for change in log.changes):
         return False
     with scratch.room(0) as empty, scratch.room(0) as spool:
         write_snapshot(empty, {b"key": ()})

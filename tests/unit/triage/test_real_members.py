@@ -307,3 +307,26 @@ def test_a_database_beside_a_new_log_is_not_empty() -> None:
         stop(m)
         c = judged([m], "killed")
         assert (c.members[0].data, decide(c)[0].id) == (Data.INTACT, Cure.RESTART)
+
+
+@pytest.mark.parametrize("series", EVERY)
+@pytest.mark.parametrize("later", [20, 150])
+def test_a_log_lacks_writes_if_a_real_newcomer_gets_other_data(series: str, later: int) -> None:
+    with real.cluster(1, series) as (m,):
+        m.put(CONFIG)
+        stop(m)
+        shutil.rmtree(m.data / "member/wal")
+        m.start([m])
+        m.wait()
+        m.call("kv/put", key=real.b64("/skipped"))  # 3.5 ignores entries until the log has reached its database
+        for number in range(later):
+            m.put(f"/later/{number}")
+        stop(m)
+        foreseen = judged([m], "up").log_lacks_writes
+        m.start([m])
+        m.wait()
+        new = real.Member(m.box, m.program, "m2")
+        eventually("a place for m2", lambda: "header" in m.call("cluster/member/add", peerURLs=[new.peer]))
+        new.start([m, new], "--initial-cluster-state=existing")
+        new.wait()
+        assert foreseen == (new.keys() != m.keys()) == (series == "3.5" or later < 100)
