@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from runbook.base.text import listed
+from runbook.cluster.identity import BY_KUBEADM
 from runbook.survey.facts.etcd import Data, names
 from runbook.triage.deletions import keeper, to_undo, window_closes
 from runbook.triage.situation import Situation
@@ -43,7 +44,11 @@ def warnings(s: Situation) -> Iterator[tuple[str, str]]:
         advice = "name it too" if one.shares_cluster else "the named hosts are not in its cluster"
         yield "member-not-named", f"{one.says}: {advice}"
     if c.unconfigured:
-        yield "no-kubeadm-config", f"the cluster has no {c.setup.name}: make sure that its data is yours"
+        said = f"the cluster has no {c.setup.name}: make sure that its data is yours"
+        if c.setup == BY_KUBEADM:
+            undelete = "runbook undelete configmap/kube-system/kubeadm-config --snapshot BACKUP --host HOST"
+            said += f"; joins and upgrades need it, and `{undelete}` brings it back"
+        yield "no-kubeadm-config", said
     if c.log_lacks_writes and c.sound and not c.cannot_grow:
         source = f"member://{c.sound[0].name}?force=true"
         yield "log-lacks-writes", f"{LACKS_WRITES}: restore the cluster from {source} before any host joins"
