@@ -137,6 +137,11 @@ class Node:
         """Whether clients reach its member through TLS."""
         return not "".join(self.client_urls[:1]).startswith("http://")
 
+    def is_node(self, name: str, addresses: Sequence[str]) -> bool:
+        """Return True if it is the host of this Kubernetes Node. kubeadm gives Node and member the same name."""
+        own = {self.host, *(urlsplit(url).hostname for url in self.peer_urls)}
+        return name == self.name or not own.isdisjoint(addresses)
+
     @property
     def is_api_host(self) -> bool:
         """Whether an API server and its controllers run on the host."""

@@ -124,4 +124,5 @@ def _needed(repairs: Sequence[Repair], cluster: Cluster) -> list[Member]:
     if repairs[0].fences:  # its check looks for the real data, which may be on a damaged disk
         named |= {m.name for m in cluster.members if not (m.silent or m.bare)}
     others = [m for m in cluster.members if f"{m.id:x}" not in named and not (m.bare or m.broken)]
-    return [m for m in cluster.members if m.name in named - {f"{m.id:x}"} or (m in others and (joins or not m.silent))]
+    found = [m for m in cluster.members if m.name in named - {f"{m.id:x}"} or (m in others and (joins or not m.silent))]
+    return found or [m for m in cluster.members if not (m.silent or m.bare)]  # no plan is valid without a member

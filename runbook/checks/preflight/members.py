@@ -10,7 +10,6 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from shlex import quote
-from urllib.parse import urlsplit
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
@@ -231,16 +230,12 @@ class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
             else:
                 yield self.ok("", "no API server lists a control-plane node to compare with the plan")
             return
-        names = {n.name for n in plan.api_hosts}
-        hosts = {host for n in plan.api_hosts for host in (n.host, *(urlsplit(url).hostname for url in n.peer_urls))}
-        strangers = [
-            n for n in known.values() if n.control_plane and n.name not in names and not hosts & set(n.addresses)
-        ]
+        control_planes = [n for n in known.values() if n.control_plane]
+        strangers = [n for n in control_planes if not any(one.is_node(n.name, n.addresses) for one in plan.api_hosts)]
         for who in strangers:
             ready = "Ready" if who.ready else f"not Ready: {who.why}"
             key = "spec.nodes" if plan.is_stacked else "spec.nodes, or to spec.controlPlane.hosts if it has no member"
             do = f"add the node to {key}; if its host no longer exists: kubectl delete node {quote(who.name)}"
             yield self.blocks("", f"the control-plane node {who.name} ({ready}) is not in the plan", do)
         if not strangers:
-            count = sum(n.control_plane for n in known.values())
-            yield self.ok("", f"{count} control-plane nodes, all in the plan")
+            yield self.ok("", f"{len(control_planes)} control-plane nodes, all in the plan")

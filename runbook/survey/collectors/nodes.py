@@ -196,6 +196,7 @@ def _nodes(text: str, facts: Facts) -> Iterator[NodeState]:
             since=since,
             why=reasons[why],
             pressures=tuple(one for one in conditions.split() if one in _PRESSURES),
+            addresses=tuple(addresses[name]) if role else (),
         )
 
 

@@ -27,6 +27,8 @@ class NodeState:
     why: str = ""
     pressures: tuple[str, ...] = ()
     lease: Pulse = Pulse.FRESH
+    addresses: tuple[str, ...] = ()
+    """They are only kept for a control plane."""
 
     @property
     def is_down(self) -> bool:

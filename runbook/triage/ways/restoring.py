@@ -188,13 +188,10 @@ def _to_take_part(s: Situation) -> Iterator[str]:
             yield f"put the manifests back on {m.name}: a restore needs that data"
     if running := [m for m in left_out(s) if m.serves]:
         yield f"a restore needs a login on {names(running)}: name all hosts"
-    elif s.cluster.stacked:  # only then does a silent member's name show which Node it is
-        planned = {m.name for m in s.hosts if m not in (*gone(s), *left_out(s))}
-        known = {node.name for node in s.facts.nodes.nodes}
-        if any(m.silent and m.name in planned - known for m in s.hosts):  # the checks match its Node by address
-            return
+    elif s.cluster.stacked:  # otherwise the warning api-host-missing names them
+        planned = [m.node for m in s.hosts if m not in (*gone(s), *left_out(s))]
         for node in s.facts.nodes.nodes:
-            if node.control_plane and planned.isdisjoint((node.name, node.host)):
+            if node.control_plane and not any(one.is_node(node.host or node.name, node.addresses) for one in planned):
                 yield UNPLANNED_NODE.format(shlex.quote(node.name))
 
 

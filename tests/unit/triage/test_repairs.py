@@ -215,7 +215,12 @@ def test_the_triage_after_a_repair_keeps_the_snapshot():
 )
 def test_a_restore_waits_for_a_control_plane_node_that_its_plan_would_lack(states, node, unplanned) -> None:
     facts = facts_of(cluster(states))
-    nodes = Nodes((NodeState("m1", "m1", True), NodeState(node, control_plane=True), NodeState("worker")))
+    third = NodeState(node, control_plane=True, addresses=(cluster("up up up").members[2].node.host,))
+    nodes = Nodes((NodeState("m1", "m1", True), third, NodeState("worker")))
     facts = replace(facts, hosts=(replace(facts.hosts[0], nodes=nodes), *facts.hosts[1:]))
     work = preparation(Situation.of(facts), starts_kubelets=False)
     assert work.by_hand == ([UNPLANNED_NODE.format("m3")] if unplanned else [])
+
+
+def test_a_repair_of_an_api_host_has_a_member_even_if_all_are_broken() -> None:
+    assert [m.name for m in repair_plans._needed([Restart("a1")], cluster("wiped silent wiped"))] == ["m1", "m3"]
