@@ -57,9 +57,10 @@ def phase(board: Tracker) -> str:
 def away(board: Tracker, now: datetime) -> dict[str, float]:
     """Return the hosts that do not answer, with the seconds since they last did. Absent nodes are left out.
 
-    The connections know it, and else the journal's last word on the host counts.
+    The connections know it, and else the journal's last word on the host counts. The further workers of a large plan
+    are not followed one by one: their step ends with one finding for all.
     """
-    known = silence()
+    known = {host: seconds for host, seconds in silence().items() if host in board.hosts or not board.plan}
     found = {host: seconds for host, seconds in known.items() if seconds >= SILENT}
     found |= {host: between(since, now) for host, since in board.lost.items() if host not in known}
     return {host: seconds for host, seconds in found.items() if host not in board.past.absent or host == board.joining}

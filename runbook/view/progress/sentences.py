@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from runbook.base.clock import between
 from runbook.base.text import duration
 from runbook.base.waits import WAITS
-from runbook.guidance.findings import grouped, well
+from runbook.guidance.findings import FEW, grouped, well
 from runbook.model.check import CheckStep
 from runbook.model.plan import Worker
 from runbook.model.states import StepState
@@ -54,7 +54,7 @@ def of_step(row: Row, line: Line, label: str, title: str, *, with_absent: bool) 
     where = f" on {', '.join(saw) if with_absent or row.step.phase is Phase.REPAIR else 'every host'}"
     left = [n.name for n in row.targets if isinstance(n.place, Worker) and n.name not in saw]
     if left and not with_absent:
-        where += f" except {', '.join(left)}"
+        where += f" except {'the workers that are left out' if len(left) > FEW else ', '.join(left)}"
     if "joining" in line:  # a single node catches up on the step
         label, title, where = f"{label} on {line['joining']} alone:", row.step.name(), ""
     done = [host for host, v in saw.items() if v == "yes"]

@@ -238,7 +238,7 @@ def test_an_unreachable_host_is_named_and_nothing_else_is_waited_for(monkeypatch
     base = {"seq": 1, "epoch": 1, "at": "2026-04-09T14:00:10+00:00", "step": "StopEtcd", "host": "m3"}
     board.take({**base, "event": "begin", "key": "StopEtcd.do.1.9.1", "action": "x"})
     now = replay(board.lines).known_until
-    silent = {"m1": 0.3, "m3": 22.0}
+    silent = {"m1": 0.3, "m3": 22.0, "worker-400": 30.0}
     everywhere(monkeypatch, "runbook.hosts.traffic.silence", lambda: dict(silent))
     said = activity(board, now)
     assert re.match(r"m3 .*\(22 s\).* 60 s", said)
