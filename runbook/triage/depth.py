@@ -57,7 +57,10 @@ def read_ends(
         is_intact = skimming.skim(disk, serves=disk.name in serving)
         if disk.silent or not (is_intact or disk.applied or disk.entries.last):  # it has nothing more to show
             return True
-        is_set_up = configured[disk.name] if disk.name in configured else skimming.was_set_up(disk)
+        if disk.name in configured and any(configured.values()):
+            is_set_up = configured[disk.name]
+        else:  # if all lack the object, it may just have been deleted, and a long copy would outlast etcd's history
+            is_set_up = skimming.was_set_up(disk)
         # After a change of the members, only the whole log shows how many votes a new quorum needs.
         votes_known = c.quorum or not (disk.log and disk.log.changes and disk.log.first_index > 1)
         return is_intact and is_set_up and votes_known and not (disk.detached or started_empty(disk.candidate()))
@@ -76,7 +79,9 @@ def take_members(disks: Sequence[HostDisk], live: Mapping[str, Sequence[Listed]]
 def is_in_doubt(s: Situation) -> bool:
     """Return True if data must be chosen, or if something suggests damage in data that was not read."""
     c = s.cluster
-    if c.dispute or c.disputed or c.unconfigured or c.lacks_object or "CORRUPT" in c.alarms:
+    if c.dispute or c.disputed or c.unconfigured or "CORRUPT" in c.alarms:
+        return True
+    if c.lacks_object and not c.serves_its_data:
         return True
     if c.broken and not (c.serves_its_data and all(m.data in _WITHOUT_DATA for m in c.broken)):
         return True

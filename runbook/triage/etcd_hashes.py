@@ -15,6 +15,7 @@ from datetime import datetime
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.cluster import etcd
+from runbook.cluster.membership import HASHING
 from runbook.discovery import questions
 from runbook.hosts.commands import script
 from runbook.model.services import ETCD
@@ -28,8 +29,6 @@ KEPT = load(__file__, "kept_hashes", "triage.KEPT_HASHES")
 _LINES = 20_000
 RECENT = 15 * 60
 """Seconds for which a kept hash verifies a member. It says nothing about later writes, or later damage."""
-HASHING = 120.0
-"""Seconds for one member's hash."""
 FAILED = "hash-failed"
 """The fault of an unread member that gave no hash. A damaged page can do that."""
 

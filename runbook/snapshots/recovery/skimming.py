@@ -9,7 +9,7 @@ import contextlib
 import itertools
 import posixpath
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from runbook.base.shell import load
 from runbook.cluster.identity import KUBE_SYSTEM
@@ -24,6 +24,8 @@ from runbook.snapshots.wal.remote_reader import Unanswered, Unreadable, command,
 from runbook.snapshots.wal.summary import Tail
 
 FIND = load(scripts.__file__, "find_bytes", "skimming.FIND")
+_WHOLE_FILE = 600.0
+"""Seconds for a search through 8 GB on a slow disk."""
 
 
 @dataclass(frozen=True)
@@ -121,7 +123,7 @@ def was_set_up(disk: HostDisk) -> bool:
 
 
 def _has(disk: HostDisk, wanted: bytes, path: str) -> bool:
-    return disk.ask(command(FIND, "any", _escaped(wanted), path)).ok
+    return disk.ask(replace(command(FIND, "any", _escaped(wanted), path), timeout=_WHOLE_FILE)).ok
 
 
 def _kube_system(disk: HostDisk) -> object:

@@ -29,6 +29,7 @@ def reads(c) -> bool:
         *((states, {}) for states in ("up", "up up up", "up up stopped", "up up wiped", "empty up up", "expired")),
         *((states, {}) for states in ("stopped stopped stopped", "up up bad-flag", "waits silent silent")),
         ("up up up", {"deletions": DELETED}),
+        ("up up up", {"deletions": NEEDED}),
         ("up up up", {"alarms": ("NOSPACE",)}),
     ],
 )
@@ -44,7 +45,7 @@ def test_the_same_ways_are_open_without_the_data(states, facts):
         *((states, {}) for states in ("wiped wiped waits", "up up corrupt", "up up crashes", "fenced up up")),
         ("removed up up", {}),
         ("stopped", {"voters_at_start": 2}),
-        ("up up up", {"deletions": NEEDED}),
+        ("stopped stopped stopped", {"deletions": NEEDED}),
         ("up up up", {"alarms": ("CORRUPT",)}),
         ("up up up", {"unconfigured": True}),
         ("up up up", {"dispute": "two histories"}),
