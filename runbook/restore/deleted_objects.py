@@ -26,6 +26,7 @@ from runbook.model.transport import Claim, Hosts
 from runbook.restore.deleted_source import Sources
 from runbook.restore.host_keys import keys_at
 from runbook.runs.run_state import RunState
+from runbook.snapshots.copying import shared_copy
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.objects.encryption import EncryptionKey, load_keys
 from runbook.snapshots.objects.index import Wanted
@@ -149,7 +150,7 @@ def _keys(ask: sight.Ask, n: Target) -> tuple[list[EncryptionKey], bytes]:
 
 def _packed(plan: Plan, reader: Reader, keys: list[EncryptionKey], stream: TextIO) -> bytes:
     packing = Packing(reader.object, partial=sight.is_partial(plan))
-    with contextlib.ExitStack() as held:
+    with shared_copy.meanwhile(), contextlib.ExitStack() as held:
         sources = Sources(plan, keys, held, stream)
         found = [sources.find(entry) for entry in sight.entries(plan)]
         for one in sorted(found, key=lambda one: one.index.revision):  # an earlier state has lost less

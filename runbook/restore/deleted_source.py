@@ -4,30 +4,41 @@ from __future__ import annotations
 
 import contextlib
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
-from typing import TextIO
+from typing import IO, TextIO
 from urllib.parse import quote, unquote
 
 from runbook.base.errors import NotFound, Refused
+from runbook.hosts.connecting import enter_lab
+from runbook.hosts.upload import SourceTrouble
 from runbook.model.object_name import parse_object
 from runbook.model.plan import Plan, Recovery, StoreLocation
 from runbook.model.recovery_url import BEFORE_DELETE, FRESHEST
 from runbook.model.repairs import Undelete
+from runbook.model.step import RunInputs, Target
 from runbook.planfile import load as planfile
 from runbook.restore import recovered_copy
 from runbook.snapshots import scratch
-from runbook.snapshots.format.bolt import Database
+from runbook.snapshots.format.bolt import Database, NotBolt
+from runbook.snapshots.format.reader import beside
 from runbook.snapshots.objects.encryption import EncryptionKey, decrypt
 from runbook.snapshots.objects.index import Index, Wanted
 from runbook.snapshots.objects.lookup import resolved
 from runbook.snapshots.recovery import moment
 from runbook.snapshots.recovery.account import RecoveryReport
+from runbook.snapshots.recovery.disks import host_disks
 from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import opened, readable
+from runbook.snapshots.wal.remote_reader import Unreadable
+from runbook.undelete import sight
 from runbook.undelete.parcel import Note
 
 _MEMBERS = f"member://{FRESHEST}"
+_BEFORE = f"{_MEMBERS}?until={BEFORE_DELETE}"
+_LARGE = 32_000_000
+"""Bytes from which one member's database is taken without a comparison with the others."""
+_MAKE_SURE = "make sure that this is the data that you want"
 _OF_THE_END = ("minority", "shortened", "skew", "uncertain")
 """Doubts about the newest writes and their times. The moment before a deletion that was found is not among them."""
 
@@ -57,7 +68,7 @@ class Sources:
         wanted, name = Wanted((parse_object(entry.target),)), entry.source or "etcd's own history"
         try:
             with readable():
-                database, revision = (self._database(entry.source, entry), 0) if entry.source else self._before(entry)
+                database, revision = self._moment(entry)
                 (index,) = resolved([Index(name, database, wanted, self.keys, revision)])
         except NotFound as error:
             if error.reference == "object-not-found":  # it may have spelt out the short name of a kind
@@ -67,18 +78,48 @@ class Sources:
         (meant,) = index.wanted.names
         return Found(index, index.named(meant), meant.single)
 
-    def _before(self, entry: Undelete) -> tuple[Database, int]:
-        """Several entries share one copy of the members' data. Only a search for one also tries what runs have kept."""
-        until = f"{BEFORE_DELETE}{entry.target}"
-        if self.plan.repair[1:]:
-            database, account = self._database(_MEMBERS, entry), RecoveryReport()
-            window = moment.Window(max(1, database.compacted()), database.revision(), ())
+    def _moment(self, entry: Undelete) -> tuple[Database, int]:
+        """Return a database, and the revision to read; 0 for its last one.
+
+        Several entries share one copy of the members' data. Only a search for one also tries what runs have kept.
+        """
+        source = entry.source or f"{_BEFORE}{quote(entry.target, safe=':/')}"
+        if not source.startswith(_BEFORE) or "&" in source:
+            return self._database(source, entry), 0
+        database = self._at_once or (self._database(_MEMBERS, entry) if self.plan.repair[1:] else None)
+        if database:
+            window, account = moment.Window(max(1, database.compacted()), database.revision(), ()), RecoveryReport()
+            until = BEFORE_DELETE + unquote(source.removeprefix(_BEFORE))
             how = Recovery(until=until, decrypt=partial(decrypt, keys=self.keys))
-            with contextlib.suppress(Refused), scratch.room(0) as spool:
+            with contextlib.suppress(Refused), readable(), scratch.room(0) as spool:
                 revision, _ = moment.find(Keyspace(database, spool), window, how, account)
-                if not account.notes:
-                    return database, revision
-        return self._database(f"{_MEMBERS}?until={quote(until, safe=':/')}", entry), 0
+                self.notes += (Note(note["id"], note["saw"], _MAKE_SURE) for note in account.notes if note["do"])
+                return database, revision
+        return self._database(source, entry), 0
+
+    @cached_property
+    def _at_once(self) -> Database | None:
+        """One serving member's snapshot, if it is large. No compaction changes a snapshot that has begun.
+
+        etcd could compact while all logs and a second database travel.
+        """
+        via = sight.host_of(self.plan, RunInputs()).node
+
+        def copied(file: IO[bytes]) -> bool:
+            enter_lab(self.plan)
+            with host_disks([Target(self.plan, RunInputs(), via if via.is_member else self.plan.members[0])]) as (
+                disk,
+            ):
+                if disk.files.measure([disk.database_path])[0].used < _LARGE or not disk.has_quorum():
+                    return False
+                disk.copy_database(file)
+                return True
+
+        # The search on all members reports these errors. Only the thread enters a lab, which reaches no store.
+        with contextlib.suppress(SourceTrouble, Unreadable, NotBolt, OSError):
+            file = self.held.enter_context(scratch.room(0))
+            return opened(file) if beside(partial(copied, file)).result() else None
+        return None
 
     def _database(self, source: str, entry: Undelete) -> Database:
         if source not in self._open:
@@ -91,9 +132,7 @@ class Sources:
             store = StoreLocation("", entry.store_endpoint, entry.store_region)
             copy = self.held.enter_context(recovered_copy.built(url, hosts, store, None, self.stream, self.keys))
             doubts = {saw: about for saw, about in copy.warnings.items() if entry.source or about not in _OF_THE_END}
-            self.notes += (
-                Note(about, saw, "make sure that this is the data that you want") for saw, about in doubts.items()
-            )
+            self.notes += (Note(about, saw, _MAKE_SURE) for saw, about in doubts.items())
             self.keys += copy.bundled_keys()
             self._open[source] = opened(self.held.enter_context(copy.path.open("rb")))
         return self._open[source]

@@ -154,7 +154,8 @@ def checked(plan: Plan, bound: RunInputs, *, measure: bool = False) -> Verdict:
     try:
         say = partial(waiting.say, sys.stderr)
         from_a_node = isinstance(plan, RestorePlan) and plan.snapshot.node
-        keeping = shared_copy.keeping(say) if from_a_node else contextlib.nullcontext()
+        compares_a_disk = any(repair.joins for repair in plan.repair)
+        keeping = shared_copy.keeping(say) if from_a_node or compares_a_disk else contextlib.nullcontext()
         with keeping, waiting.busy(sys.stderr, "checking the hosts"):
             found = inspect(for_plan(plan).first_checks, plan, bound, hosts, there, RealClock(), tell=say)
             rate = None

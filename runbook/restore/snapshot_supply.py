@@ -155,7 +155,8 @@ def _keeping(stream: TextIO | None) -> contextlib.AbstractContextManager[object]
 def recovered(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO) -> Snapshot:
     """Build the plan's snapshot for a command that starts no run; it lasts while ``held`` is open. Raises Refused."""
     try:
-        return _fetched(plan, held, stream).snapshot
+        with shared_copy.meanwhile():
+            return _fetched(plan, held, stream).snapshot
     except SnapshotUnavailable as error:
         if isinstance(error.__cause__, NotFound):  # it has the nearest names
             raise error.__cause__ from None

@@ -11,8 +11,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests.lab.kit import Desk
+from tests.lab.real_api import kubectl
 from tests.support import production_data
-from tests.support.large_cluster import content, triage_words, wipe_two
+from tests.support.large_cluster import content, triage, triage_words, wipe_two
 from tests.support.slow_line import moved, slow_line
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
@@ -48,3 +49,25 @@ def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path)
     desk.runbook("finish", desk.lines()[0]["run"], "--yes")
     assert not copies.exists()
     assert spent < 5e6 + 1.2 * 4 * packed
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("name", ["namespace/shop", "configmap/kubeadm-config"])
+def test_an_undelete_outruns_a_compaction_during_its_first_copy(fresh_lab, tmp_path, name):
+    desk = Desk(lab := fresh_lab(nodes=3), tmp_path)
+    packed = production_data.gzipped(lab, production_data.fill(lab, 40))
+    kubectl(lab, "create", "namespace", "shop")
+    kubectl(lab, "delete", "-nkube-system", name)
+    report, spent = triage(desk, "-o", tmp_path)
+    assert spent < 5e6
+    (plan,) = (way["plan"] for way in report["ways"] if way["id"] == "undelete")
+    with slow_line(lab), ThreadPoolExecutor() as pool:
+        began = moved(lab)
+        running = pool.submit(desk.runbook, "run", plan, "--yes", timeout=600)
+        while not running.done() and moved(lab) < began + packed / 4:
+            time.sleep(0.1)
+        desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
+        running.result()
+        assert moved(lab) - began < 5e6 + 1.2 * packed
+    assert kubectl(lab, "get", "-nkube-system", name)
+    assert not (tmp_path / "state/copies").exists()
