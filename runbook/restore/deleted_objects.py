@@ -30,13 +30,13 @@ from runbook.snapshots.copying import shared_copy
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.objects.encryption import EncryptionKey, load_keys
 from runbook.snapshots.objects.index import Wanted
+from runbook.snapshots.recovery.early_copy import COMPACTED
 from runbook.supervisors.registry import supervisor
 from runbook.undelete import parcel, sight
 from runbook.undelete.kept_copy import DAYS, KeptCopy
 from runbook.undelete.packing import Packing
 from runbook.undelete.reading import Reader
 
-_FORGOTTEN = ("deletion-not-found", "moment-outside-window")
 _NEEDS_BACKUP = (
     "etcd forgets a deleted object at its next compaction, after five to ten minutes. If the name is right, take it "
     "from a backup: --snapshot URL, which is `from:` in a plan."
@@ -62,13 +62,13 @@ def secured(plan: Plan, again: str, stream: TextIO, *, keep: bool = True, resume
             try:
                 packed = _packed(plan, Reader(ask, n), keys, stream)
             except Refused as error:
-                if not kept or not (is_undone or error.reference in (*_FORGOTTEN, "undelete-unreadable")):
+                if not kept or not (is_undone or error.reference in (*COMPACTED, "undelete-unreadable")):
                     raise
                 return replace(plan, deleted_objects=_reused(kept, copy, stream))
             if is_undone and not _is_later(packed, copy, ask):
                 return replace(plan, deleted_objects=_reused(kept, copy, stream))
     except Refused as error:
-        is_late = error.reference in _FORGOTTEN and not all(one.source for one in sight.entries(plan))
+        is_late = error.reference in COMPACTED and not all(one.source for one in sight.entries(plan))
         error.true, error.next = "nothing was changed", (NextStep(again, "after fixing the problem"),)
         error.means = _NEEDS_BACKUP if is_late else " ".join(references()[error.reference])
         if isinstance(error, NotFound):

@@ -11,7 +11,6 @@ from urllib.parse import quote, unquote
 
 from runbook.base.errors import NotFound, Refused
 from runbook.hosts.connecting import enter_lab
-from runbook.hosts.upload import SourceTrouble
 from runbook.model.object_name import parse_object
 from runbook.model.plan import Plan, Recovery, StoreLocation
 from runbook.model.recovery_url import BEFORE_DELETE, FRESHEST
@@ -25,19 +24,16 @@ from runbook.snapshots.format.reader import beside
 from runbook.snapshots.objects.encryption import EncryptionKey, decrypt
 from runbook.snapshots.objects.index import Index, Wanted
 from runbook.snapshots.objects.lookup import resolved
-from runbook.snapshots.recovery import moment
+from runbook.snapshots.recovery import early_copy, moment
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import host_disks
 from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import opened, readable
-from runbook.snapshots.wal.remote_reader import Unreadable
 from runbook.undelete import sight
 from runbook.undelete.parcel import Note
 
 _MEMBERS = f"member://{FRESHEST}"
 _BEFORE = f"{_MEMBERS}?until={BEFORE_DELETE}"
-_LARGE = 32_000_000
-"""Bytes from which one member's database is taken without a comparison with the others."""
 _MAKE_SURE = "make sure that this is the data that you want"
 _OF_THE_END = ("minority", "shortened", "skew", "uncertain")
 """Doubts about the newest writes and their times. The moment before a deletion that was found is not among them."""
@@ -99,24 +95,17 @@ class Sources:
 
     @cached_property
     def _at_once(self) -> Database | None:
-        """One serving member's snapshot, if it is large. No compaction changes a snapshot that has begun.
-
-        etcd could compact while all logs and a second database travel.
-        """
+        """One serving member's database, if it is large. It is not compared with the others."""
         via = sight.host_of(self.plan, RunInputs()).node
+        member = Target(self.plan, RunInputs(), via if via.is_member else self.plan.members[0])
 
         def copied(file: IO[bytes]) -> bool:
             enter_lab(self.plan)
-            with host_disks([Target(self.plan, RunInputs(), via if via.is_member else self.plan.members[0])]) as (
-                disk,
-            ):
-                if disk.files.measure([disk.database_path])[0].used < _LARGE or not disk.has_quorum():
-                    return False
-                disk.copy_database(file)
-                return True
+            with host_disks([member]) as (disk,):
+                return early_copy.take(disk, file)
 
         # The search on all members reports these errors. Only the thread enters a lab, which reaches no store.
-        with contextlib.suppress(SourceTrouble, Unreadable, NotBolt, OSError):
+        with contextlib.suppress(NotBolt, OSError):
             file = self.held.enter_context(scratch.room(0))
             return opened(file) if beside(partial(copied, file)).result() else None
         return None

@@ -20,6 +20,7 @@ from runbook.discovery.init import Request, plan_from
 from runbook.discovery.observations import HostSurvey
 from runbook.discovery.output_file import free_name, write
 from runbook.model.plan import BY_TRIAGE
+from runbook.snapshots.recovery import early_copy
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Data, names
 from runbook.triage.deletions import to_undo
@@ -116,6 +117,8 @@ def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey
     steps, name = list(way.steps), shlex.quote(str(file))
     if not is_written:
         steps.append(NextStep(again(file), "writes the plan"))
+    if way.id is Cure.POINT and cluster.quorum and way.source.startswith("member://"):
+        at_once |= situation.facts.largest_database >= early_copy.LARGE  # etcd could compact during a preview
     if not at_once:
         steps.append(NextStep(preview_command(made.draft, there, name), "shows what is lost; changes nothing"))
     asks = "checks the hosts, shows what is lost, and asks before it changes anything"

@@ -52,22 +52,30 @@ def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path)
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("name", ["namespace/shop", "configmap/kubeadm-config"])
-def test_an_undelete_outruns_a_compaction_during_its_first_copy(fresh_lab, tmp_path, name):
+@pytest.mark.parametrize(
+    ("cure", "name"),
+    [("undelete", "namespace/shop"), ("undelete", "configmap/kubeadm-config"), ("point-in-time", "namespace/shop")],
+)
+def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, cure, name):
     desk = Desk(lab := fresh_lab(nodes=3), tmp_path)
     packed = production_data.gzipped(lab, production_data.fill(lab, 40))
+    before = content(desk, "m1")
     kubectl(lab, "create", "namespace", "shop")
     kubectl(lab, "delete", "-nkube-system", name)
     report, spent = triage(desk, "-o", tmp_path)
     assert spent < 5e6
-    (plan,) = (way["plan"] for way in report["ways"] if way["id"] == "undelete")
+    (way,) = (way for way in report["ways"] if way["id"] == cure)
+    assert not any("preview" in shlex.split(step["command"]) for step in way["steps"])
     with slow_line(lab), ThreadPoolExecutor() as pool:
         began = moved(lab)
-        running = pool.submit(desk.runbook, "run", plan, "--yes", timeout=600)
+        running = pool.submit(desk.runbook, "run", way["plan"], "--yes", timeout=600)
         while not running.done() and moved(lab) < began + packed / 4:
             time.sleep(0.1)
         desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
         running.result()
-        assert moved(lab) - began < 5e6 + 1.2 * packed
+        spent = moved(lab) - began
     assert kubectl(lab, "get", "-nkube-system", name)
-    assert not (tmp_path / "state/copies").exists()
+    assert content(desk, "m1") == before
+    if cure == "undelete":
+        assert spent < 5e6 + 1.2 * packed
+        assert not (tmp_path / "state/copies").exists()

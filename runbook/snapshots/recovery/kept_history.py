@@ -25,6 +25,7 @@ from runbook.snapshots.format.object_names import matches
 from runbook.snapshots.format.position import position_of
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import Disk, HostDisk, in_parallel
+from runbook.snapshots.recovery.early_copy import COMPACTED
 from runbook.snapshots.recovery.history import DELETIONS, events
 from runbook.snapshots.recovery.rebuild import LogToApply, rebuild
 from runbook.snapshots.recovery.sources import from_snapshot
@@ -33,7 +34,7 @@ from runbook.snapshots.wal.remote_database import remote_database
 from runbook.snapshots.wal.remote_reader import Unreadable
 
 FIND = load(__file__, "kept_history", "recovery.KEPT_HISTORY")
-_FORGOTTEN = ("deletion-not-found", "moment-outside-window", "wal-of-other-cluster", "wal-gap")
+_FORGOTTEN = (*COMPACTED, "wal-of-other-cluster", "wal-gap")
 Build = Callable[[Sequence[HostDisk]], RecoveryReport]
 """Writes the snapshot from these disks. Raises Refused."""
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import IO
 
 from runbook.base.errors import Refused
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import FRESHEST
-from runbook.snapshots.recovery import databases, election_notes, given_up
+from runbook.snapshots import scratch
+from runbook.snapshots.recovery import databases, early_copy, election_notes, given_up
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import Disk, in_parallel, read_whole_logs
 from runbook.snapshots.recovery.election import Election, Standing, choose
@@ -18,6 +19,16 @@ from runbook.snapshots.wal.summary import Tail
 
 def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> RecoveryReport:
     """Write the snapshot to ``out``. The disks' positions were read. Raises Refused and OSError."""
+    first = max(disks, key=lambda disk: (disk.name == how.member, disk.is_at_hand(), disk.applied))
+    with scratch.room(0) as early:
+        is_secured = how.until and early_copy.take(first, early, later_copies=4)
+        return _from_members(disks, how, out, {first.name: early} if is_secured else {})
+
+
+def _from_members(
+    disks: Sequence[Disk], how: Recovery, out: IO[bytes], early: Mapping[str, IO[bytes]]
+) -> RecoveryReport:
+    """An ``early`` copy counts only if that member's later one is trusted."""
     read_whole_logs(disks, how.member, if_serving=bool(how.until or how.force))
     member, account = how.member or FRESHEST, RecoveryReport()
     chosen = choose(disks, member, account)
@@ -36,7 +47,17 @@ def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> Recove
             account.note("database", f"the log is applied to the database of {choice.disk.name}", name=choice.disk.name)
         choice.note(account)
         out.truncate(out.seek(0))
-        write_moment(choice.replayed, how, out, account)
+        try:
+            write_moment(choice.replayed, how, out, account)
+        except Refused as error:
+            name = next((name for name in (choice.disk.name, *choice.confirmed_by) if name in early), "")
+            if not name or error.reference not in early_copy.COMPACTED:
+                raise
+            if opened(early[name]).compacted() >= choice.replayed.keyspace.database.compacted():
+                raise
+            log = LogToApply(winner.entries, min(chosen.committed, winner.entries.last))
+            rebuild(early[name], log, how, out, account)
+            account.note("early-copy", f"etcd has just compacted; the old revisions are from the first copy of {name}")
     given_up.note([disk for disk in disks if chosen.standing[disk.name] is Standing.OTHER], out, account)
     return account
 

@@ -1,0 +1,33 @@
+"""Secure the history of a large, serving member before anything else travels.
+
+etcd could compact while the logs are copied. But no compaction changes a snapshot that has begun.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from typing import IO
+
+from runbook.hosts.upload import SourceTrouble
+from runbook.snapshots import scratch
+from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.recovery.disks import Disk, HostDisk
+from runbook.snapshots.wal.remote_reader import Unreadable
+
+LARGE = 32_000_000
+"""Bytes from which the copies of a recovery take about a minute on a slow line."""
+COMPACTED = ("deletion-not-found", "moment-outside-window")
+"""The refusals that a compaction can cause."""
+
+
+def take(disk: Disk, out: IO[bytes], later_copies: int = 0) -> bool:
+    """Copy the database if that leaves room for the later copies, and return True then. These report any trouble."""
+    if not (isinstance(disk, HostDisk) and disk.applied):
+        return False
+    with contextlib.suppress(SourceTrouble, Unreadable, NotBolt, OSError):
+        size = disk.files.measure([disk.database_path])[0].used
+        if size >= LARGE and scratch.has_room((1 + later_copies) * size) and disk.has_quorum():
+            disk.copy_database(out)
+            return True
+    out.truncate(0)
+    return False
