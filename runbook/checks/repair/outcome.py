@@ -26,7 +26,7 @@ class Repaired(Check, id="Repaired"):
     """Etcd, the API server and the controllers work on each repaired host, and its node is Ready.
 
     If a plan only renews a host's certificates, an etcd that does not serve there has another fault, and only warns.
-    The same holds for a control plane that does not work while etcd has an alarm.
+    The same holds for a control plane that does not work while its etcd is down, is a learner, or has an alarm.
     """
 
     advice = "Type `runbook triage`, which names what is left."
@@ -60,7 +60,10 @@ class Repaired(Check, id="Repaired"):
             own = serving.get(node.name)
             if not node.is_member:
                 amiss = list(_amiss(Target(plan, bound, node), *more))
-                yield self.blocks(node.name, "; ".join(amiss), TRIAGE) if amiss else self.ok(node.name, READY)
+                if amiss and node.name in only_renewed and not serving:
+                    yield self.warns(node.name, "; ".join((*amiss, "no member of the plan serves")), TRIAGE)
+                else:
+                    yield self.blocks(node.name, "; ".join(amiss), TRIAGE) if amiss else self.ok(node.name, READY)
             elif not own:
                 saw = "etcd has no leader" if statuses(status) else f"etcd does not answer: {status.tail(1)}"
                 yield (self.warns if node.name in only_renewed else self.blocks)(node.name, saw, TRIAGE)
@@ -68,7 +71,7 @@ class Repaired(Check, id="Repaired"):
                 yield self.blocks(node.name, "etcd here is no voter of the repaired cluster", TRIAGE)
             elif more and (amiss := list(_amiss(Target(plan, bound, node), *more))):
                 # While an alarm refuses all writes, no controller keeps its lease and no node becomes Ready.
-                waits = any("alarm:" in error for error in own.errors)
+                waits = any("alarm:" in error for error in own.errors) or (own.is_learner and plan.is_stacked)
                 yield (self.warns if waits else self.blocks)(node.name, "; ".join((*amiss, *own.errors)), TRIAGE)
             elif own.errors:
                 yield self.warns(node.name, f"etcd reports {'; '.join(own.errors)}", TRIAGE)

@@ -60,6 +60,8 @@ def _to_renew(s: Situation) -> list[Member]:
 
 def _must_not_start(s: Situation, m: Member) -> bool:
     """Return True if a start could show the workers another cluster, or has no usable data to start on."""
+    if not (m.node.is_member or s.cluster.viable):  # the restore that must follow starts this API server
+        return True
     if m.has_own_cluster or m.data is Data.MISSING or m.fault == COPIED or s.process(m).is_fenced:
         return True
     return m.broken and (_lacks_key(s, m) or not s.cluster.stacked)

@@ -191,3 +191,8 @@ def test_what_is_promised_of_the_data():
 def test_how_a_removed_members_place_is_filled():
     clusters = cluster("up up silent", stacked=False), cluster("up up reset"), cluster("up up unstarted")
     golden(*(line for c in clusters for line in work_of(Cure.REPLACE, c).by_hand))
+
+
+@pytest.mark.parametrize(("states", "files_only"), [("up kubelet-expired", False), ("wiped kubelet-expired", True)])
+def test_a_renewal_restarts_no_api_server_whose_etcd_needs_a_restore(states, files_only):
+    assert [one.files_only for one in work_of(Cure.RENEW, external(states)).repairs] == [files_only]
