@@ -31,6 +31,7 @@ from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import opened, readable
 from runbook.undelete import sight
 from runbook.undelete.parcel import Note
+from runbook.view.progress import waiting
 
 _MEMBERS = f"member://{FRESHEST}"
 _BEFORE = f"{_MEMBERS}?until={BEFORE_DELETE}"
@@ -105,7 +106,7 @@ class Sources:
                 return early_copy.take(disk, file)
 
         # The search on all members reports these errors. Only the thread enters a lab, which reaches no store.
-        with contextlib.suppress(NotBolt, OSError):
+        with contextlib.suppress(NotBolt, OSError), waiting.busy(self.stream, f"reading the data of {member.name}"):
             file = self.held.enter_context(scratch.room(0))
             return opened(file) if beside(partial(copied, file)).result() else None
         return None
