@@ -14,7 +14,6 @@ from runbook.procedures.replay import replay
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
 from runbook.runs.run_state import RunState
-from runbook.snapshots.copying import shared_copy
 
 if TYPE_CHECKING:
     from runbook.engine.engine import Engine
@@ -45,7 +44,6 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
             journal.append(Event.ACCEPTED, {"text": "finish --accept", **without})
         engine.lock.not_anothers()  # another run may be restoring here: keep its rollback possible
         engine.sweep(accept=accept)
-        shared_copy.remove(node.host for node in plan.nodes)
 
     with run.locked() as journal:
         past = replay(journal.lines)

@@ -14,7 +14,7 @@ from runbook.hosts.connecting import hosts_of
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.repairs import as_journalled
 from runbook.model.transport import Claim
-from runbook.restore import builds
+from runbook.restore import builds, kept_moment
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.agreed_loss import AgreedLoss
 from runbook.restore.binding import full_binding
@@ -158,6 +158,7 @@ def _begin(
     run = runs.create(bound.run, plan.text, header)
     list_salvage(run.path, plan)
     with run.locked() as journal:
+        kept_moment.keep(plan, run.id, sys.stderr)
         on = EngineSession("run", run, journal, plan, bound, progress, absent, review=review)
         return carry_out(on, lambda engine, _: _forward(engine))
 

@@ -37,7 +37,7 @@ from runbook.model.states import FINISHED
 from runbook.model.step import Effect, RunInputs
 from runbook.model.transport import Claim
 from runbook.planfile.sources import packed_on_its_node
-from runbook.restore import recovered_snapshot
+from runbook.restore import kept_moment, recovered_snapshot
 from runbook.runs import directory as runs
 from runbook.runs.run_state import FOUND, RECOVERED
 from runbook.snapshots import bundles, catalogue, choice_warnings, scratch
@@ -235,7 +235,8 @@ class Supply:
         """Return the plan with the snapshot that the run has built. Raises SnapshotUnavailable."""
         source, account = plan.snapshot, self.past.header.get(RECOVERED, {})
         with _building():
-            found = recovered_snapshot.from_a_host(plan, RunInputs(self.past.run, self.sha256), self._held)
+            found = kept_moment.reopened(plan, self.past.run, self._held)
+            found = found or recovered_snapshot.from_a_host(plan, RunInputs(self.past.run, self.sha256), self._held)
         if not found:
             found = _fetched(replace(plan, snapshot=recovered_snapshot.pinned(source, account)), self._held, stream)
         if inspect_source(found.snapshot).sha256 != self.sha256:

@@ -79,3 +79,15 @@ def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, c
     if cure == "undelete":
         assert spent < 5e6 + 1.2 * packed
         assert not (tmp_path / "state/copies").exists()
+
+
+def test_a_point_in_time_resumes_after_a_compaction(fresh_lab, tmp_path):
+    desk = Desk(fresh_lab(nodes=1), tmp_path)
+    desk.put("era", "the wanted one")
+    plan = desk.write_plan(snapshot={"from": f"member://m1?until={desk.revision('m1')}"})
+    desk.put("era", "lost")
+    desk.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "SaveManifests")
+    desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
+    desk.runbook("resume", "--yes")
+    assert desk.get("m1", "era") == "the wanted one"
+    assert not (tmp_path / "state/copies").exists()

@@ -22,15 +22,17 @@ import zstandard
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
+from runbook.base.files import replace_file
 from runbook.base.state_directory import state_path
 from runbook.hosts.upload import SourceTrouble
 from runbook.snapshots import scratch
 from runbook.snapshots.copying import boot_key
-from runbook.snapshots.copying.on_host import checksum
+from runbook.snapshots.copying.on_host import BLOCK, checksum
 
 LONGEST = 24 * 3600
 """Seconds after its last new block at which a copy is given up."""
 _NONCE = 12
+_ORDER = "order"
 _NAME = re.compile(r"[0-9a-f]{32}")
 _LOCK = threading.Lock()
 
@@ -108,6 +110,38 @@ def remove(hosts: Iterable[str]) -> None:
     _tidy()
 
 
+def remove_fetched() -> bool:
+    """Remove the copies of all hosts, but no run's own file. Return True if there were any."""
+    found = [directory for directory in _directories() if not os.path.exists(directory / _ORDER)]
+    for directory in found:
+        _remove(directory)
+    return bool(found)
+
+
+def keep_whole(run: str, path: Path) -> bool:
+    """Keep a file that no host has, with the run's ID in the place of a host. Return False if that has failed."""
+    with contextlib.suppress(OSError), keeping(lambda _: None), path.open("rb") as file:
+        blocks, names = Blocks(run, 1), []  # the room is checked for each block
+        while blocks.grows and (block := os.pread(file.fileno(), BLOCK, len(names) * BLOCK)):
+            blocks.add(block)
+            names.append(checksum(block))
+        if blocks.grows:
+            replace_file(_directories(run)[0] / _ORDER, " ".join(names).encode())
+            return True
+    remove([run])
+    return False
+
+
+def whole(run: str) -> Iterator[bytes]:
+    """Yield the blocks of that file. Raises SourceTrouble."""
+    try:
+        (directory,) = _directories(run)
+        names = (directory / _ORDER).read_text().split()
+    except (OSError, ValueError):
+        raise SourceTrouble(f"{place()} has no file of {run}") from None
+    yield from map(Blocks(run).get, names)
+
+
 def _label(host: str) -> str:
     return hashlib.sha256(host.encode()).hexdigest()[:16]
 
@@ -132,7 +166,8 @@ def _remove(directory: Path) -> None:
 def _tidy() -> None:
     for directory in _directories():
         with contextlib.suppress(OSError):
-            if not boot_key.read(_key_name(directory)) or directory.stat().st_mtime < time.time() - LONGEST:
+            is_old = directory.stat().st_mtime < time.time() - LONGEST and not (directory / _ORDER).exists()
+            if is_old or not boot_key.read(_key_name(directory)):
                 _remove(directory)
 
 

@@ -10,8 +10,10 @@ import os
 import tempfile
 
 import pytest
+from click.testing import CliRunner
 
 from runbook.base.waits import WAITS
+from runbook.cli.finish import finish
 from runbook.hosts.upload import SourceTrouble
 from runbook.snapshots import scratch
 from runbook.snapshots.copying import boot_key, progress, shared_copy, wire
@@ -179,3 +181,14 @@ def test_a_long_copy_shows_bytes_rate_and_time_left(monkeypatch):
         copy.reached(400 * MB)
         assert not progress.advice()
     assert not progress.current()
+
+
+def test_finish_removes_the_hosts_copies_without_a_run_but_not_a_runs_own_file(host):
+    fetch(host)
+    assert shared_copy.keep_whole("a-run", host.file)
+    CliRunner().invoke(finish, ["--yes"])
+    (directory,) = shared_copy.place().iterdir()
+    assert not any(DATA[:64] in path.read_bytes() or path.stat().st_mode & 0o077 for path in directory.iterdir())
+    assert b"".join(shared_copy.whole("a-run")) == host.file.read_bytes()
+    shared_copy.remove(["a-run"])
+    assert not shared_copy.place().exists()
