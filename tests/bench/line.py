@@ -67,6 +67,7 @@ class Bench(Desk):
 
     def spend(self, *words) -> Spent:
         env = self.lab.operator_env({**os.environ, "RUNBOOK_STATE_DIR": str(self.home / "state")})
+        Path("/proc/self/clear_refs").write_text("5")  # a child inherits this process's peak of memory
         before, began = moved(self.lab), time.monotonic()
         with tempfile.TemporaryFile("w+") as err:
             argv = [sys.executable, "-m", "runbook", *map(str, words)]
