@@ -25,7 +25,7 @@ set_flag() { # NAME VALUE, of etcd
 }
 edit() { # SERVICE SED-SCRIPT: its unit or its manifest
   if is_unit "$1"; then
-    sed -i "$2" "$units/$1.service"; systemctl daemon-reload; systemctl try-restart "$1"
+    sed -i "$2" "$units/$1.service"; systemctl daemon-reload; systemctl try-restart --no-block "$1"
   else
     end_pod "$1"; sed -i "$2" "$manifests/$1.yaml"
   fi
