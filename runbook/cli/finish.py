@@ -14,6 +14,8 @@ from runbook.guidance import explanation, run_selection
 from runbook.restore import finish as use_case
 from runbook.snapshots.copying import shared_copy
 
+_REMOVED = "this machine's encrypted copies of the hosts' data were removed"
+
 
 @click.command(epilog="Example: runbook finish")
 @RUN
@@ -30,16 +32,13 @@ def finish(run: str | None, accept: bool, yes: bool, output: str) -> None:
     process.hurry()
     try:
         found = run_selection.find(run, "finish")
-    except RunbookError:
-        if not run:  # triage leaves a copy without any run
-            _remove_copies()
+    except RunbookError as error:
+        # Triage leaves a copy without any run.
+        if not run and all(one.closed for one in run_selection.known()) and shared_copy.remove_fetched():
+            error.true = f"no host was changed; {_REMOVED}"
         raise
     agreed = confirm(yes, f"runbook finish {found.id}{' --accept' if accept else ''}")
     past, word = use_case.finish(found, accept, agreed, listener_for(output))
-    _remove_copies()
-    ended(past, word, output, explanation.closed(past))
-
-
-def _remove_copies() -> None:
     if shared_copy.remove_fetched():
-        click.echo(f"The encrypted copies of the hosts' data in {shared_copy.place()} are removed.", err=True)
+        click.echo(_REMOVED, err=True)
+    ended(past, word, output, explanation.closed(past))

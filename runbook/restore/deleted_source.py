@@ -34,7 +34,6 @@ from runbook.undelete.parcel import Note
 from runbook.view.progress import waiting
 
 _MEMBERS = f"member://{FRESHEST}"
-_BEFORE = f"{_MEMBERS}?until={BEFORE_DELETE}"
 _MAKE_SURE = "make sure that this is the data that you want"
 _OF_THE_END = ("minority", "shortened", "skew", "uncertain")
 """Doubts about the newest writes and their times. The moment before a deletion that was found is not among them."""
@@ -65,7 +64,7 @@ class Sources:
         wanted, name = Wanted((parse_object(entry.target),)), entry.source or "etcd's own history"
         try:
             with readable():
-                database, revision = self._moment(entry)
+                database, revision = (self._database(entry.source, entry), 0) if entry.source else self._before(entry)
                 (index,) = resolved([Index(name, database, wanted, self.keys, revision)])
         except NotFound as error:
             if error.reference == "object-not-found":  # it may have spelt out the short name of a kind
@@ -75,28 +74,33 @@ class Sources:
         (meant,) = index.wanted.names
         return Found(index, index.named(meant), meant.single)
 
-    def _moment(self, entry: Undelete) -> tuple[Database, int]:
-        """Return a database, and the revision to read; 0 for its last one.
-
-        Several entries share one copy of the members' data. Only a search for one also tries what runs have kept.
-        """
-        source = entry.source or f"{_BEFORE}{quote(entry.target, safe=':/')}"
-        if not source.startswith(_BEFORE) or "&" in source:
-            return self._database(source, entry), 0
-        database = self._at_once or (self._database(_MEMBERS, entry) if self.plan.repair[1:] else None)
-        if database:
-            window, account = moment.Window(max(1, database.compacted()), database.revision(), ()), RecoveryReport()
-            until = BEFORE_DELETE + unquote(source.removeprefix(_BEFORE))
-            how = Recovery(until=until, decrypt=partial(decrypt, keys=self.keys))
-            with contextlib.suppress(Refused), readable(), scratch.room(0) as spool:
-                revision, _ = moment.find(Keyspace(database, spool), window, how, account)
-                self.notes += (Note(note["id"], note["saw"], _MAKE_SURE) for note in account.notes if note["do"])
+    def _before(self, entry: Undelete) -> tuple[Database, int]:
+        """Several entries share one copy of the members' data. Only a search for one also tries what runs have kept."""
+        until = f"{BEFORE_DELETE}{entry.target}"
+        if self.plan.repair[1:]:
+            early = self._early
+            database = self._database(_MEMBERS, entry)
+            if revision := self._revision(database, until):
                 return database, revision
-        return self._database(source, entry), 0
+            if early and early.compacted() < database.compacted() and (revision := self._revision(early, until)):
+                saw = f"etcd has just compacted, so {entry.target} is from one member alone, and was not compared"
+                self.notes.append(Note("early-copy", saw, _MAKE_SURE))
+                return early, revision
+        return self._database(f"{_MEMBERS}?until={quote(until, safe=':/')}", entry), 0
+
+    def _revision(self, database: Database, until: str) -> int:
+        """Return 0 if the database lacks that moment."""
+        window, account = moment.Window(max(1, database.compacted()), database.revision(), ()), RecoveryReport()
+        how = Recovery(until=until, decrypt=partial(decrypt, keys=self.keys))
+        with contextlib.suppress(Refused), scratch.room(0) as spool:
+            revision, _ = moment.find(Keyspace(database, spool), window, how, account)
+            self.notes += (Note(note["id"], note["saw"], _MAKE_SURE) for note in account.notes if note["do"])
+            return revision
+        return 0
 
     @cached_property
-    def _at_once(self) -> Database | None:
-        """One serving member's database, if it is large. It is not compared with the others."""
+    def _early(self) -> Database | None:
+        """One serving member's database, if it is large. A search for a single entry takes its own."""
         via = sight.host_of(self.plan, RunInputs()).node
         member = Target(self.plan, RunInputs(), via if via.is_member else self.plan.members[0])
 

@@ -45,5 +45,5 @@ def reopened(plan: RestorePlan, run: str, held: contextlib.ExitStack) -> Restore
 def settle(past: RunState) -> None:
     """Remove it once no `resume` can need it."""
     is_staged = past.steps.get(past.step_that(Effect.STAGES_SNAPSHOT)) in FINISHED
-    if is_staged or past.closed or past.refused or past.state == "rolled-back":
+    if is_staged or past.closed or past.state == "rolled-back":
         shared_copy.remove([past.run])

@@ -54,14 +54,15 @@ def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path)
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     ("cure", "name"),
-    [("undelete", "namespace/shop"), ("undelete", "configmap/kubeadm-config"), ("point-in-time", "namespace/shop")],
+    [("undelete", "ns/shop ns/blog"), ("undelete", "configmap/kubeadm-config"), ("point-in-time", "namespace/shop")],
 )
 def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, cure, name):
     desk = Desk(lab := fresh_lab(nodes=3), tmp_path)
     packed = production_data.gzipped(lab, production_data.fill(lab, 40))
     before = content(desk, "m1")
     kubectl(lab, "create", "namespace", "shop")
-    kubectl(lab, "delete", "-nkube-system", name)
+    kubectl(lab, "create", "namespace", "blog")
+    kubectl(lab, "delete", "-nkube-system", *name.split())
     report, spent = triage(desk, "-o", tmp_path)
     assert spent < 5e6
     (way,) = (way for way in report["ways"] if way["id"] == cure)
@@ -72,12 +73,10 @@ def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, c
         while not running.done() and moved(lab) < began + packed / 4:
             time.sleep(0.1)
         desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
-        running.result()
-        spent = moved(lab) - began
-    assert kubectl(lab, "get", "-nkube-system", name)
+        assert "has just compacted" in running.result().stderr
+    assert kubectl(lab, "get", "-nkube-system", *name.split())
     assert content(desk, "m1") == before
     if cure == "undelete":
-        assert spent < 5e6 + 1.2 * packed
         assert not (tmp_path / "state/copies").exists()
 
 

@@ -31,6 +31,7 @@ from runbook.snapshots.copying.on_host import BLOCK, checksum
 
 LONGEST = 24 * 3600
 """Seconds after its last new block at which a copy is given up."""
+_LONGEST_OF_A_RUN = 7 * LONGEST
 _NONCE = 12
 _ORDER = "order"
 _NAME = re.compile(r"[0-9a-f]{32}")
@@ -121,7 +122,7 @@ def remove_fetched() -> bool:
 def keep_whole(run: str, path: Path) -> bool:
     """Keep a file that no host has, with the run's ID in the place of a host. Return False if that has failed."""
     with contextlib.suppress(OSError), keeping(lambda _: None), path.open("rb") as file:
-        blocks, names = Blocks(run, 1), []  # the room is checked for each block
+        blocks, names = Blocks(run, 1), list[str]()  # the room is checked for each block
         while blocks.grows and (block := os.pread(file.fileno(), BLOCK, len(names) * BLOCK)):
             blocks.add(block)
             names.append(checksum(block))
@@ -166,8 +167,8 @@ def _remove(directory: Path) -> None:
 def _tidy() -> None:
     for directory in _directories():
         with contextlib.suppress(OSError):
-            is_old = directory.stat().st_mtime < time.time() - LONGEST and not (directory / _ORDER).exists()
-            if is_old or not boot_key.read(_key_name(directory)):
+            longest = _LONGEST_OF_A_RUN if (directory / _ORDER).exists() else LONGEST
+            if not boot_key.read(_key_name(directory)) or directory.stat().st_mtime < time.time() - longest:
                 _remove(directory)
 
 

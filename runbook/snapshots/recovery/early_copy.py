@@ -18,15 +18,17 @@ LARGE = 32_000_000
 """Bytes from which the copies of a recovery take about a minute on a slow line."""
 COMPACTED = ("deletion-not-found", "moment-outside-window")
 """The refusals that a compaction can cause."""
+_COPIES = 5
+"""This one, two databases for the comparison, the logs, and the snapshot."""
 
 
-def take(disk: Disk, out: IO[bytes], later_copies: int = 0) -> bool:
+def take(disk: Disk, out: IO[bytes]) -> bool:
     """Copy the database if that leaves room for the later copies, and return True then. These report any trouble."""
     if not (isinstance(disk, HostDisk) and disk.applied):
         return False
     with contextlib.suppress(SourceTrouble, Unreadable, NotBolt, OSError):
         size = disk.files.measure([disk.database_path])[0].used
-        if size >= LARGE and scratch.has_room((1 + later_copies) * size) and disk.has_quorum():
+        if size >= LARGE and scratch.has_room(_COPIES * size) and disk.has_quorum():
             disk.copy_database(out)
             return True
     out.truncate(0)

@@ -9,11 +9,12 @@ from runbook.base.errors import Refused
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots import scratch
-from runbook.snapshots.recovery import databases, early_copy, election_notes, given_up
+from runbook.snapshots.recovery import comparison, databases, early_copy, election_notes, given_up
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import Disk, in_parallel, read_whole_logs
 from runbook.snapshots.recovery.election import Election, Standing, choose
-from runbook.snapshots.recovery.rebuild import LogToApply, opened, rebuild, write_moment
+from runbook.snapshots.recovery.keyspace import Keyspace
+from runbook.snapshots.recovery.rebuild import LogToApply, opened, readable, rebuild, replay, write_moment
 from runbook.snapshots.wal.summary import Tail
 
 
@@ -21,7 +22,7 @@ def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> Recove
     """Write the snapshot to ``out``. The disks' positions were read. Raises Refused and OSError."""
     first = max(disks, key=lambda disk: (disk.name == how.member, disk.is_at_hand(), disk.applied))
     with scratch.room(0) as early:
-        is_secured = how.until and early_copy.take(first, early, later_copies=4)
+        is_secured = how.until and early_copy.take(first, early)
         return _from_members(disks, how, out, {first.name: early} if is_secured else {})
 
 
@@ -56,8 +57,13 @@ def _from_members(
             if opened(early[name]).compacted() >= choice.replayed.keyspace.database.compacted():
                 raise
             log = LogToApply(winner.entries, min(chosen.committed, winner.entries.last))
-            rebuild(early[name], log, how, out, account)
-            account.note("early-copy", f"etcd has just compacted; the old revisions are from the first copy of {name}")
+            with readable(), scratch.room(0) as spool:
+                keyspace = Keyspace(opened(early[name]), spool)
+                comparison.has_the_logged_values(keyspace, log.entries)
+                write_moment(replay(keyspace, log), how, out, account)
+            saw = f"etcd has just compacted, so the old revisions are from the first copy of {name} alone"
+            do = "they were compared only with the log, as far as it reaches; look at the objects that come back"
+            account.note("early-copy", saw, do)
     given_up.note([disk for disk in disks if chosen.standing[disk.name] is Standing.OTHER], out, account)
     return account
 
