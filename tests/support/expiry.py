@@ -1,9 +1,7 @@
 """A script with the renewal's arguments that lets the certificates expire yesterday. It needs OpenSSL 3.0."""
 
-from runbook.base.shell import load
 from runbook.cluster.repair_files import CERTIFICATES
-from runbook.procedures.etcd.repair import scripts
+from runbook.procedures.etcd.repair.scripts import RENEW
 
-EXPIRE = (
-    CERTIFICATES + 'renewed() { signed_again "$1" "$2" "$(public_key "$1")" -1; }' + load(scripts.__file__, "renew")
-)
+assert CERTIFICATES in RENEW
+EXPIRE = RENEW.replace(CERTIFICATES, CERTIFICATES + 'renewed() { signed_again "$1" "$2" "$(public_key "$1")" -1; }\n')
