@@ -13,7 +13,6 @@ import argparse
 import contextlib
 import json
 import os
-import shlex
 import subprocess
 import sys
 import tempfile
@@ -31,12 +30,10 @@ from tests.lab.kit import Desk
 from tests.real.members import RUIN_DATABASE
 from tests.real.power_cut import RUIN_LOG
 from tests.support import production_data
-from tests.support.expiry import EXPIRE
-from tests.support.large_cluster import STOP, content, on, triage_words, wipe, wipe_two
+from tests.support.large_cluster import STOP, content, expire, on, triage_words, wipe, wipe_two
 from tests.support.slow_line import moved, slow_line
 
 MEMORY = 300
-TOP = "/etc/kubernetes"
 missed: list[str] = []
 
 
@@ -120,11 +117,9 @@ def triage(mb: float) -> None:
         row("triage, a kubelet and its etcd stopped: MB", (found := b.triage("restart")).moved, most)
         b.follow(found)
         wipe(b.lab, "m3")
-        row("triage, one member wiped: MB", (found := b.triage("replace-member")).moved, most)
-        b.follow(found)
-        expire = shlex.join(["sh", "-c", EXPIRE, "x", f"{TOP}/pki/etcd", f"{TOP}/pki", TOP, "/root/a", "/root/b"])
-        for host in b.lab.nodes:
-            on(b.lab, host.name, f"{expire} && crictl ps -q | xargs crictl stop")
+        row("triage, one member wiped: MB", b.triage("replace-member").moved, most)
+    with cluster(mb) as b:  # without a quorum, a recent change of the members is a reason to read all disks
+        expire(b.lab)
         row("triage, all certificates expired: MB", b.triage("renew-certificates").moved, most)
 
 

@@ -10,7 +10,7 @@ import pytest
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
 from tests.support import production_data
-from tests.support.large_cluster import STOP, on, triage, wipe
+from tests.support.large_cluster import STOP, expire, on, triage, wipe
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 LITTLE = 5_000_000
@@ -84,6 +84,12 @@ def test_a_dead_cluster_is_restarted_unread(desk):
         on(desk.lab, host.name, STOP)
     report, spent = triage(desk, "-o", desk.home)
     assert (report["recommended"], spent < LITTLE) == ("restart", True)
+
+
+def test_expired_certificates_need_no_database(desk):
+    expire(desk.lab)
+    report, spent = triage(desk)
+    assert (report["recommended"], spent < LITTLE) == ("renew-certificates", True)
 
 
 def test_data_is_given_up_only_after_the_disks_were_read(desk, monkeypatch):

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import hashlib
 import json
+import shlex
 
+from tests.support.expiry import EXPIRE
 from tests.support.production_data import PREFIX
 from tests.support.slow_line import moved
 
@@ -30,6 +32,14 @@ def wipe_two(lab) -> None:
         on(lab, host, STOP)
     for host in ("m1", "m2"):
         wipe(lab, host)
+
+
+def expire(lab) -> None:
+    """Let all certificates expire, and restart what uses them."""
+    top = "/etc/kubernetes"
+    script = shlex.join(["sh", "-c", EXPIRE, "x", f"{top}/pki/etcd", f"{top}/pki", top, "/root/a", "/root/b"])
+    for host in lab.nodes:
+        on(lab, host.name, f"{script} && crictl ps -q | xargs crictl stop")
 
 
 def content(desk, host: str) -> str:
