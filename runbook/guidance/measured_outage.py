@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from runbook.base.text import duration, size
 
-HEALTHY = 18
+HEALTHY = 16
 """Seconds for which the API of a small, healthy kubeadm cluster was down."""
-DEAD = 26
-"""Seconds from typing ``run`` to the first answer of that cluster, with all of its data destroyed."""
+DEAD = 36
+"""Seconds from typing ``run`` to the first answer of that cluster, after a power cut that destroyed its data."""
 IN_TESTS = f"{HEALTHY} s on a small, healthy test cluster; a dead one was back {DEAD} s after `run` began"
 OUTAGE_PER_GB, RUN_PER_GB = 2.6, 45
 """Seconds that the outage and a whole run grow by on the lab, which has no API server that loads the objects."""
