@@ -61,7 +61,7 @@ def built(
                 account = salvage(disks, how, out, keys_of(plan))
             else:
                 account = kept_history.reaching_back(build, nodes, disks, how, out)
-    told = json.dumps({**asdict(account), "base": base.name if base else ""})
+    told = json.dumps(asdict(replace(account, base=base.name if base else "")))
     made = replace(plan.snapshot, path=path, account=told, fingerprints=base.fingerprints if base else ())
     return replace(plan, snapshot=replace(made, bundle=base.bundle, by_date=base.by_date) if base else made)
 

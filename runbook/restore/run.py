@@ -158,7 +158,7 @@ def _begin(
     run = runs.create(bound.run, plan.text, header)
     list_salvage(run.path, plan)
     with run.locked() as journal:
-        kept_moment.keep(plan, run.id, sys.stderr)
+        kept_moment.hold(plan, run.id)
         on = EngineSession("run", run, journal, plan, bound, progress, absent, review=review)
         return carry_out(on, lambda engine, _: _forward(engine))
 

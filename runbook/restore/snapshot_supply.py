@@ -49,6 +49,7 @@ from runbook.snapshots.format import file_kind
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_source
 from runbook.snapshots.provenance import is_signed
+from runbook.snapshots.recovery.early_copy import COMPACTED
 from runbook.snapshots.sealing import Unsealable
 from runbook.snapshots.selection import Found, NoneFits, aged, find
 from runbook.snapshots.stores.base import StoreTrouble
@@ -128,7 +129,7 @@ def local_snapshot(plan: Plan, again: str, stream: TextIO | None) -> Iterator[Pl
     """
     with contextlib.ExitStack() as held:
         with _refusing(again), _keeping(stream):
-            plan = plan if missing_files(plan) or plan.repair else _fetched(plan.restore, held, stream)
+            plan = plan if missing_files(plan) or plan.repair else _secured(plan.restore, held, stream)
         yield plan
 
 
@@ -138,13 +139,27 @@ def for_checks(plan: Plan, stream: TextIO) -> Iterator[Plan]:
     with contextlib.ExitStack() as held:
         try:
             with _keeping(stream):
-                plan = plan if missing_files(plan) or plan.repair else _fetched(plan.restore, held, stream)
+                plan = plan if missing_files(plan) or plan.repair else _secured(plan.restore, held, stream)
         except SnapshotUnavailable as error:
             plan = replace(
                 plan.restore,
                 snapshot=replace(plan.restore.snapshot, trouble=json.dumps({"saw": error.saw, "do": error.do})),
             )
         yield plan
+
+
+def _secured(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | None) -> RestorePlan:
+    """Like :func:`_fetched`, but a point in time that one command has built outlasts a compaction."""
+    try:
+        here = _fetched(plan, held, stream)
+    except SnapshotUnavailable as error:
+        with _building():
+            if error.reference in COMPACTED and (earlier := kept_moment.reopened(plan, held)):
+                return earlier
+        raise
+    if stream and not plan.snapshot.fetched:
+        kept_moment.keep(here, stream)
+    return here
 
 
 def _keeping(stream: TextIO | None) -> contextlib.AbstractContextManager[object]:
@@ -235,7 +250,7 @@ class Supply:
         """Return the plan with the snapshot that the run has built. Raises SnapshotUnavailable."""
         source, account = plan.snapshot, self.past.header.get(RECOVERED, {})
         with _building():
-            found = kept_moment.reopened(plan, self.past.run, self._held)
+            found = kept_moment.reopened(plan, self._held, self.past.run)
             found = found or recovered_snapshot.from_a_host(plan, RunInputs(self.past.run, self.sha256), self._held)
         if not found:
             found = _fetched(replace(plan, snapshot=recovered_snapshot.pinned(source, account)), self._held, stream)

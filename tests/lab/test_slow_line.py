@@ -90,3 +90,24 @@ def test_a_point_in_time_resumes_after_a_compaction(fresh_lab, tmp_path):
     desk.runbook("resume", "--yes")
     assert desk.get("m1", "era") == "the wanted one"
     assert not (tmp_path / "state/copies").exists()
+
+
+@pytest.mark.parametrize("first", [("run", "--yes"), ("preview", "--check")], ids=lambda words: words[0])
+def test_a_point_in_time_outlasts_a_refusal(fresh_lab, tmp_path, first):
+    desk = Desk(lab := fresh_lab(nodes=1), tmp_path)
+    desk.put("era", "the wanted one")
+    plan = desk.write_plan(snapshot={"from": f"member://m1?until={desk.revision('m1')}"})
+    desk.put("era", "lost")
+    stray = "/etc/kubernetes/manifests/etcd.yaml.bak"
+    lab.exec("m1", ["cp", stray.removesuffix(".bak"), stray], check=True)
+    assert str(tmp_path / "state/copies") in desk.runbook(*first, plan, code=3).stderr
+    lab.exec("m1", ["rm", stray], check=True)
+    kubectl(lab, "create", "namespace", "made-since")
+    desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
+    shown = desk.runbook("preview", "--check", plan, "--output", "json").stdout
+    assert "no longer have this moment" in shown
+    assert "made-since" in shown
+    desk.runbook("run", plan, "--yes")
+    assert desk.get("m1", "era") == "the wanted one"
+    desk.runbook("finish", "--yes")
+    assert not (tmp_path / "state/copies").exists()

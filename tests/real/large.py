@@ -24,11 +24,12 @@ import yaml
 from runbook.lab import Lab
 from runbook.lab.guest.jsonhttp import Client
 from runbook.lab.health import api_context
-from tests.real import members
-from tests.real.api import Json, namespace, pod_spec
+from tests.real import members, workloads
+from tests.real.api import Json, namespace, pod_spec, secret, unique
 from tests.real.desk import RealDesk
 from tests.real.judge import NOTES, eventually, new_pods, servers_not_ready
 from tests.real.power_cut import cut_power
+from tests.support import production_data, slow_line
 from tests.support.ssh_bytes import SshBytes
 
 pytestmark = pytest.mark.real
@@ -138,6 +139,43 @@ def test_power_cut(desk: RealDesk) -> None:
     assert (early.lost(), late.stored()) == (set(), {})
     desk.judge("run")
     desk.runbook("finish", "--yes")
+
+
+def compact(lab: Lab) -> None:
+    revision = members.status(lab, lab.nodes[0]).revision
+    members.ask(lab, lab.nodes[0], "kv/compaction", {"revision": revision, "physical": True})
+
+
+def test_compacted_meanwhile(desk: RealDesk) -> None:
+    """Etcd compacts during the first copy of an undelete, and then after the question of a point in time."""
+    lab, api, shop = desk.lab, desk.api, unique("shop")
+    packed = production_data.gzipped(lab, production_data.fill(lab, 40))
+    api.apply(*workloads.within(shop, secret("till", "x")))
+    till = partial(api.kubectl, "get", "-n", shop, "secret/till", "-o", "jsonpath={.data}")
+    before = till()
+    workloads.delete_namespace(api, shop)
+    with slow_line.slow_line(lab), ThreadPoolExecutor() as pool:
+        began = slow_line.moved(lab)
+        running = pool.submit(desk.runbook, "undelete", f"namespace/{shop}", *desk.hosts(), "--yes")
+        while not running.done() and slow_line.moved(lab) < began + packed / 4:
+            time.sleep(0.1)
+        compact(lab)
+        assert "has just compacted" in running.result().stderr
+    assert till() == before
+    desk.runbook("finish", "--yes")
+
+    workloads.delete_namespace(api, shop)
+    plan = desk.triage("point-in-time")
+    desk.summary(plan)
+    compact(lab)
+    desk.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "SaveManifests")
+    desk.runbook("resume", "--yes")
+    assert till() == before
+    new_pods(lab, api)
+    desk.runbook("finish", "--yes")
+    assert not (desk.home / "state/copies").exists()
+    for host in lab.nodes:  # the next scenario needs a small cluster
+        lab.crash(host.name)
 
 
 def test_production_size(desk: RealDesk, request: pytest.FixtureRequest) -> None:

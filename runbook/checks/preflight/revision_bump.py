@@ -22,6 +22,7 @@ from runbook.model.generation import HIGHEST
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.snapshots.format.bolt import Database, NotBolt
+from runbook.snapshots.recovery.account import BUILT_EARLIER
 
 UNREAD = "snapshot-revision-unknown"
 """The code of the finding that the snapshot's revision could not be read."""
@@ -153,7 +154,8 @@ def _on_disks(plan: Plan) -> int:
     if not (how and plan.restore.snapshot.account) or how.directory:
         return 0
     notes = json.loads(plan.restore.snapshot.account)["notes"]
-    if not any(note["id"] in ("disk", "log") for note in notes):
+    noted = {note["id"] for note in notes}
+    if BUILT_EARLIER in noted or not noted & {"disk", "log"}:
         return 0
     return max(int(note["data"].get(name) or 0) for note in notes for name in ("revision", "last"))
 

@@ -41,6 +41,19 @@ class Copy:
 
 
 _RUNNING: list[Copy] = []
+_WARNINGS: deque[str] = deque()
+
+
+def warn(text: str) -> None:
+    """Have this printed during the wait, while the responder can still act on it."""
+    _WARNINGS.append(f"warning: {text}")
+
+
+def warnings() -> Iterator[str]:
+    """Yield each warning once."""
+    with contextlib.suppress(IndexError):
+        while True:
+            yield _WARNINGS.popleft()
 
 
 @contextlib.contextmanager

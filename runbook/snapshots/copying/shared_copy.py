@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import itertools
 import os
 import re
 import secrets
 import shutil
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -33,7 +34,7 @@ LONGEST = 24 * 3600
 """Seconds after its last new block at which a copy is given up."""
 _LONGEST_OF_A_RUN = 7 * LONGEST
 _NONCE = 12
-_ORDER = "order"
+_ORDER, _HELD = "order", ".held"
 _NAME = re.compile(r"[0-9a-f]{32}")
 _LOCK = threading.Lock()
 
@@ -104,43 +105,60 @@ def has_database(host: str) -> bool:
     return any(os.path.exists(directory / "database") for directory in _directories(host))
 
 
-def remove(hosts: Iterable[str]) -> None:
-    """Remove what is kept of these hosts, with its keys."""
-    for directory in (directory for host in hosts for directory in _directories(host)):
-        _remove(directory)
-    _tidy()
-
-
 def remove_fetched() -> bool:
-    """Remove the copies of all hosts, but no run's own file. Return True if there were any."""
-    found = [directory for directory in _directories() if not os.path.exists(directory / _ORDER)]
+    """Remove the copies of all hosts, but no file that a run holds. Return True if there were any."""
+    found = [directory for directory in _directories() if not _is_held(directory)]
     for directory in found:
         _remove(directory)
     return bool(found)
 
 
-def keep_whole(run: str, path: Path) -> bool:
-    """Keep a file that no host has, with the run's ID in the place of a host. Return False if that has failed."""
-    with contextlib.suppress(OSError), keeping(lambda _: None), path.open("rb") as file:
-        blocks, names = Blocks(run, 1), list[str]()  # the room is checked for each block
-        while blocks.grows and (block := os.pread(file.fileno(), BLOCK, len(names) * BLOCK)):
+def keep_whole(name: str, about: bytes, path: Path) -> bool:
+    """Keep a file that no host has, with a name in the place of a host. Return False if that has failed."""
+    with contextlib.suppress(OSError), keeping(lambda _: None) as command, path.open("rb") as file:
+        for directory in _directories(name):
+            (directory / _ORDER).unlink(missing_ok=True)
+        blocks, order = Blocks(name, 1), list[str]()  # the room is checked for each block
+        for block in itertools.chain([about], iter(lambda: file.read(BLOCK), b"")):
             blocks.add(block)
-            names.append(checksum(block))
-        if blocks.grows:
-            replace_file(_directories(run)[0] / _ORDER, " ".join(names).encode())
-            return True
-    remove([run])
+            if not blocks.grows:
+                command.discard()
+                return False
+            order.append(checksum(block))
+        replace_file(_directories(name)[-1] / _ORDER, " ".join(order).encode())
+        return True
     return False
 
 
-def whole(run: str) -> Iterator[bytes]:
-    """Yield the blocks of that file. Raises SourceTrouble."""
+def whole(name: str, run: str = "") -> Iterator[bytes]:
+    """Yield ``about``, then the blocks of the newest file, or of the one that a run holds. Raises SourceTrouble."""
     try:
-        (directory,) = _directories(run)
-        names = (directory / _ORDER).read_text().split()
-    except (OSError, ValueError):
-        raise SourceTrouble(f"{place()} has no file of {run}") from None
-    yield from map(Blocks(run).get, names)
+        order = (_directories(name)[-1] / (run + _HELD if run else _ORDER)).read_text().split()
+    except (OSError, ValueError, IndexError):
+        raise SourceTrouble(f"{place()} has no such file") from None
+    yield from map(Blocks(name).get, order)
+
+
+def hold(name: str, run: str) -> None:
+    """Let the newest file outlast `finish` and newer files, because this run may need it again."""
+    for directory in _directories(name):
+        with contextlib.suppress(OSError):
+            replace_file(directory / (run + _HELD), (directory / _ORDER).read_bytes())
+
+
+def release(run: str, *, has_served: bool) -> None:
+    """End a run's hold. A file that ``has_served`` is removed."""
+    for directory in _directories():
+        with contextlib.suppress(OSError):
+            (directory / (run + _HELD)).unlink()
+            if has_served:
+                _remove(directory)
+
+
+def _is_held(directory: Path) -> bool:
+    with contextlib.suppress(OSError):
+        return any(directory.glob(f"*{_HELD}"))
+    return False
 
 
 def _label(host: str) -> str:
@@ -167,7 +185,7 @@ def _remove(directory: Path) -> None:
 def _tidy() -> None:
     for directory in _directories():
         with contextlib.suppress(OSError):
-            longest = _LONGEST_OF_A_RUN if (directory / _ORDER).exists() else LONGEST
+            longest = _LONGEST_OF_A_RUN if _is_held(directory) else LONGEST
             if not boot_key.read(_key_name(directory)) or directory.stat().st_mtime < time.time() - longest:
                 _remove(directory)
 

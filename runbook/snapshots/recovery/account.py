@@ -15,6 +15,8 @@ NAMES = 20
 """Objects that one note lists."""
 SALVAGED = "the data was salvaged from a damaged disk, which cannot show all that it has lost"
 """Why the loss of a salvage is not counted."""
+BUILT_EARLIER = "built-earlier"
+"""The note of a snapshot that an earlier command has built. The disks may have changed since."""
 
 
 @dataclass
@@ -23,6 +25,7 @@ class RecoveryReport:
 
     ``complete`` is False if acknowledged writes may be missing from the log. ``lost`` counts the objects that were
     created, changed and deleted after ``revision``. ``last_index`` is the last entry of the log that was used.
+    ``base`` is the name of the snapshot that the log continues.
     ``listing`` is a salvage's whole text, which may be too long for the journal, and is left out there.
     """
 
@@ -32,6 +35,7 @@ class RecoveryReport:
     last_index: int = 0
     lost: dict[str, int] = field(default_factory=lambda: dict.fromkeys(("created", "changed", "deleted"), 0))
     notes: list[dict[str, Any]] = field(default_factory=list)
+    base: str = ""
     listing: list[str] = field(default_factory=list)
 
     def note(self, id_: str, saw: str, do: str = "", **data: object) -> None:

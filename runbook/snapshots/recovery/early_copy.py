@@ -10,6 +10,7 @@ from typing import IO
 
 from runbook.hosts.upload import SourceTrouble
 from runbook.snapshots import scratch
+from runbook.snapshots.copying import progress
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.recovery.disks import Disk, HostDisk
 from runbook.snapshots.wal.remote_reader import Unreadable
@@ -28,8 +29,18 @@ def take(disk: Disk, out: IO[bytes]) -> bool:
         return False
     with contextlib.suppress(SourceTrouble, Unreadable, NotBolt, OSError):
         size = disk.files.measure([disk.database_path])[0].used
-        if size >= LARGE and scratch.has_room(_COPIES * size) and disk.has_quorum():
+        if size >= LARGE and disk.has_quorum() and _has_room(size):
             disk.copy_database(out)
             return True
     out.truncate(0)
     return False
+
+
+def _has_room(size: int) -> bool:
+    try:
+        scratch.require_room(scratch.place(), _COPIES * size)
+    except OSError as error:
+        risk = "if etcd compacts during the copies, that moment is lost"
+        progress.warn(f"{risk}. A first copy would prevent that, if you start again with more room. {error}")
+        return False
+    return True

@@ -54,11 +54,11 @@ def _from_members(
             name = next((name for name in (choice.disk.name, *choice.confirmed_by) if name in early), "")
             if not name or error.reference not in early_copy.COMPACTED:
                 raise
-            if opened(early[name]).compacted() >= choice.replayed.keyspace.database.compacted():
-                raise
             log = LogToApply(winner.entries, min(chosen.committed, winner.entries.last))
             with readable(), scratch.room(0) as spool:
                 keyspace = Keyspace(opened(early[name]), spool)
+                if keyspace.database.compacted() >= choice.replayed.keyspace.database.compacted():
+                    raise
                 comparison.has_the_logged_values(keyspace, log.entries)
                 write_moment(replay(keyspace, log), how, out, account)
             saw = f"etcd has just compacted, so the old revisions are from the first copy of {name} alone"

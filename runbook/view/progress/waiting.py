@@ -31,6 +31,8 @@ def notices(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[N
     finally:
         over.set()
         teller.join(1.0)
+        for warning in progress.warnings():
+            say(stream, warning)
 
 
 def busy(stream: TextIO, doing: str) -> contextlib.AbstractContextManager[None]:
@@ -54,6 +56,8 @@ def _tell(stream: TextIO, over: threading.Event, says: Callable[[], str]) -> Non
         if over.wait(WAITS.redrawn_notice / 2 if drawn else WAITS.first_notice):
             return
         while True:
+            for warning in () if ASKING.is_set() else progress.warnings():
+                say(stream, warning)
             if not (advised or ASKING.is_set()) and (advice := progress.advice()):
                 say(stream, advice)
                 spoke, advised = -WAITS.next_notice, True

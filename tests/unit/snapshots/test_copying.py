@@ -37,7 +37,7 @@ def host(request, monkeypatch, tmp_path):
     with contextlib.closing(HostDisk(target(tmp_path))) as disk:
         made.files = disk.files
         yield made
-    shared_copy.remove(["m1"])
+    shared_copy.remove_fetched()
 
 
 def fetch(host, *, keep=True) -> int:
@@ -92,14 +92,13 @@ def test_a_damaged_copy_is_fetched_again(host):
     assert fetch(host) < 30_000
 
 
-def test_removing_a_copy_destroys_its_key_and_spares_other_hosts(host):
+def test_a_later_command_keeps_the_copy_and_its_removal_destroys_the_key(host):
     fetch(host)
     (directory,) = shared_copy.place().iterdir()
-    shared_copy.remove(["another"])
     with shared_copy.keeping(host.said.append) as later:
         later.discard()
     assert kept()
-    shared_copy.remove(["m1"])
+    shared_copy.remove_fetched()
     assert (shared_copy.place().exists(), boot_key.read(directory.suffix[1:])) == (False, None)
 
 
@@ -185,10 +184,16 @@ def test_a_long_copy_shows_bytes_rate_and_time_left(monkeypatch):
 
 def test_finish_removes_the_hosts_copies_without_a_run_but_not_a_runs_own_file(host):
     fetch(host)
-    assert shared_copy.keep_whole("a-run", host.file)
+    assert shared_copy.keep_whole("previewed", b"about", host.file)
+    assert shared_copy.keep_whole("moment", b"about", host.file)
+    shared_copy.hold("moment", "a-run")
+    assert shared_copy.keep_whole("moment", b"newer", host.file)
     CliRunner().invoke(finish, ["--yes"])
     (directory,) = shared_copy.place().iterdir()
     assert not any(DATA[:64] in path.read_bytes() or path.stat().st_mode & 0o077 for path in directory.iterdir())
-    assert b"".join(shared_copy.whole("a-run")) == host.file.read_bytes()
-    shared_copy.remove(["a-run"])
+    assert b"".join(shared_copy.whole("moment", "a-run")) == b"about" + host.file.read_bytes()
+    shared_copy.release("another-run", has_served=True)
+    shared_copy.release("a-run", has_served=False)
+    assert next(shared_copy.whole("moment")) == b"newer"
+    CliRunner().invoke(finish, ["--yes"])
     assert not shared_copy.place().exists()

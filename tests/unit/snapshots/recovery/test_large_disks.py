@@ -121,7 +121,7 @@ def host(request, monkeypatch, tmp_path):
 
         made.disk = disk
         yield made
-    shared_copy.remove(["m1"])
+    shared_copy.remove_fetched()
 
 
 @pytest.mark.slow
@@ -221,7 +221,7 @@ def test_a_value_travels_once_and_is_still_compared_with_the_log(dead, host, tmp
     trailer = (dead.box.directory / "built.db").read_bytes()[-32:]
     assert (built(host, dead.data), host.spent() < 4_600_000) == (trailer, True)
     assert (built(host, dead.data), host.spent() < 250_000) == (trailer, True)
-    shared_copy.remove(["m1"])
+    shared_copy.remove_fetched()
     subprocess.run(["cp", "-a", "--sparse=always", dead.data, tmp_path], check=True)
     database = tmp_path / "m1/member/snap/db"
     database.write_bytes(database.read_bytes().replace(f"{MARKED}7 ".encode(), f"{MARKED}7!".encode()))
