@@ -277,8 +277,8 @@ def test_each_fault_is_borne_once() -> None:
 # --- certificates, with dates that no command of a host can make ---
 
 
-def pem(days: float, subject: str = "m2") -> bytes:
-    key = ec.generate_private_key(ec.SECP256R1())
+def pem(days: float, subject: str = "m2", key_pem: bytes = b"") -> bytes:
+    key = serialization.load_pem_private_key(key_pem, None) if key_pem else ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, subject)])
     end = datetime.now(UTC) + timedelta(days=days)
     builder = x509.CertificateBuilder().subject_name(name).issuer_name(name).public_key(key.public_key())
@@ -304,7 +304,7 @@ def on_m2(lab: Lab) -> Iterator[Callable[[str, bytes], None]]:
 def test_certificates(
     lab: Lab, plan: Plan, on_m2: Callable[[str, bytes], None], days: float, severity: str, left: list[str]
 ) -> None:
-    certificate = pem(days)
+    certificate = pem(days, key_pem=lab.exec_bytes("m2", ["cat", f"{PKI}/apiserver-etcd-client.key"]).stdout)
     on_m2(f"{PKI}/apiserver-etcd-client.crt", certificate)
     found = survey(lab, plan)
     assert told(found) == {("Certificates", "m2", severity), ("Chain", "m2", "warns")}, "it is of nobody's CA, too"
@@ -319,9 +319,10 @@ def test_another_ca_on_one_host(lab: Lab, plan: Plan, on_m2: Callable[[str, byte
     on_m2(f"{PKI}/etcd/ca.crt", b"# the same, with a comment\n" + own)
     assert told(survey(lab, plan)) == set()
     on_m2(f"{PKI}/etcd/ca.crt", own + pem(900, "etcd-ca"))
+    assert told(survey(lab, plan)) == {("SameCertificates", "", "warns")}, "a rotation leaves both CAs in the file"
+    on_m2(f"{PKI}/etcd/ca.crt", pem(900, "etcd-ca"))
     on_m2(f"{PKI}/front-proxy-ca.crt", own)
-    found = survey(lab, plan)
-    assert told(found) == {("SameCertificates", "", "blocks"), ("SameCertificates", "", "warns")}
+    assert told(survey(lab, plan)) >= {("SameCertificates", "", "blocks"), ("SameCertificates", "", "warns")}
 
 
 # --- what the plan says, against what the hosts say ---

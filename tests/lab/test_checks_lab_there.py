@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import re
@@ -19,6 +20,7 @@ from tests.lab import test_checks_lab as kit
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
 from tests.support.check_lists import all_checks
+from tests.support.slow_line import slow_line
 from tests.waits import set_waits
 
 pytestmark = pytest.mark.lab
@@ -34,6 +36,11 @@ def there(lab: Lab, plan: Plan) -> Iterator[Plan]:
     lab.exec("m2", ["mkdir", "-p", str(THERE.parent)], check=True)
     yield replace(plan, snapshot=Snapshot(f"host://m2{THERE}", THERE, node="m2"))
     lab.exec("m2", ["rm", "-rf", str(THERE.parent)], check=True)
+
+
+def lengthen(lab: Lab) -> None:
+    """It then takes seconds on a slow line, and is no snapshot any more."""
+    lab.exec("m2", ["sh", "-c", 'head -c 16M /dev/urandom >> "$0"; truncate -s 16M "$0"', str(THERE)], check=True)
 
 
 def bring(lab: Lab, snapshot: Path) -> None:
@@ -81,17 +88,15 @@ def test_all_are_silent_on_a_healthy_one(lab: Lab, there: Plan, snapshot: Path) 
     assert {f.check for f in found} >= {*OF_CONTENT}
 
 
-def reader_of(parent: int) -> int:
-    """The process that fetches for this one, once it has a copy open that has no name; 0 before."""
-    for entry in Path("/proc").iterdir():
-        try:
-            if not entry.name.isdigit() or f"PPid:\t{parent}\n" not in (entry / "status").read_text():
-                continue
-            if any("(deleted)" in os.readlink(fd) and fd.stat().st_size for fd in (entry / "fd").iterdir()):
-                return int(entry.name)
-        except OSError:
-            continue
-    return 0
+def copies_in(place: Path) -> list[Path]:
+    """The descriptors of all processes that have data in an unnamed file there."""
+    found = []
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            for fd in (process / "fd").iterdir():
+                if os.readlink(fd).startswith(f"{place}/") and fd.stat().st_size:
+                    found.append(fd)
+    return found
 
 
 @pytest.mark.parametrize("output", ["text", "json"])
@@ -102,10 +107,10 @@ def test_who_waits_for_it_is_told_how_far_it_is(
     desk = Desk(lab, tmp_path)
     desk.write_plan(snapshot={"from": there.snapshot.source})
     bring(lab, snapshot)
-    # sparse: it takes seconds to come over, and is no snapshot any more
-    lab.exec("m2", ["truncate", "-s", "2G", str(THERE)], check=True)
-    done = desk.runbook("preview", desk.plan, "--check", "--output", output, code=3)
-    told = [line for line in done.stderr.splitlines() if "2048 MiB" in line]
+    lengthen(lab)
+    with slow_line(lab):
+        done = desk.runbook("preview", desk.plan, "--check", "--output", output, code=3)
+    told = [line for line in done.stderr.splitlines() if "of 16 MiB" in line]
     assert told, done.stderr
     assert all("m2: " in line for line in told), done.stderr
     assert not any(line in done.stdout for line in told)
@@ -120,22 +125,21 @@ def test_nothing_is_left_of_it(
     desk = Desk(lab, tmp_path)
     desk.write_plan(snapshot={"from": there.snapshot.source})
     bring(lab, snapshot)
-    # sparse: it takes seconds to come over, and no room there
-    lab.exec("m2", ["truncate", "-s", "2G", str(THERE)], check=True)
+    lengthen(lab)
     place = tmp_path / "tmp"
     place.mkdir()
     monkeypatch.setenv("TMPDIR", str(place))
-    process = desk.popen("preview", desk.plan, "--check")
-    try:
-        eventually("it is being fetched", lambda: reader_of(process.pid), 20, 0.02)
-        reader = reader_of(process.pid)
-        assert list(place.iterdir()) == []
-        process.send_signal(number)
-        process.communicate(timeout=20)
-    finally:
-        process.kill()
-    eventually("the reader has ended", lambda: not Path(f"/proc/{reader}").exists(), 5)
+    readers = ["sh", "-c", "grep -ls '/opt/backup/etcd[.]db' /proc/[0-9]*/cmdline"]
+    with slow_line(lab, mbit=5), desk.popen("preview", desk.plan, "--check") as process:
+        try:
+            eventually("it is being fetched", lambda: copies_in(place), 40, 0.5)
+            assert lab.exec("m2", readers).stdout
+            assert list(place.iterdir()) == []
+            process.send_signal(number)
+            process.communicate(timeout=20)
+        finally:
+            process.kill()
+        eventually("no process has the copy", lambda: not copies_in(place), 5)
+        eventually("nothing is read there any more", lambda: not lab.exec("m2", readers).stdout, 10)
     assert list(place.iterdir()) == []
-    cat = ["sh", "-c", "for p in /proc/[0-9]*; do tr '\\0' ' ' < $p/cmdline; echo; done | grep '^cat /opt'"]
-    eventually("nothing is read there any more", lambda: lab.exec("m2", cat).returncode == 1, 10)
     assert process.returncode == (130 if number == signal.SIGINT else -number)

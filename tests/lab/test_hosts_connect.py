@@ -243,7 +243,7 @@ def test_a_login_shell_that_talks_and_one_that_is_none(bench: Bench) -> None:
     user(bench, "nobodyhome", "/usr/sbin/nologin")
     answer = only(bench.connect(user="nobodyhome").ask({"m1": [ID]}))
     assert answer.code == 1
-    assert cause(answer) is Cause.UNREACHABLE
+    assert cause(answer) is Cause.SHELL_UNUSABLE
 
 
 @pytest.mark.parametrize("shell", ["tcsh", "csh", "fish", "zsh", "ksh"])
