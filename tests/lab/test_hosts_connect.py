@@ -487,7 +487,7 @@ def test_a_program_in_a_shells_place_that_ends_with_0_says_no(bench: Bench) -> N
     finally:
         bench.sh("cp /root/t/passwd /etc/passwd")
     assert (answer.ok, answer.unknown) == (False, False)
-    assert (answer.code, cause(answer)) == (remote_command.NO_SHELL, Cause.UNREACHABLE)
+    assert (answer.code, cause(answer)) == (remote_command.NO_SHELL, Cause.SHELL_UNUSABLE)
 
 
 def test_a_host_whose_sshd_hangs_is_given_up(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
