@@ -63,6 +63,7 @@ if TYPE_CHECKING:
     from runbook.snapshots.stores.base import Store
 _KIND = Script("snapshot.KIND", f'f=$1; [ ! -d "$f" ] || echo directory; [ -f "$f" ] || exit 0{file_kind.LOOK}')
 _UNREADABLE = ("snapshot-unavailable", "snapshot-invalid", "member-data-unreadable", "hosts-unknown")
+_GONE = (*COMPACTED, "member-data-unreadable", "snapshot-unavailable")
 
 
 class SnapshotUnavailable(Exception):
@@ -153,13 +154,19 @@ def _secured(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | Non
     try:
         here = _fetched(plan, held, stream)
     except SnapshotUnavailable as error:
-        with _building():
-            if error.reference in COMPACTED and (earlier := kept_moment.reopened(plan, held)):
-                return earlier
+        if earlier := _kept_instead(plan, held, error):
+            return earlier
+        if error.reference in _GONE and (offers := "; ".join(kept_moment.offers(plan))):
+            raise SnapshotUnavailable(f"{error.saw}; {offers}", error.do, error.next, error.reference) from error
         raise
     if stream and not plan.snapshot.fetched:
         kept_moment.keep(here, stream)
     return here
+
+
+def _kept_instead(plan: RestorePlan, held: contextlib.ExitStack, error: SnapshotUnavailable) -> RestorePlan | None:
+    with _building():
+        return kept_moment.reopened(plan, held) if error.reference in _GONE else None
 
 
 def _keeping(stream: TextIO | None) -> contextlib.AbstractContextManager[object]:
@@ -173,6 +180,9 @@ def recovered(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO) -> 
         with shared_copy.meanwhile():
             return _fetched(plan, held, stream).snapshot
     except SnapshotUnavailable as error:
+        with contextlib.suppress(SnapshotUnavailable):
+            if earlier := _kept_instead(plan, held, error):
+                return earlier.snapshot
         if isinstance(error.__cause__, NotFound):  # it has the nearest names
             raise error.__cause__ from None
         own_advice = error.do != references()[error.reference].remedy
@@ -251,7 +261,8 @@ class Supply:
         source, account = plan.snapshot, self.past.header.get(RECOVERED, {})
         with _building():
             found = kept_moment.reopened(plan, self._held, self.past.run)
-            found = found or recovered_snapshot.from_a_host(plan, RunInputs(self.past.run, self.sha256), self._held)
+            if not found or inspect_source(found.snapshot).sha256 != self.sha256:
+                found = recovered_snapshot.from_a_host(plan, RunInputs(self.past.run, self.sha256), self._held)
         if not found:
             found = _fetched(replace(plan, snapshot=recovered_snapshot.pinned(source, account)), self._held, stream)
         if inspect_source(found.snapshot).sha256 != self.sha256:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -89,6 +90,7 @@ def test_a_point_in_time_resumes_after_a_compaction(fresh_lab, tmp_path):
     desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
     desk.runbook("resume", "--yes")
     assert desk.get("m1", "era") == "the wanted one"
+    desk.runbook("finish", "--yes")
     assert not (tmp_path / "state/copies").exists()
 
 
@@ -96,16 +98,22 @@ def test_a_point_in_time_resumes_after_a_compaction(fresh_lab, tmp_path):
 def test_a_point_in_time_outlasts_a_refusal(fresh_lab, tmp_path, first):
     desk = Desk(lab := fresh_lab(nodes=1), tmp_path)
     desk.put("era", "the wanted one")
-    plan = desk.write_plan(snapshot={"from": f"member://m1?until={desk.revision('m1')}"})
+    kubectl(lab, "create", "namespace", "shop")
+    kubectl(lab, "delete", "namespace", "shop")
+    plan = desk.write_plan(snapshot={"from": "member://m1?until=before-delete:namespace/shop"})
     desk.put("era", "lost")
-    stray = "/etc/kubernetes/manifests/etcd.yaml.bak"
+    stray = "/etc/kubernetes/manifests/kube-scheduler.yaml.bak"
     lab.exec("m1", ["cp", stray.removesuffix(".bak"), stray], check=True)
     assert str(tmp_path / "state/copies") in desk.runbook(*first, plan, code=3).stderr
     lab.exec("m1", ["rm", stray], check=True)
     kubectl(lab, "create", "namespace", "made-since")
     desk.etcdctl("m1", "compact", "--physical", str(desk.revision("m1")))
+    (offered,) = set(re.findall(r"member://freshest\?until=\d+", desk.runbook(*first, plan, code=3).stderr))
+    assert desk.get("m1", "era") == "lost", "the name may mean a later deletion by now"
+    desk.write_plan(snapshot={"from": offered})
+    assert "shop" in desk.runbook("snapshot", "extract", offered, "namespace/shop", "--plan", plan).stdout
     shown = desk.runbook("preview", "--check", plan, "--output", "json").stdout
-    assert "no longer have this moment" in shown
+    assert "cannot give revision" in shown
     assert "made-since" in shown
     desk.runbook("run", plan, "--yes")
     assert desk.get("m1", "era") == "the wanted one"

@@ -9,6 +9,7 @@ import base64
 import contextlib
 import json
 import os
+import re
 import secrets
 import subprocess
 import time
@@ -168,6 +169,10 @@ def test_compacted_meanwhile(desk: RealDesk) -> None:
     plan = desk.triage("point-in-time")
     desk.summary(plan)
     compact(lab)
+    written = yaml.safe_load(plan.read_text())
+    refusal = desk.runbook("run", plan, "--yes", code=3).stderr
+    (written["spec"]["snapshot"]["from"],) = re.findall(r"member://freshest\?until=\d+", refusal)
+    plan.write_text(json.dumps(written))
     desk.kill_at(("run", plan, "--yes"), lambda line: line.get("step") == "SaveManifests")
     desk.runbook("resume", "--yes")
     assert till() == before

@@ -34,7 +34,7 @@ LONGEST = 24 * 3600
 """Seconds after its last new block at which a copy is given up."""
 _LONGEST_OF_A_RUN = 7 * LONGEST
 _NONCE = 12
-_ORDER, _HELD = "order", ".held"
+_ORDER, _HELD = ".order", ".held"
 _NAME = re.compile(r"[0-9a-f]{32}")
 _LOCK = threading.Lock()
 
@@ -113,46 +113,47 @@ def remove_fetched() -> bool:
     return bool(found)
 
 
-def keep_whole(name: str, about: bytes, path: Path) -> bool:
-    """Keep a file that no host has, with a name in the place of a host. Return False if that has failed."""
+def keep_whole(cluster: str, name: str, about: bytes, path: Path) -> bool:
+    """Keep a file that no host has, with the cluster in the place of a host. Return False if that has failed."""
     with contextlib.suppress(OSError), keeping(lambda _: None) as command, path.open("rb") as file:
-        for directory in _directories(name):
-            (directory / _ORDER).unlink(missing_ok=True)
-        blocks, order = Blocks(name, 1), list[str]()  # the room is checked for each block
+        blocks, order = Blocks(cluster, 1), list[str]()  # the room is checked for each block
         for block in itertools.chain([about], iter(lambda: file.read(BLOCK), b"")):
             blocks.add(block)
             if not blocks.grows:
                 command.discard()
                 return False
             order.append(checksum(block))
-        replace_file(_directories(name)[-1] / _ORDER, " ".join(order).encode())
+        replace_file(_directories(cluster)[-1] / (name + _ORDER), " ".join(order).encode())
         return True
     return False
 
 
-def whole(name: str, run: str = "") -> Iterator[bytes]:
-    """Yield ``about``, then the blocks of the newest file, or of the one that a run holds. Raises SourceTrouble."""
-    try:
-        order = (_directories(name)[-1] / (run + _HELD if run else _ORDER)).read_text().split()
-    except (OSError, ValueError, IndexError):
-        raise SourceTrouble(f"{place()} has no such file") from None
-    yield from map(Blocks(name).get, order)
+def whole_files(cluster: str) -> list[str]:
+    """Return the names of those files."""
+    return sorted(file.stem for directory in _directories(cluster) for file in directory.glob(f"*{_ORDER}"))
 
 
-def hold(name: str, run: str) -> None:
-    """Let the newest file outlast `finish` and newer files, because this run may need it again."""
-    for directory in _directories(name):
+def whole(cluster: str, name: str) -> Iterator[bytes]:
+    """Yield ``about``, then the blocks. The name may be that of a run that holds the file. Raises SourceTrouble."""
+    for directory, suffix in itertools.product(_directories(cluster), (_ORDER, _HELD)):
+        with contextlib.suppress(OSError, ValueError):
+            if order := (directory / (name + suffix)).read_text().split():
+                return map(Blocks(cluster).get, order)
+    raise SourceTrouble(f"{place()} has no file of {name}")
+
+
+def hold(cluster: str, name: str, run: str) -> None:
+    """Let a file outlast `finish` and a newer one of its name, because this run may need it again."""
+    for directory in _directories(cluster):
         with contextlib.suppress(OSError):
-            replace_file(directory / (run + _HELD), (directory / _ORDER).read_bytes())
+            replace_file(directory / (run + _HELD), (directory / (name + _ORDER)).read_bytes())
 
 
-def release(run: str, *, has_served: bool) -> None:
-    """End a run's hold. A file that ``has_served`` is removed."""
+def release(run: str) -> None:
+    """End a run's hold."""
     for directory in _directories():
         with contextlib.suppress(OSError):
             (directory / (run + _HELD)).unlink()
-            if has_served:
-                _remove(directory)
 
 
 def _is_held(directory: Path) -> bool:

@@ -184,16 +184,16 @@ def test_a_long_copy_shows_bytes_rate_and_time_left(monkeypatch):
 
 def test_finish_removes_the_hosts_copies_without_a_run_but_not_a_runs_own_file(host):
     fetch(host)
-    assert shared_copy.keep_whole("previewed", b"about", host.file)
-    assert shared_copy.keep_whole("moment", b"about", host.file)
-    shared_copy.hold("moment", "a-run")
-    assert shared_copy.keep_whole("moment", b"newer", host.file)
+    assert shared_copy.keep_whole("previewed", "7", b"about", host.file)
+    assert shared_copy.keep_whole("moment", "7", b"about", host.file)
+    shared_copy.hold("moment", "7", "a-run")
+    assert shared_copy.keep_whole("moment", "7", b"newer", host.file)
     CliRunner().invoke(finish, ["--yes"])
     (directory,) = shared_copy.place().iterdir()
     assert not any(DATA[:64] in path.read_bytes() or path.stat().st_mode & 0o077 for path in directory.iterdir())
     assert b"".join(shared_copy.whole("moment", "a-run")) == b"about" + host.file.read_bytes()
-    shared_copy.release("another-run", has_served=True)
-    shared_copy.release("a-run", has_served=False)
-    assert next(shared_copy.whole("moment")) == b"newer"
+    assert not shared_copy.keep_whole("moment", "7", b"fails", host.file.parent)
+    shared_copy.release("a-run")
+    assert next(shared_copy.whole("moment", "7")) == b"newer"
     CliRunner().invoke(finish, ["--yes"])
     assert not shared_copy.place().exists()
