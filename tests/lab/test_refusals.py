@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 import pty
-import signal
 import subprocess
 import sys
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -42,9 +42,8 @@ def flipped(data: bytes) -> bytes:
     return data[:middle] + bytes([data[middle] ^ 1]) + data[middle + 1 :]
 
 
-def reached(desk: Desk, step: str, state: str) -> bool:
-    """Whether the journal has it."""
-    return any(x["event"] == "step" and x["step"] == step and x["to"] == state for x in desk.lines())
+def ends_the_checks(line) -> bool:
+    return line["event"] == "step" and (line["step"], line["to"]) == ("CheckEverything", "DONE")
 
 
 DAMAGES: dict[str, Callable[[bytes], bytes]] = {
@@ -146,15 +145,8 @@ def test_a_bump_found_too_small_in_the_outage_halts(desk: Desk) -> None:
     """Nothing speaks against it before; what is written until the API servers are down does. Then: back."""
     desk.take_snapshot()
     least = desk.revision("m1")
-    desk.write_plan(cluster={"bumpRevision": 100})
-    process = desk.popen("run", desk.plan, "--yes")
-    while process.poll() is None and not reached(desk, "CheckEverything", "DONE"):
-        pass
-    process.send_signal(signal.SIGSTOP)
-    desk.lab.fill(objects=300)
-    process.send_signal(signal.SIGCONT)
-    out, err = process.communicate(timeout=120)
-    assert process.returncode == 4, out + err
+    desk.write_plan(cluster={"bumpRevision": 1000})  # an idle lab renews Leases meanwhile
+    err = desk.during(("run", desk.plan, "--yes"), ends_the_checks, lambda: desk.lab.fill(objects=1200), code=4).stderr
     assert "bumpRevision" in err
     assert "runbook rollback" in err
     desk.runbook("rollback")
@@ -226,7 +218,7 @@ def test_two_engines_on_one_run(desk: Desk) -> None:
     revision = desk.take_snapshot()
     process = desk.popen("run", desk.plan, "--yes")
     while process.poll() is None and not any(line["event"] == "begin" for line in desk.lines()):
-        pass
+        time.sleep(0.01)
     second = desk.runbook("resume", code=6)
     assert "run-active" in second.stderr
     out, err = process.communicate(timeout=120)
