@@ -438,7 +438,8 @@ def test_own_words_are_never_masked() -> None:
     lost = [(where, redact(text)) for where, text in texts if redact(text) != text]
     with_a_token = "view/status_page/access.py"  # the URL of the page, which is a credential
     assert [where for where, _ in lost if where.startswith(with_a_token)], "a token in a URL is masked"
-    assert [(where, text) for where, text in lost if not where.startswith(with_a_token)] == []
+    others = [(where.partition(":")[0], text) for where, text in lost if not where.startswith(with_a_token)]
+    assert others == [("discovery/kubeconfig.py", "Bearer •••")], "that is a request's header, and no advice"
 
 
 def test_the_phrases_that_are_kept_are_in_use_and_hide_no_secret() -> None:

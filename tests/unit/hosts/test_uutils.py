@@ -14,14 +14,18 @@ import runbook
 from tests.support import uutils
 
 SCRIPT_TESTS = (
-    *("procedures/test_etcd_scripts", "procedures/test_keep_server", "procedures/test_manifest_links"),
+    *("procedures/test_etcd_scripts", "supervisors/test_keep_server", "supervisors/test_manifest_links"),
     *("procedures/test_manual", "procedures/test_restore_owner", "procedures/test_source_scripts"),
-    *("procedures/test_stop_script", "hosts/test_scripts", "hosts/test_small_files", "hosts/test_upload"),
+    *("supervisors/test_stop_script", "hosts/test_scripts", "hosts/test_small_files", "hosts/test_upload"),
     *("checks/test_scripts", "cluster/test_tools", "backup/test_capture", "diagnose/test_scripts"),
-    *("snapshots/test_remote_reader", "snapshots/test_wal_remote"),
+    *("snapshots/test_remote_reader", "snapshots/test_wal_remote", "snapshots/test_copying"),
 )
 """The tests that run the hosts' scripts in a real shell."""
 as_root = pytest.mark.skipif(sys.platform != "linux" or os.geteuid() != 0, reason="mounts need root on Linux")
+
+
+def test_the_listed_tests_exist() -> None:
+    assert [name for name in SCRIPT_TESTS if not (Path(__file__).parents[1] / f"{name}.py").exists()] == []
 
 
 def test_no_script_flushes_every_file_system_unless_its_own_sync_has_failed() -> None:
