@@ -129,7 +129,10 @@ def read(path: Path, *, signatures: bool = False) -> tuple[list[Line], int]:
 
 def first_line(raw: bytes) -> Line:
     """Return the first line, unchecked, to learn which release wrote the journal; {} if it is not a JSON object."""
-    return _parse(raw[:_FIRST_LINE].partition(b"\n")[0]) or {}
+    piece = raw[:_FIRST_LINE].partition(b"\n")[0]
+    if _values(piece) > MAX_VALUES:
+        return {}
+    return _parse(piece) or {}
 
 
 def _contents(path: Path) -> bytes:
