@@ -160,7 +160,8 @@ def test_triage_restarts_an_api_server_and_replaces_a_member(desk: Responder) ->
 
 
 def test_triage_restores_from_the_last_disk(desk: Responder) -> None:
-    do(desk, "stop m2 m3", "wipe m2 m3", "start m2 m3")
+    # Not m2: once it has been replaced, it joins again with an empty disk, and the quorum is back.
+    do(desk, "stop m1 m3", "wipe m1 m3", "start m1 m3")
     assert mend(desk) == ["survivor"]
     assert_serves(desk, "later")
 
