@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -32,7 +33,12 @@ def read(files: Sequence[Credential], answer: Result) -> Certificates:
     """Return what the answer to :func:`question` says of the files. Raises ParseError."""
     if not answer.ok:  # the files that it did not get to would look lost
         raise ParseError(printable(answer.err)[-200:] or f"exit code {answer.code}")
-    there = seen(answer.out)
+    return _parsed(tuple(files), answer.out)
+
+
+@functools.lru_cache(maxsize=32)  # several checks judge the same answer of each host
+def _parsed(files: tuple[Credential, ...], text: str) -> Certificates:
+    there = seen(text)
     found = Certificates(int(there.now.timestamp()), tuple(_filled(one, there) for one in _in_use(files, there)))
     return replace(found, files=tuple(_with_serving_ca(one, found, there) for one in found.files))
 
