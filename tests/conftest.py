@@ -32,6 +32,7 @@ os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 for _size in ("COLUMNS", "LINES"):  # they would wrap the output
     os.environ.pop(_size, None)
 sys.dont_write_bytecode = False
+gc.set_threshold(20_000)  # collected tests and syntax trees are millions of objects, and none of them is garbage
 
 # Some machines are three times slower than others, and a test that takes long is seen in the durations.
 settings.register_profile("dev", deadline=None, derandomize=True, max_examples=examples(100))

@@ -13,13 +13,14 @@ from collections.abc import Iterable, Sequence
 from tests import product
 
 STORIES = (
+    "broken/test_accidents broken/test_damaged_logs broken/test_lost_disks broken/test_lost_members",
     "faults/triage/test_clusters lab/test_repair",
     "faults/test_data faults/test_engine faults/test_hostile faults/test_hosts faults/test_journal faults/test_pods "
     "faults/test_takeover lab/test_changed_manifest lab/test_external_etcd lab/test_init lab/test_restore",
     "lab/test_checks_lab lab/test_checks_lab_around lab/test_hosts_act lab/test_hosts_pipe lab/test_hosts_upload "
     "lab/test_lab_kubelet lab/test_refusals lab/test_snapshot_save",
 )
-"""A slice has one test from each group of files: a repair, a restore, and a small one. None of these is a sweep."""
+"""A slice has one test from each group of files: a random incident, a repair, a restore, and a small one."""
 STORY_SECONDS = 600
 """Such a test fails after this time."""
 STRIDE = 5

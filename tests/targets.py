@@ -71,10 +71,6 @@ The files start in this order: a long story that started last would leave a core
 """
 
 SAMPLED: Named = {
-    "broken/test_accidents": (ALL,),
-    "broken/test_damaged_logs": (ALL,),
-    "broken/test_lost_disks": (ALL,),
-    "broken/test_lost_members": (ALL,),
     "lab/test_schedule_alerts": (ALL,),
     "stores/test_vanishing": ("who_", "the_server_vanishes"),
     "unit/engine/test_absent_nodes": ("half_way_and_", "the_engine_dies_while"),
