@@ -73,19 +73,30 @@ def main(argv: list[str]) -> int:
 
 
 def selection(scenarios: list[str]) -> list[str]:
-    """Return pytest's arguments for these scenarios. None: all. `rest`: those that the last whole run did not pass."""
+    """Return pytest's arguments for these scenarios. None: all. `rest`: those that the last whole run did not pass.
+
+    Raises Missing for an unknown name.
+    """
     passed = passed_file()
     if not scenarios:
         passed.unlink(missing_ok=True)
-        return []
+        return SCENARIOS
     if scenarios == ["rest"]:
-        return [f"--deselect={test}" for test in passed.read_text().split()] if passed.exists() else []
-    return ["-k", " or ".join(f"test_{name}" for name in scenarios)]
+        tests = passed.read_text().split() if passed.exists() else []
+        return [*SCENARIOS, *(f"--deselect={test}" for test in tests)]
+    return [_pytest_id(name) for name in dict.fromkeys(scenarios)]
+
+
+def _pytest_id(scenario: str) -> str:
+    for file in SCENARIOS:
+        if f"\ndef test_{scenario.partition('[')[0]}(" in Path(file).read_text():
+            return f"{file}::test_{scenario}"
+    raise Missing(f"there is no scenario {scenario}; docs/dev/real-cluster.md lists them")
 
 
 def run(scenarios: list[str], kubernetes: str, etcd: str, junit: str | None) -> int:
     """Run them on the cluster that is up, or on one that is booted for them and taken away afterwards."""
-    lab = Lab(NAME)
+    lab, chosen = Lab(NAME), selection(scenarios)
     mine = not lab.is_up
     if not mine:
         print(f"real: using the cluster that is up: Kubernetes {lab.spec['kubernetes']}, etcd {lab.spec['etcd']}")
@@ -95,7 +106,7 @@ def run(scenarios: list[str], kubernetes: str, etcd: str, junit: str | None) -> 
         argv = [sys.executable, "-m", "pytest", "-q", "-n", "0", "--timeout", "3600", "-p", "no:cacheprovider"]
         argv += [f"--junitxml={junit}"] if junit else []
         argv += ["-m", "real", "--target", REAL]  # a target fails a test that is skipped
-        return subprocess.run([*argv, *SCENARIOS, *selection(scenarios)], check=False).returncode
+        return subprocess.run([*argv, *chosen], check=False).returncode
     finally:
         if mine:
             down()
