@@ -1,5 +1,5 @@
-# Restores etcd on three control planes. Shows every key, with its default unless a comment says otherwise. Required are
-# only metadata.name, snapshot.from, and name, host and peerURLs of each node.
+# Restores etcd on three control planes. Shows every key but freshHosts, with its default unless a comment says otherwise.
+# Required are only metadata.name, snapshot.from, and name, host and peerURLs of each node.
 #
 #   runbook validate plans/ha.yaml     checks the plan, without connecting
 #   runbook preview plans/ha.yaml      shows every command on every host, without connecting

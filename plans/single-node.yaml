@@ -1,5 +1,5 @@
 # Restores etcd on a cluster with one control plane. All other keys have kubeadm's defaults;
-# plans/ha.yaml shows every key.
+# plans/ha.yaml shows them.
 apiVersion: runbook/v1
 kind: EtcdRestore
 metadata:
