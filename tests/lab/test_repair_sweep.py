@@ -52,6 +52,7 @@ CASES = {
         {"replace": "m3", "discardWrites": True}, lambda desk: restore_alone(desk, "m3"), first=({"fence": "m3"},)
     ),
     "restart": Case({"restart": "m3"}, lambda desk: do(desk, "stop m3", "force-new-cluster m3"), "restart"),
+    "prepare": Case({"prepareRestore": "m3"}, lambda desk: do(desk, "stop m3", "force-new-cluster m3"), "restart"),
     "renew": Case({"renewCertificates": "m3"}, mends=""),
     "revert": Case({"revertManifests": "m3", "from": "/root/before"}, edited, ""),
     "reissue": Case({"reissueCertificates": "m3"}, mends=""),
@@ -154,7 +155,7 @@ def test_rolled_back_after_each_command(desk: Responder, name: str, part: int) -
                 assert (members(desk), on(desk, "m3", FILES)) == before, found
             assert not any(member.get("isLearner") for member in members(desk).values())
             assert_clean(desk)
-            whole = bool(undone.returncode) or name == "restart" or not found
+            whole = bool(undone.returncode) or case.mends == "restart" or not found
             if whole and case.mends:
                 mending = case.entry if case.mends in case.entry else {case.mends: "m3"}
                 desk.runbook("run", plan(desk, mending), "--yes")

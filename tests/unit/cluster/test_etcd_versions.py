@@ -35,6 +35,7 @@ def test_each_fault_is_told_once_and_what_is_better_has_none() -> None:
     for version in ((3, 5, 1), (3, 6, 0), (3, 7, 0)):
         assert faults(better(version)) == []
         assert better(version)[:2] == version[:2]
+    assert better((3, 6, 0)) == (3, 6, 11)
 
 
 @pytest.mark.parametrize(
