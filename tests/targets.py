@@ -31,7 +31,6 @@ FIRST: Named = {
     ),
     "lab/test_restore": ("a_whole_run_and_its_finish", "killed_while_rolling_back"),
     "lab/test_recovery": ("a_deleted_namespace_comes_back",),
-    "faults/triage/test_clusters": ("the_answer_is_right_and_its_commands_work[first-node-back-empty",),
 }
 """`make test` also has a sample of the crash sweep, and the main stories on the lab."""
 
@@ -46,6 +45,7 @@ SECOND: Named = {
     "lab/test_checks_lab_around": ("a_providers_host",),
     "lab/test_repair": ("a_member_is_replaced_while",),
     # The others.
+    "faults/triage/test_clusters": ("the_answer_is_right_and_its_commands_work[first-node-back-empty",),
     "compat/test_one_killed_run": ("a_killed_run_of_the_last_release",),
     "lab/test_checks_lab": ("all_are_silent", "one_fault_a_host", "a_living_member", "encrypted"),
     "lab/test_drill": ("the_api_reads_all",),
@@ -64,8 +64,14 @@ SECOND: Named = {
     "lab/test_ssh_transports": (ALL,),
     "lab/test_wal_etcd": ("every_acknowledged_write_is_in_the_snapshot_and_the_revision_is_exact[3.5",),
     "unit/snapshots/test_etcd_files": (ALL,),
+    # Fast tests that add up to more than `make test` can afford.
+    "unit/backup/test_suspect_snapshots": (ALL,),
+    "unit/checks/test_second_cluster": (ALL,),
+    "unit/checks/test_snapshot_content": (ALL,),
+    "unit/checks/test_unlisted_members": (ALL,),
+    "unit/snapshots/test_copying": (ALL,),
 }
-"""The lab tests of `make test-more`, beside the rows of the faults that have the marker ``sample``.
+"""What `make test-more` has beside the slow tests and the slice.
 
 The files start in this order: a long story that started last would leave a core idle.
 """
@@ -73,6 +79,7 @@ The files start in this order: a long story that started last would leave a core
 SAMPLED: Named = {
     "lab/test_schedule_alerts": (ALL,),
     "stores/test_vanishing": ("who_", "the_server_vanishes"),
+    "unit/checks/test_snapshot_on_node": ("the_same_is_said_of",),
     "unit/engine/test_absent_nodes": ("half_way_and_", "the_engine_dies_while"),
     "unit/engine/test_sweep": ("the_sweep_notices", "a_rollback_that_restores", "the_engine_may_die_anywhere_in_fin"),
     "unit/engine/test_sweep_new_directory": ("a_sample_of_accidents", "an_absent_node_catches_up"),
@@ -82,6 +89,9 @@ SAMPLED: Named = {
     "unit/restore/test_forgeries": ("a_hostile_host_gains", "evidence_of_one_host", "and_nothing_with_one"),
     "unit/restore/test_hostile_hosts": ("a_plan_that_is_none",),
     "unit/runs/test_host_records": ("a_run_whose_journal_lost",),
+    "unit/snapshots/test_hostile_files": ("no_check_fails_itself_by", "hostile_manifests_cost"),
+    "unit/triage/test_rules": ("every_pair_of_states",),
+    "unit/view/test_screens": ("clock_and_current_step",),
     "unit/view/test_preview_digest": ("the_digest_changes_with_the_plan", "the_digest_changes_with_every_script"),
 }
 """Long tests with many cases. Every slice has a share of each test's cases."""
@@ -113,7 +123,7 @@ def target_of(item: pytest.Item) -> str:
         return REAL
     if names(FIRST, item.nodeid):
         return TEST
-    if (names(SECOND, item.nodeid) and "long" not in marks) or "sample" in marks:
+    if names(SECOND, item.nodeid) and "long" not in marks:
         return MORE
     if "lab" in marks or _never_in_ci(item) or names(SAMPLED, item.nodeid):
         return LONG
@@ -131,9 +141,12 @@ def _never_in_ci(item: pytest.Item) -> bool:
 def slice_of(items: list[pytest.Item], number: int) -> set[str]:
     """Return the IDs of the long tests that are in this slice."""
     stories, sampled, files = defaultdict(list), defaultdict(list), slices.files(number)
-    for test in (item.nodeid for item in items if target_of(item) == LONG and not _never_in_ci(item)):
+    for item in (item for item in items if target_of(item) == LONG and not _never_in_ci(item)):
+        test = item.nodeid
         if names(SAMPLED, test):
             sampled[test.partition("[")[0]].append(test)
+        elif item.get_closest_marker("sample"):
+            stories["the sample of the faults"].append(test)
         elif _file(test) in files:
             stories[_file(test)].append(test)
     shares = {test for cases in sampled.values() for test in slices.share(cases, number)}

@@ -1,4 +1,4 @@
-"""The seeds that CI runs. Each test file has a few, because the tests of one file run in one process."""
+"""The seeds of the long tests. Each slice runs one of them."""
 
 from __future__ import annotations
 

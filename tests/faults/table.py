@@ -1,6 +1,6 @@
 """Runs the rows of the faults, and prints them as a table: what was broken, where, how it ended, how long it took.
 
-``python -m tests.faults.table`` runs all of them; ``--sample`` those that CI runs; ``--write`` puts the table into
+``python -m tests.faults.table`` runs all of them; ``--sample`` those of the slices; ``--write`` puts the table into
 ``docs/dev/testing.md``, between its two markers. More words are pytest's.
 """
 

@@ -53,7 +53,7 @@ def test_every_slice_is_small_and_every_test_is_in_some(count):
     [
         ("test", {"fast": "PASSED", "lazy": "FAILED", "excused": "SKIPPED"}),
         ("test-more", {"slow[3.5]": "PASSED", "sample": "PASSED"}),
-        ("test-long", {"slow[3.6]": "PASSED", "lab": "PASSED", "long": "PASSED"}),
+        ("test-long", {"slow[3.6]": "PASSED", "lab": "PASSED", "sample": "PASSED", "long": "PASSED"}),
         ("real", {"real": "FAILED"}),
     ],
 )
