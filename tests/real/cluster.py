@@ -23,7 +23,7 @@ from runbook.lab.layout import GUEST, OPERATOR_IP, Host, make_hosts
 from tests.real import external_etcd, kubespray
 from tests.real.api import Api, is_ready
 from tests.real.building import COMPONENTS, PAUSE_IMAGE, Parts, ensure, etcd_image, lab_tools
-from tests.real.lab import Part, boot, check_machine, start_beside, wait
+from tests.real.lab import Part, boot, check_machine, require_running, start_beside, wait
 from tests.real.releases import DEFAULT
 
 SOCKET = "unix:///run/containerd/containerd.sock"
@@ -126,6 +126,7 @@ def load_images(lab: Lab, host: Host) -> None:
     """Import the packed images; a worker needs no more than the pods' own."""
 
     def answers() -> bool:
+        require_running(lab, host)
         return lab.exec(host.name, ["ctr", "version"]).returncode == 0
 
     wait(f"containerd answers on {host.name}", answers, 60)

@@ -82,6 +82,13 @@ def boot(parts: Parts, tools: Toolchain, hosts: tuple[Host, ...]) -> Lab:
     return lab
 
 
+def require_running(lab: Lab, host: Host) -> None:
+    """Raise LabError with the output of the host's first program, if that has ended."""
+    if lab.host_pid(host.name) is None:
+        log = Path(f"/proc/{lab.holder()}/root{lab.layout.disk(host.name)}/upper/var/log/init.log")
+        raise LabError(f"the first program of {host.name} has ended: {log.read_text().strip()[-1000:]}")
+
+
 def _route_pods(lab: Lab, hosts: tuple[Host, ...]) -> None:
     """The operator's network is each host's gateway. It has routes to the pods, and none to the outside."""
     routes = [f"ip route add {pod_subnet(host, hosts)} via {host.ip}" for host in hosts]
