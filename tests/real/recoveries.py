@@ -174,6 +174,7 @@ def test_wiped_first(desk: RealDesk) -> None:
     voters = members.ask(lab, second, "cluster/member/list", {})["members"]
     assert sorted(each["name"] for each in voters if not each.get("isLearner")) == [host.name for host in lab.nodes]
     assert json.loads(desk.runbook("triage", *desk.hosts(), "--output=json").stdout)["recommended"] == "nothing"
+    desk.runbook("finish", "--yes")
 
 
 def test_point_in_time(desk: RealDesk) -> None:
