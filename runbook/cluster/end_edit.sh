@@ -1,10 +1,14 @@
 # Arguments: a file, its copy from begin_edit.sh, the edited text, where to keep the first version or "". An empty text
 # means that nothing changes. The new file is written under a hidden name, which the kubelet ignores.
+# An undo finds nothing to change if the edit was cut off, and must still remove its partial files.
 
 set -eu
+file=$1
+if [ -L "$1" ] && [ -e "$1" ]; then file=$(readlink -f -- "$1"); fi
+part=${file%/*}/.${file##*/}.part
+if [ -e "$part" ]; then rm -f -- "$part"; fi
+if [ -n "$4" ]; then rm -f -- "$4.part"; fi
 if [ -s "$3" ]; then
-  file=$(readlink -f -- "$1")
-  part=${file%/*}/.${file##*/}.part
   now=$(cat -- "$file")
   before=$(cat -- "$2")
   [ "$now" = "$before" ] || {

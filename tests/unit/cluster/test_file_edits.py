@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.untrusted import from_yaml
-from runbook.cluster.file_edits import edit_file
+from runbook.cluster.file_edits import END_EDIT, edit_file
 from runbook.model.step import RunInputs, Target
 from tests.fake.sessions import plan
 from tests.support.acting import act
@@ -46,3 +46,15 @@ def test_a_change_by_somebody_else_is_not_overwritten(n, tmp_path):
 def test_a_file_that_cannot_be_read_fails_the_step(n, tmp_path, content, change):
     (file := tmp_path / "file").write_bytes(content)
     assert (act(edit_file(n, str(file), "", change)).code, file.read_bytes()) == (1, content)
+
+
+@pytest.mark.parametrize("cut_at", [".file.part", "first.part"])
+def test_the_undo_of_an_edit_that_was_cut_off_leaves_no_partial_file(n, tmp_path, cut_at):
+    (file := tmp_path / "file").write_text("a")
+    first = f"{n.run_dir}/first"
+    *before, last = edit_file(n, str(file), "", str.upper, keep=first)
+    dying = f'mv() {{ case $3 in */{cut_at}) exit 9 ;; esac; command mv "$@"; }}\n{END_EDIT}'
+    cut = replace(last, argv=tuple(dying if word == END_EDIT else word for word in last.argv))
+    assert act([*before, cut]).code == 9
+    assert act(edit_file(n, str(file), "", str.lower, keep=first, only_if=("-e", first))).ok
+    assert (file.read_text(), list(tmp_path.rglob("*.part"))) == ("a", [])

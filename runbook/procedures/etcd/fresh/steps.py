@@ -254,7 +254,8 @@ class MoveWorkers(verify.RestartWorkerKubelets, id="MoveWorkers"):
         if not how.moves:
             return []
         change = partial(endpoint_edits.in_kubeconfig, old=how.endpoint, new=how.old_endpoint)
-        edit = edit_file(n, KUBELET_CONF, f"with the server {how.old_endpoint}", change, only_if=("-e", kept))
+        back = f"with the server {how.old_endpoint}"
+        edit = edit_file(n, KUBELET_CONF, back, change, keep=kept, only_if=("-e", kept))
         return [host.make_run_dir(n), *edit, script(UNPOINT_KUBELET, kept, timeout=n.plan.timeouts.command)]
 
     def undone(self, n: Target) -> Probe:
