@@ -198,8 +198,11 @@ class Mover(Editor):
     """One that can also give etcd another data directory: for ``strategy: new-directory``."""
 
     @abstractmethod
-    def follow_data(self) -> list[Action]:
-        """For ``strategy: new-directory``: make the stopped etcd use the directory that now has the data."""
+    def follow_data(self, directory: str = "") -> list[Action]:
+        """For ``strategy: new-directory``: make the stopped etcd use the directory that now has the data.
+
+        An undo names no directory. The host then decides, because it may have missed a generation.
+        """
 
     @abstractmethod
     def follow_data_by_hand(self) -> str:

@@ -26,7 +26,9 @@ def around_unrestore(n: Target, unrestore: Command) -> Sequence[Command]:
 
 def around_swap(n: Target, swap: Command) -> Sequence[Action]:
     """Retire the old directory first, so that the old database is never in place together with a new WAL."""
-    return [_move(n, "retire"), swap, _move(n, "enter"), *mover(n).follow_data()] if n.plan.moves else [swap]
+    if not n.plan.moves:
+        return [swap]
+    return [_move(n, "retire"), swap, _move(n, "enter"), *mover(n).follow_data(data_places.after_swap(n))]
 
 
 def around_swap_back(n: Target, swap_back: Command) -> Sequence[Action]:

@@ -228,8 +228,8 @@ class StaticPods(Mover):
         wait = self.n.plan.timeouts.restore
         return with_crictl(self.n, script(scripts.KEEP_SERVER, *words, timeout=wait, optional=not series))
 
-    def follow_data(self) -> list[Action]:
-        """Edit the hostPath in the saved etcd.yaml. The host decides, because it may have missed a generation."""
+    def follow_data(self, directory: str = "") -> list[Action]:
+        """Edit the hostPath in the saved etcd.yaml."""
         n, planned, new = self.n, self.n.node.paths.data_dir, data_places.new_directory(self.n)
 
         saved = in_run(n, "manifests/etcd.yaml")
@@ -238,10 +238,11 @@ class StaticPods(Mover):
             return host_paths.moved(text, new, planned) if new in host_paths.named_in(text) else text
 
         forth = partial(host_paths.moved, old=planned, new=new)
-        return [
-            *edit_file(n, saved, f"with the hostPath {new}", forth, only_if=("-d", new)),
-            *edit_file(n, saved, f"with the hostPath {planned}", back, only_if=("!", "-d", new)),
-        ]
+        to = {
+            new: edit_file(n, saved, f"with the hostPath {new}", forth, only_if=("-d", new)),
+            planned: edit_file(n, saved, f"with the hostPath {planned}", back, only_if=("!", "-d", new)),
+        }
+        return to[directory] if directory else [*to[new], *to[planned]]
 
     def follow_data_by_hand(self) -> str:
         """Take the run's name out of the hostPath, or ask for it to be put in."""
