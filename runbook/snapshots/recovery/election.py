@@ -60,7 +60,7 @@ def elect(candidates: Sequence[Candidate], member: str = FRESHEST, snapshot: Mar
     field = field_of(candidates, snapshot)
     chosen = field.count(member)
     if member == FRESHEST and chosen.dispute:
-        chosen = _prevailing(field) or _database_ahead(field) or chosen
+        chosen = _prevailing(field) or _database_ahead(field, chosen) or chosen
     strangers = _of_other_clusters(field, chosen)
     dispute = ""
     if member == FRESHEST:
@@ -128,8 +128,13 @@ def _prevails(chosen: Election, field: Field) -> bool:
     )
 
 
-def _database_ahead(field: Field) -> Election | None:
-    """Choose a database without a log, if no member takes writes and all other data is an earlier state of it."""
+def _database_ahead(field: Field, by_logs: Election) -> Election | None:
+    """Choose a database without a log, if no member takes writes and all other data is an earlier state of it.
+
+    The logs of a majority have every committed entry of their history, so a database that is ahead of them has left it.
+    """
+    if by_logs.complete:
+        return None
     with_database = (one for one in field.running if one.database.applied)
     best = max(with_database, key=lambda one: (one.database.applied, not one.log), default=None)
     if not best or best.log or any(one.takes_writes for one in field.running):
@@ -147,6 +152,7 @@ def _precedes(one: Candidate, later: Candidate) -> bool:
 
     A restore by hand begins a new history with the same IDs. Without one, each revision has an entry.
     Without a database, only a whole log with kubeadm's setup shows that there was no restore.
+    ``--force-new-cluster`` begins one too, and the database may show only some of its removals, so none is accepted.
     """
     own, theirs = one.database, later.database
     if own.members:
@@ -160,7 +166,7 @@ def _precedes(one: Candidate, later: Candidate) -> bool:
         earlier
         and not (one.log and one.log.restored)
         and len(theirs.members) > 1
-        and ids <= {*theirs.members, *theirs.removed}
+        and ids <= theirs.members.keys()
         and max(own.term, one.log_end[0]) <= theirs.term
         and max(own.applied, one.log_end[1]) <= theirs.applied
     )

@@ -155,6 +155,44 @@ def test_a_survivor_that_was_forced_into_a_new_cluster_must_be_named(members: li
     assert refusal(members) == "members-disagree", "a newer database without its log"
 
 
+@pytest.mark.parametrize("skipped", [1, 2])
+def test_a_forced_survivor_without_its_log_never_drops_the_others_writes_silently(skipped: int) -> None:
+    """Etcd logs the forced removals after the commit on record. Those that its database is past do not reach it."""
+    with cluster(3) as members:
+        survivor = members[2]
+        for number in range(skipped):
+            survivor.put(f"/early/{number}")
+        survivor.snapshot().unlink()
+        survivor.kill()
+        members[1].wait()
+        members[1].put("/late")
+        for member in members[:2]:
+            member.kill()
+        with disks_of([survivor]) as (disk,):
+            disk.read_log()
+        assert disk.log
+        state = records.hard_state(disk.log.last_term + 5, 0, disk.applied - skipped)
+        with (survivor.data / "member/wal" / disk.log.end.file).open("r+b") as file:
+            file.seek(disk.log.end.offset)
+            file.write(records.encoded(records.STATE, state, disk.log.end.crc)[0])
+        survivor.start([survivor], "--force-new-cluster")
+        survivor.wait()
+        for _ in range(20):  # it overtakes the others in entries with a revision, and in those without
+            survivor.put("/doubt")
+            survivor.delete("/none")
+        survivor.snapshot().unlink()
+        survivor.kill()
+        shutil.rmtree(survivor.data / "member/wal")
+
+        assert refusal(members) == "members-disagree"
+        if skipped == 1:
+            assert refusal(members[1:]) == "members-disagree"
+        else:  # the database shows no sign, and one log is no majority
+            assert noted(recover(members[1:]))["passed-over"] == {"names": ["m2"]}
+        recover(members, member="m2")
+        assert built(members) == {"/late"}
+
+
 def test_a_hole_is_not_a_torn_tail(members: list[Member]) -> None:
     for _ in range(2):
         append(members[1])

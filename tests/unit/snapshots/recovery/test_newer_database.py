@@ -27,3 +27,14 @@ def test_a_whole_log_of_the_cluster_gives_way() -> None:
 )
 def test_a_log_that_may_be_of_a_later_history_does_not(log: dict) -> None:
     assert elect(hosts(**{"configured": True, **log})).histories == (("m1",), ("m2",))
+
+
+def test_the_intact_logs_of_a_majority_do_not() -> None:
+    """No entry that they lack can have been committed in their history."""
+    assert elect([*hosts(configured=True), member(3, 250, configured=True)]).histories == (("m1",), ("m2", "m3"))
+
+
+def test_a_removal_that_the_log_lacks_may_be_that_of_a_forced_new_cluster() -> None:
+    forced = member(1, 300, 3, voters=(1, 2))
+    forced = replace(forced, log=None, database=replace(forced.database, removed=frozenset({3})))
+    assert elect([forced, member(2, 250, configured=True)]).histories == (("m1",), ("m2",))
