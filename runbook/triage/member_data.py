@@ -12,7 +12,7 @@ from runbook.cluster.identity import BY_WORKLOADS, Marks
 from runbook.cluster.member_database import Written
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.format.position import Position
-from runbook.snapshots.recovery import election_notes
+from runbook.snapshots.recovery import passed_over
 from runbook.snapshots.recovery.candidate import Candidate, voters_at_start
 from runbook.snapshots.recovery.disks import Disk, State, Verdict, in_parallel
 from runbook.snapshots.recovery.election import APART, Election, Standing, elect, field_of, undisputed
@@ -85,8 +85,8 @@ def judge(
         best = max(databases, key=lambda disk: disk.revision)
         what = f"the verified database of {best.name}, without its log,"
         loses = NO_LOG_LOSES.format(best.revision)
-        if behind := election_notes.passed_over(chosen):
-            loses += f"; {election_notes.if_forced(best.name, behind)}"
+        if others := passed_over.by(best, disks, chosen):
+            loses += f"; {passed_over.loss(best.name, others)}"
         other_source = OtherSource(_url(disks, chosen, [best]), best.revision, what, loses)
         cluster = replace(cluster, other_source=other_source)
     intact = {m.name for m in members if m.data is Data.INTACT}

@@ -76,6 +76,11 @@ class Candidate:
         return bool(self.log and self.log.tail is not Tail.CORRUPT)
 
     @property
+    def is_past_its_log(self) -> bool:
+        """Whether the database has entries that no log of its own shows, such as those of ``--force-new-cluster``."""
+        return self.database.applied > self.log_end[1]
+
+    @property
     def highest_revision(self) -> int:
         """An upper bound for its revision, since an entry adds at most one; 0 without a database."""
         database = self.database

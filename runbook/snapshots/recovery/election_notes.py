@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from runbook.base.text import listed
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import Disk
@@ -31,19 +30,6 @@ def note(chosen: Election, disks: Sequence[Disk], member: str, account: Recovery
         saw = f"the log of {winner.name} may have been cut after entry {winner.entries.last}: its last file lacks the "
         account.note("shortened", f"{saw}zeros that etcd preallocates", "if this is a copy, make sure that it is whole")
     _note_choice(chosen, winner, member, account)
-    if not winner.log and (behind := passed_over(chosen)):
-        do = f"if it was, choose between member://{winner.name} and member://{behind[0]}"
-        account.note("passed-over", if_forced(winner.name, behind), do, names=behind)
-
-
-def passed_over(chosen: Election) -> list[str]:
-    """Return the members whose logs are taken for an earlier state of the winner's data, without a proof."""
-    return [name for name, stands in chosen.standing.items() if stands is Standing.BEHIND]
-
-
-def if_forced(winner: str, behind: Sequence[str]) -> str:
-    """Say what else a database without a log may lack. Only its log would show ``--force-new-cluster`` for sure."""
-    return f"if {winner} was started with --force-new-cluster, the last writes on {listed(behind)} may be lost too"
 
 
 def note_damage(disk: Disk, account: RecoveryReport) -> None:

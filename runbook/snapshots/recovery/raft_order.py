@@ -180,6 +180,10 @@ def _objection(
     alone = [c for c in candidates if c.database.members and (c is winner or not c.log)] if not winner.log else []
     if any(not a.database.members.keys() & b.database.members.keys() for a, b in itertools.combinations(alone, 2)):
         return "the databases are of different clusters"
+    for c, other in itertools.product(candidates, alone or [winner]):
+        unlogged = c.is_past_its_log and standing[c.name] is not Standing.EMPTY
+        if unlogged and c.database.removed & membership(other).voters:
+            return f"the database of {c.name} has removed members that {other.name} counts, as --force-new-cluster does"
     return ""
 
 

@@ -9,7 +9,7 @@ from runbook.base.errors import Refused
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots import scratch
-from runbook.snapshots.recovery import comparison, databases, early_copy, election_notes, given_up
+from runbook.snapshots.recovery import comparison, databases, early_copy, election_notes, given_up, passed_over
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import Disk, in_parallel, read_whole_logs
 from runbook.snapshots.recovery.election import Election, Standing, choose
@@ -47,6 +47,8 @@ def _from_members(
         if choice.disk is not winner:
             account.note("database", f"the log is applied to the database of {choice.disk.name}", name=choice.disk.name)
         choice.note(account)
+        if not named:
+            passed_over.note(choice.disk, disks, chosen, account)
         out.truncate(out.seek(0))
         try:
             write_moment(choice.replayed, how, out, account)
