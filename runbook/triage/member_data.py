@@ -61,6 +61,11 @@ def judge(
     if chosen.dispute:
         return _with_dispute(cluster, chosen, everyone)
     winner = next(disk for disk in disks if disk.name == chosen.winner)
+    databases = [disk for disk in disks if _is_ours(disk, chosen) and _continues(disk, verdicts[disk], winner)]
+    if why := passed_over.dispute(databases, disks, chosen):
+        logged = tuple(disk.name for disk in disks if disk.log and _is_ours(disk, chosen) and disk not in databases)
+        histories = (*((disk.name,) for disk in databases), logged)
+        return _with_dispute(cluster, replace(chosen, dispute=why, histories=histories), everyone)
     cluster = with_deletions(cluster, winner, since)
     keeping = {m.name for m in members if not (m.broken or m.learner)}
     is_the_snapshots = bool(winner.marks and snapshot.real_uid and winner.marks.uid == snapshot.real_uid)
@@ -78,7 +83,6 @@ def judge(
         complete=chosen.complete and not any(m.unread for m in members),
         compacted=horizon,
     )
-    databases = [disk for disk in disks if _is_ours(disk, chosen) and _continues(disk, verdicts[disk], winner)]
     if databases and winner.log:
         cluster = replace(cluster, survivor=_url(disks, chosen, databases))
     elif databases:

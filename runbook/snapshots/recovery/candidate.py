@@ -167,6 +167,11 @@ def voters_at_start(candidate: Candidate) -> frozenset[int]:
     return voters if database.series in ("", "3.4", "3.5", "3.6") else voters - database.removed
 
 
+def may_have_forced_out(one: Candidate, other: Candidate) -> bool:
+    """Return True if the first database has removed a voter that the other member counts, and no log shows how."""
+    return one.is_past_its_log and bool(one.database.removed & membership(other).voters)
+
+
 class Relation(StrEnum):
     """Whether two logs are of one history. Equal IDs prove nothing: a wiped or restored member keeps its IDs."""
 

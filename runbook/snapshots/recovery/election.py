@@ -16,7 +16,7 @@ from runbook.cluster.identity import BY_KUBEADM, Marks
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.recovery import emptiness
 from runbook.snapshots.recovery.account import RecoveryReport
-from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, relation
+from runbook.snapshots.recovery.candidate import Candidate, Relation, may_have_forced_out, membership, relation
 from runbook.snapshots.recovery.disks import Disk, in_parallel
 from runbook.snapshots.recovery.raft_order import Election, Standing, count, figures
 
@@ -215,11 +215,17 @@ def _two_clusters(field: Field, chosen: Election, strangers: Sequence[str]) -> s
 
 def _histories(field: Field) -> tuple[tuple[str, ...], ...]:
     """Group the members whose logs show one history. A database without a log stands alone."""
-    left = sorted(one.name for one in field.running if one.log or one.database.applied)
+    with_data = {one.name: one for one in field.running if one.log or one.database.applied}
+    left = sorted(with_data)
+
+    def are_apart(one: Candidate, other: Candidate) -> bool:
+        return one is not other and (may_have_forced_out(one, other) or may_have_forced_out(other, one))
+
     found = []
     while left:
         chosen = field.count(left[0])
         same = [name for name in left if chosen.standing[name] is Standing.SAME]
+        same = [name for name in same if not are_apart(with_data[name], with_data[left[0]])]
         found.append(tuple(sorted(same, key=lambda name: name != chosen.best)))
         left = [name for name in left if name not in same]
     return tuple(found)

@@ -15,14 +15,16 @@ from runbook.snapshots.recovery.disks import Disk
 from runbook.snapshots.recovery.election import APART, Election
 from runbook.snapshots.recovery.raft_order import figures
 
+_NAME_IT = "if --force-new-cluster was used, name the member whose data you want: member://NODE"
+
 
 def by(used: Disk, disks: Sequence[Disk], chosen: Election) -> list[str]:
     """Return the members whose data is taken for an earlier state of the database of ``used``, without a proof."""
-    own, winner = used.candidate(), next(disk for disk in disks if disk.name == chosen.winner).candidate()
-    if winner.log and (used.name == winner.name or not own.is_past_its_log or not own.is_newer_than(winner.log_end)):
+    winner = _winner(disks, chosen)
+    if winner.log and not _has_left(used, winner):
         return []
-    others = (disk for disk in disks if disk is not used and (disk.log or disk.applied))
-    return [disk.name for disk in others if chosen.standing[disk.name] not in APART]
+    others = (disk for disk in _ours(disks, chosen) if disk is not used)
+    return [disk.name for disk in others if disk.position != used.position or disk.entries.last > used.applied]
 
 
 def loss(used: str, others: Sequence[str]) -> str:
@@ -30,12 +32,34 @@ def loss(used: str, others: Sequence[str]) -> str:
     return f"if {used} was started with --force-new-cluster, the last writes on {listed(others)} may be lost too"
 
 
+def dispute(usable: Sequence[Disk], disks: Sequence[Disk], chosen: Election) -> str:
+    """Return why a person must choose, if each usable database has left the history of a majority's logs; else ""."""
+    if chosen.complete and usable and all(_has_left(disk, _winner(disks, chosen)) for disk in usable):
+        return f"the only usable database, that of {usable[0].name}, has entries that the logs of a majority lack"
+    return ""
+
+
 def note(used: Disk, disks: Sequence[Disk], chosen: Election, account: RecoveryReport) -> None:
-    """Warn of that loss. Raises Refused if the logs of a majority show that the database has left their history."""
-    if not (others := by(used, disks, chosen)):
-        return
-    if chosen.complete:
-        said = f"the only usable database, that of {used.name}, has entries that the logs of a majority lack"
-        raise Refused(f"{said}; {figures([disk.candidate() for disk in disks])}", reference="members-disagree")
-    do = "if it was, name the member whose data you want: member://NODE"
-    account.note("passed-over", loss(used.name, others), do, names=others)
+    """Warn of the writes that the database of ``used`` may lack. Raises Refused for a :func:`dispute`."""
+    if why := dispute([used], disks, chosen):
+        raise Refused(f"{why}; {figures([disk.candidate() for disk in disks])}", reference="members-disagree")
+    winner = _winner(disks, chosen)
+    if others := by(used, disks, chosen):
+        account.note("passed-over", loss(used.name, others), _NAME_IT, names=others)
+    elif winner.log and (others := [d.name for d in _ours(disks, chosen) if d is not used and _has_left(d, winner)]):
+        saw = f"the database of {listed(others)} has entries that the log of {winner.name} lacks; they are not restored"
+        account.note("passed-over", saw, _NAME_IT, names=others)
+
+
+def _winner(disks: Sequence[Disk], chosen: Election) -> Disk:
+    return next(disk for disk in disks if disk.name == chosen.winner)
+
+
+def _ours(disks: Sequence[Disk], chosen: Election) -> list[Disk]:
+    return [disk for disk in disks if (disk.log or disk.applied) and chosen.standing[disk.name] not in APART]
+
+
+def _has_left(disk: Disk, winner: Disk) -> bool:
+    """Return True if another member's database has entries that neither its own log nor the winner's shows."""
+    own = disk.candidate()
+    return disk is not winner and own.is_past_its_log and own.is_newer_than(winner.candidate().log_end)

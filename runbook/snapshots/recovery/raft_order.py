@@ -13,7 +13,14 @@ from enum import StrEnum
 
 from runbook.base.errors import Refused
 from runbook.model.recovery_url import FRESHEST
-from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, memberships, relation
+from runbook.snapshots.recovery.candidate import (
+    Candidate,
+    Relation,
+    may_have_forced_out,
+    membership,
+    memberships,
+    relation,
+)
 from runbook.snapshots.recovery.emptiness import is_wiped
 from runbook.snapshots.wal.summary import Log
 
@@ -181,8 +188,7 @@ def _objection(
     if any(not a.database.members.keys() & b.database.members.keys() for a, b in itertools.combinations(alone, 2)):
         return "the databases are of different clusters"
     for c, other in itertools.product(candidates, alone or [winner]):
-        unlogged = c.is_past_its_log and standing[c.name] is not Standing.EMPTY
-        if unlogged and c.database.removed & membership(other).voters:
+        if standing[c.name] is not Standing.EMPTY and may_have_forced_out(c, other):
             return f"the database of {c.name} has removed members that {other.name} counts, as --force-new-cluster does"
     return ""
 

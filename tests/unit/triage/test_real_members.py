@@ -222,7 +222,7 @@ def test_databases_without_a_log_are_preferred_to_the_log_of_a_member_that_fell_
         c = judged(members, "killed killed killed")
         way = decide(c)[0]
         assert (way.id, way.source, way.losses[0].revision) == (Cure.SURVIVOR, "member://freshest", revision)
-        assert passed_over.loss("m2", ["m1", "m3"]) in way.loses
+        assert any(passed_over.loss("m2", others) in way.loses for others in (["m1"], ["m1", "m3"]))  # m3 may equal m2
         assert real.recover(members).revision == revision
         assert [m.data for m in c.members] == [Data.INTACT, Data.DAMAGED, Data.DAMAGED]
 

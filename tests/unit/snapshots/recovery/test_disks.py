@@ -166,6 +166,7 @@ def test_a_forced_survivor_without_its_log_never_drops_the_others_writes_silentl
         survivor.kill()
         members[1].wait()
         members[1].put("/late")
+        members[1].snapshot().unlink()
         for member in members[:2]:
             member.kill()
         with disks_of([survivor]) as (disk,):

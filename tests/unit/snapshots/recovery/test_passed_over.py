@@ -13,10 +13,13 @@ from runbook.model.plan import Recovery
 from runbook.snapshots.recovery.disks import CopiedDisk
 from runbook.snapshots.recovery.sources import from_members
 from runbook.snapshots.wal import records
+from runbook.survey.cause import Cure
+from runbook.triage.member_data import judge
 from tests.support.members import noted
 from tests.support.snapshot_file import keyspace
 from tests.support.wal import CLUSTER, Files, put
 from tests.unit.snapshots.recovery.test_election import CONFIG, THREE, url
+from tests.unit.triage.sketches import cluster, decide
 
 FORK = 20
 
@@ -57,13 +60,19 @@ class Host:
             (place / "member/snap/db").write_bytes(keyspace(keys, meta=meta, members=members, members_removed=removed))
 
 
-def recover(place, *hosts):
-    with contextlib.ExitStack() as held, (place / "built.db").open("w+b") as out:
+@contextlib.contextmanager
+def disks_of(place, hosts):
+    with contextlib.ExitStack() as held:
         disks = []
         for node, host in enumerate(hosts, 1):
             host.write(place / f"m{node}", node)
             disks.append(held.enter_context(contextlib.closing(CopiedDisk(place / f"m{node}", f"m{node}"))))
             disks[-1].read_position()
+        yield disks
+
+
+def recover(place, *hosts):
+    with disks_of(place, hosts) as disks, (place / "built.db").open("w+b") as out:
         return from_members(disks, Recovery(member="freshest"), out)
 
 
@@ -95,3 +104,22 @@ def test_without_evidence_the_other_member_is_named(tmp_path, log, other):
 def test_a_database_that_the_log_continues_passes_nobody_over(tmp_path):
     account = recover(tmp_path, Host("old", 15, 22), LOG, LOG)
     assert (account.revision, account.complete, "passed-over" in noted(account)) == (23, True, False)
+
+
+def test_the_database_that_a_majority_overrules_is_named(tmp_path):
+    account = recover(tmp_path, Host("forced", 15, 40, 3), Host("old", 25, 25), Host("old", 25, 25))
+    assert (account.revision, noted(account)["passed-over"]) == (23, {"names": ["m1"]})
+
+
+def test_equal_databases_pass_nobody_over(tmp_path):
+    assert "passed-over" not in noted(recover(tmp_path, DATABASE, DATABASE, DATABASE))
+
+
+@pytest.mark.parametrize("removed", [(), (2, 3)])
+def test_triage_recommends_no_source_that_the_run_refuses(tmp_path, removed):
+    with disks_of(tmp_path, (Host("forced", 15, 40, 3, removed), LOG, LOG)) as disks:
+        for disk in disks:
+            disk.read_log()
+        judged = judge(cluster("killed killed killed"), disks, {}, 0)
+    assert decide(judged)[0].id is Cure.INVESTIGATE
+    assert judged.histories == (("m1",), ("m2", "m3"))
