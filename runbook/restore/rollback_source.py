@@ -16,7 +16,7 @@ from runbook.model.transport import Hosts
 from runbook.procedures import kept_data
 from runbook.snapshots.copying.host_files import HostFiles
 from runbook.snapshots.format.position import Position
-from runbook.snapshots.recovery import databases
+from runbook.snapshots.recovery import databases, passed_over
 from runbook.snapshots.recovery.candidate import Candidate
 from runbook.snapshots.recovery.disks import Disk
 from runbook.snapshots.recovery.election import APART, Election, Standing, gather, undisputed
@@ -95,7 +95,10 @@ class KeptData:
             ordered = in_order(usable, chosen, winner, first=winner if named or chosen.complete else None)
             disk = ordered[0]
             try:
-                return Source(disk, chosen, _verified(ordered, chosen, named=bool(named)))
+                unverified = _verified(ordered, chosen, named=bool(named))
+                if not named and (why := passed_over.dispute(disk, self.disks, first)):
+                    raise Refused(why, reference="members-disagree")
+                return Source(disk, chosen, unverified)
             except Refused as error:
                 if error.reference != "member-data-unreadable":
                     raise
@@ -104,11 +107,12 @@ class KeptData:
                     raise
 
     def passed_over(self, source: Source) -> list[str]:
-        """Return the hosts with writes that the source lacks."""
+        """Return the hosts that may have writes which the source lacks."""
         end, standing = source.disk.candidate().log_end, source.election.standing
         others = [disk.candidate() for disk in self.disks if disk is not source.disk and disk.name in self.real]
         newer = [] if source.election.complete else [c for c in others if c.log_end > end or c.is_newer_than(end)]
-        return [c.name for c in others if standing[c.name] is Standing.OTHER or c in newer]
+        unproven = passed_over.by(source.disk, self.disks, source.election).names
+        return [c.name for c in others if standing[c.name] is Standing.OTHER or c in newer or c.name in unproven]
 
 
 @contextlib.contextmanager

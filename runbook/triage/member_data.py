@@ -14,8 +14,10 @@ from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.format.position import Position
 from runbook.snapshots.recovery import passed_over
 from runbook.snapshots.recovery.candidate import Candidate, voters_at_start
+from runbook.snapshots.recovery.databases import trusted
 from runbook.snapshots.recovery.disks import Disk, State, Verdict, in_parallel
 from runbook.snapshots.recovery.election import APART, Election, Standing, elect, field_of, undisputed
+from runbook.snapshots.recovery.sources import in_order
 from runbook.survey.facts.etcd import BY_REFUSAL, COPIED, EMPTIED, Cluster, Data, Listed, Member, OtherSource
 from runbook.triage import hashes, young_log
 from runbook.triage.deletion_search import with_deletions
@@ -62,9 +64,13 @@ def judge(
         return _with_dispute(cluster, chosen, everyone)
     winner = next(disk for disk in disks if disk.name == chosen.winner)
     databases = [disk for disk in disks if _is_ours(disk, chosen) and _continues(disk, verdicts[disk], winner)]
-    if why := passed_over.dispute(databases, disks, chosen):
-        logged = tuple(disk.name for disk in disks if disk.log and _is_ours(disk, chosen) and disk not in databases)
-        histories = (*((disk.name,) for disk in databases), logged)
+    try:
+        used = _database_to_use(databases, disks, chosen, winner) if databases else None
+        why = passed_over.dispute(used, disks, chosen) if used else ""
+    except Refused:
+        why = "no database agrees with both the freshest log and the other databases"
+    if why:
+        histories = passed_over.histories(databases, disks, chosen)
         return _with_dispute(cluster, replace(chosen, dispute=why, histories=histories), everyone)
     cluster = with_deletions(cluster, winner, since)
     keeping = {m.name for m in members if not (m.broken or m.learner)}
@@ -83,15 +89,18 @@ def judge(
         complete=chosen.complete and not any(m.unread for m in members),
         compacted=horizon,
     )
-    if databases and winner.log:
-        cluster = replace(cluster, survivor=_url(disks, chosen, databases))
-    elif databases:
-        best = max(databases, key=lambda disk: disk.revision)
-        what = f"the verified database of {best.name}, without its log,"
-        loses = NO_LOG_LOSES.format(best.revision)
-        if others := passed_over.by(best, disks, chosen):
-            loses += f"; {passed_over.loss(best.name, others)}"
-        other_source = OtherSource(_url(disks, chosen, [best]), best.revision, what, loses)
+    if used and winner.log:
+        member = _member_to_name(disks, chosen, databases)
+        used = next((disk for disk in databases if disk.name == member), used)
+        cluster = replace(cluster, survivor=f"member://{member}", passed_over=passed_over.by(used, disks, chosen))
+    elif used:
+        other_source = OtherSource(
+            url=f"member://{_member_to_name(disks, chosen, [used])}",
+            revision=used.revision,
+            what=f"the verified database of {used.name}, without its log,",
+            loses=NO_LOG_LOSES.format(used.revision),
+            passed_over=passed_over.by(used, disks, chosen),
+        )
         cluster = replace(cluster, other_source=other_source)
     intact = {m.name for m in members if m.data is Data.INTACT}
     prints = {disk.name: one for disk in disks if disk.name in intact and (one := verdicts[disk].fingerprint)}
@@ -195,12 +204,32 @@ def _continues(disk: Disk, verdict: Verdict, winner: Disk) -> bool:
     return bool(disk.applied) and verdict.fault != "database-damaged" and disk.applied + 1 >= begins
 
 
-def _url(disks: Sequence[Disk], chosen: Election, databases: Sequence[Disk]) -> str:
+def _database_to_use(usable: Sequence[Disk], disks: Sequence[Disk], chosen: Election, winner: Disk) -> Disk:
+    """Return the database that a restore will take. Raises Refused if it would take none.
+
+    The restore's vote reads the databases again, so it is held only where a member's own log cannot vouch for one.
+    """
+    ordered = in_order(usable, chosen, winner) or usable
+    needs_other_log = ordered[0] is not winner and ordered[0].candidate().is_past_its_log
+    has_rival = len(ordered) > 1 and any(disk in ordered for disk in passed_over.ahead(disks, chosen))
+    were_read = any(disk.log for disk in disks) and not any(disk.skimmed for disk in (winner, *ordered))
+    if (needs_other_log or has_rival) and were_read:
+        try:
+            with contextlib.suppress(OSError), trusted(ordered, winner, chosen.committed) as choice:
+                return choice.disk
+        except Refused as error:
+            is_about_data = error.reference in ("members-disagree", "member-data-unreadable")
+            if is_about_data and not any(disk.silent for disk in ordered):
+                raise
+    return ordered[0]
+
+
+def _member_to_name(disks: Sequence[Disk], chosen: Election, databases: Sequence[Disk]) -> str:
     """Name a member unless the disks alone elect its history, because etcd may have stopped by the restore."""
     with contextlib.suppress(Refused):
         if chosen.standing.get(undisputed([disk.candidate() for disk in disks]).winner) is Standing.SAME:
-            return f"member://{FRESHEST}"
-    return f"member://{max(databases, key=lambda disk: (disk.name == chosen.winner, disk.applied)).name}"
+            return FRESHEST
+    return max(databases, key=lambda disk: (disk.name == chosen.winner, disk.applied)).name
 
 
 def _roster(winner: Disk, disks: Sequence[Disk], chosen: Election) -> tuple[Listed, ...]:

@@ -52,6 +52,9 @@ def warnings(s: Situation) -> Iterator[tuple[str, str]]:
     if c.log_lacks_writes and c.sound and not c.cannot_grow:
         source = f"member://{c.sound[0].name}?force=true"
         yield "log-lacks-writes", f"{LACKS_WRITES}: restore the cluster from {source} before any host joins"
+    if c.viable and c.passed_over.names:
+        said = f"the data of {listed(c.passed_over.names)} may have writes of its own, as after --force-new-cluster"
+        yield "passed-over", f"{said}: copy that data directory before the member is replaced"
     if c.survivor and not c.quorum and (c.snapshot.revision or 0) > max((m.revision for m in c.members), default=0):
         yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"
     newest = max((m.revision for m in c.members if m.data is not Data.EMPTY), default=0)

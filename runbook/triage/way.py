@@ -37,7 +37,7 @@ class Rank(IntEnum):
 class Loss:
     """Writes that a way gives up although a disk may have them: those of some members, or those after a revision."""
 
-    id: Literal["empty-cluster", "other-cluster", "after-log-damage", "after-revision"]
+    id: Literal["empty-cluster", "other-cluster", "after-log-damage", "after-revision", "passed-over"]
     members: tuple[str, ...] = ()
     revision: int = 0
 

@@ -55,3 +55,11 @@ def by_kind_and_name(keys: Sequence[bytes]) -> str:
     more = f", and {len(keys) - NAMES} more" if len(keys) > NAMES else ""
     counts = listed(f"{shown(kind.encode())} {count}" for kind, count in kinds.most_common(NAMES))
     return f"{counts} ({listed(first)}{more})"
+
+
+@dataclass(frozen=True)
+class PassedOver:
+    """The members that may have writes which the restored data lacks. ``loses`` says that in a clause."""
+
+    names: tuple[str, ...] = ()
+    loses: str = ""

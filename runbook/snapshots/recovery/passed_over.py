@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed
-from runbook.snapshots.recovery.account import RecoveryReport
+from runbook.snapshots.recovery.account import PassedOver, RecoveryReport
 from runbook.snapshots.recovery.disks import Disk
 from runbook.snapshots.recovery.election import APART, Election
 from runbook.snapshots.recovery.raft_order import figures
@@ -18,37 +18,51 @@ from runbook.snapshots.recovery.raft_order import figures
 _NAME_IT = "if --force-new-cluster was used, name the member whose data you want: member://NODE"
 
 
-def by(used: Disk, disks: Sequence[Disk], chosen: Election) -> list[str]:
-    """Return the members whose data is taken for an earlier state of the database of ``used``, without a proof."""
+def by(used: Disk, disks: Sequence[Disk], chosen: Election) -> PassedOver:
+    """Return what a restore from the database of ``used`` may lose, although another disk has it."""
     winner = _winner(disks, chosen)
-    if winner.log and not _has_left(used, winner):
-        return []
-    others = (disk for disk in _ours(disks, chosen) if disk is not used)
-    return [disk.name for disk in others if disk.position != used.position or disk.entries.last > used.applied]
-
-
-def loss(used: str, others: Sequence[str]) -> str:
-    """Say what may be lost."""
-    return f"if {used} was started with --force-new-cluster, the last writes on {listed(others)} may be lost too"
-
-
-def dispute(usable: Sequence[Disk], disks: Sequence[Disk], chosen: Election) -> str:
-    """Return why a person must choose, if each usable database has left the history of a majority's logs; else ""."""
-    if chosen.complete and usable and all(_has_left(disk, _winner(disks, chosen)) for disk in usable):
-        return f"the only usable database, that of {usable[0].name}, has entries that the logs of a majority lack"
-    return ""
+    others = [disk for disk in _ours(disks, chosen) if disk is not used]
+    if winner.log and not _is_ahead(used, winner):
+        names = tuple(disk.name for disk in others if _is_ahead(disk, winner))
+        loses = f"the data of {listed(names)} has entries that the log of {winner.name} lacks; they are not restored"
+    else:
+        names = tuple(d.name for d in others if d.position != used.position or d.entries.last > used.applied)
+        loses = f"if any member was started with --force-new-cluster, the last writes on {listed(names)} may be lost"
+    return PassedOver(names, loses) if names else PassedOver()
 
 
 def note(used: Disk, disks: Sequence[Disk], chosen: Election, account: RecoveryReport) -> None:
     """Warn of the writes that the database of ``used`` may lack. Raises Refused for a :func:`dispute`."""
-    if why := dispute([used], disks, chosen):
+    if why := dispute(used, disks, chosen):
         raise Refused(f"{why}; {figures([disk.candidate() for disk in disks])}", reference="members-disagree")
-    winner = _winner(disks, chosen)
-    if others := by(used, disks, chosen):
-        account.note("passed-over", loss(used.name, others), _NAME_IT, names=others)
-    elif winner.log and (others := [d.name for d in _ours(disks, chosen) if d is not used and _has_left(d, winner)]):
-        saw = f"the database of {listed(others)} has entries that the log of {winner.name} lacks; they are not restored"
-        account.note("passed-over", saw, _NAME_IT, names=others)
+    others = by(used, disks, chosen)
+    if others.names:
+        account.note("passed-over", others.loses, _NAME_IT, names=list(others.names))
+
+
+def dispute(used: Disk, disks: Sequence[Disk], chosen: Election) -> str:
+    """Return why a person must choose, if the best database has left the history of a majority's logs; else ""."""
+    if chosen.complete and used in ahead(disks, chosen):
+        return f"the only usable database, that of {used.name}, has entries that the logs of a majority lack"
+    return ""
+
+
+def ahead(disks: Sequence[Disk], chosen: Election) -> list[Disk]:
+    """Return the disks of the elected cluster whose databases have entries that no log shows."""
+    return [disk for disk in _ours(disks, chosen) if _is_ahead(disk, _winner(disks, chosen))]
+
+
+def histories(usable: Sequence[Disk], disks: Sequence[Disk], chosen: Election) -> tuple[tuple[str, ...], ...]:
+    """Group the members for a dispute, so that the first of each group has all writes of that group.
+
+    A named member gets no other member's log. So a log that goes beyond every ``usable`` database stands apart.
+    """
+    alone = [disk for disk in usable if disk.candidate().is_past_its_log]
+    ends = {disk: disk.candidate().log_end for disk in _ours(disks, chosen) if disk.log and disk not in alone}
+    logged = sorted(ends, key=lambda disk: (disk in usable, ends[disk]), reverse=True)
+    covered = [disk for disk in logged if ends[disk] <= ends[logged[0]]]
+    groups = [*([disk] for disk in alone), covered, [disk for disk in logged if disk not in covered]]
+    return tuple(tuple(disk.name for disk in group) for group in groups if group)
 
 
 def _winner(disks: Sequence[Disk], chosen: Election) -> Disk:
@@ -59,7 +73,7 @@ def _ours(disks: Sequence[Disk], chosen: Election) -> list[Disk]:
     return [disk for disk in disks if (disk.log or disk.applied) and chosen.standing[disk.name] not in APART]
 
 
-def _has_left(disk: Disk, winner: Disk) -> bool:
-    """Return True if another member's database has entries that neither its own log nor the winner's shows."""
+def _is_ahead(disk: Disk, winner: Disk) -> bool:
+    """Return True if this database has entries that neither its own log nor the winner's shows."""
     own = disk.candidate()
-    return disk is not winner and own.is_past_its_log and own.is_newer_than(winner.candidate().log_end)
+    return own.is_past_its_log and own.is_newer_than(winner.candidate().log_end)

@@ -10,6 +10,7 @@ from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.cluster.member_database import Written
 from runbook.model.plan import Node
+from runbook.snapshots.recovery.account import PassedOver
 from runbook.survey.facts.gaps import NotChecked
 from runbook.survey.facts.snapshot import Source
 
@@ -211,6 +212,7 @@ class OtherSource:
     """Whether it has a log of its own. The cluster's deletions are then those in that log."""
     members: tuple[Written, ...] = ()
     """The members that data which was set aside names."""
+    passed_over: PassedOver = field(default_factory=PassedOver)
 
 
 @dataclass(frozen=True)
@@ -305,6 +307,8 @@ class Cluster:
     """Why neither the member list nor any disk was read."""
     notes: tuple[tuple[str, str], ...] = ()
     """Warnings from the hosts' first answers, each with its ID."""
+    passed_over: PassedOver = field(default_factory=PassedOver)
+    """What a restore of the ``survivor`` may leave behind on other disks."""
 
     @property
     def runs_elsewhere(self) -> list[Unnamed]:

@@ -11,7 +11,7 @@ from runbook.model.repairs import Add, Fence, Remove, Renew, Replace
 from runbook.survey.cause import TO_GET_NEW_DATA, TO_RUN_API, TO_RUN_ETCD, Cure, Need
 from runbook.survey.facts.etcd import Cluster, Data, Member, names
 from runbook.triage.situation import Situation
-from runbook.triage.way import NO_LOGIN, Rank, Way, WayOut, Work, entry, of_separate_clusters, said
+from runbook.triage.way import NO_LOGIN, Loss, Rank, Way, WayOut, Work, entry, of_separate_clusters, said
 from runbook.triage.ways.fence import serving_empty
 from runbook.triage.ways.undelete import UndeleteObjects
 from runbook.triage.young_log import LACKS_WRITES
@@ -53,7 +53,12 @@ class ReplaceMembers(WayOut):
         if s.held_back:
             outage = f"from the stop of {names(members)} until {names(s.held_back)} runs again"
         way = self.opened(_rank(s, members), why, outage=outage, loses=_loses(members, staying), why_not=later)
-        return replace(way, losses=of_separate_clusters(members))
+        way = replace(way, losses=of_separate_clusters(members))
+        if ahead := [m for m in members if m.name in c.passed_over.names]:
+            lost = [m for m in members if m in ahead or m.has_own_cluster]
+            losses = (*way.losses, Loss("passed-over", tuple(m.name for m in ahead)))
+            return replace(way, loses=f"the writes that are only in the data of {names(lost)}", losses=losses)
+        return way
 
     def _needs(self, s: Situation, m: Member) -> frozenset[Need]:
         if s.process(m).was_reset:  # the plan issues all that its services need

@@ -39,6 +39,9 @@ class Survivor(Restore):
                 after(c.other_source.revision),
             )
             later = passed_over(c)
+        others = (c.other_source or c).passed_over
+        if others.names:
+            loses, losses = f"{loses}; {others.loses}", (*losses, Loss("passed-over", others.names))
         if c.quorum and source.startswith("member://"):
             source = with_option(source, "force=true")
         state = said(one for one in s.faults if self.id in one.cured_by)
@@ -63,6 +66,8 @@ def with_last_writes(way: Way, sources: Sequence[Member]) -> Way:
 
 def _loss(c: Cluster) -> tuple[str, tuple[Loss, ...]]:
     ran = [m for m in c.voting if m.started]
+    if c.complete and c.passed_over.names:
+        return "no write that a majority has acknowledged", ()
     if c.complete:
         return "no acknowledged write: a majority of the logs is intact", ()
     if len(ran) < len(c.voting) and all(m.data is Data.INTACT for m in ran):

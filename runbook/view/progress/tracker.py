@@ -191,7 +191,9 @@ class Tracker:
         if why := line.get("unverified"):
             said.append(f"  ! its database was not compared with the log or another member: {why}")
         if self.past.only_copy:
-            said.append(f"  ! {', '.join(self.past.only_copy)}: the old data there has writes that are not restored")
+            said.append(
+                f"  ! {', '.join(self.past.only_copy)}: the old data there may have writes that are not restored"
+            )
         return said
 
     def _election(self, line: Line) -> list[str]:

@@ -13,7 +13,6 @@ from click.testing import CliRunner
 from runbook.base.errors import Refused
 from runbook.cli.snapshot.push import push
 from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS, Setup
-from runbook.snapshots.recovery import passed_over
 from runbook.snapshots.wal import records
 from runbook.supervisors.static_pods.observer import exit_of
 from runbook.survey.cause import Cure
@@ -222,7 +221,8 @@ def test_databases_without_a_log_are_preferred_to_the_log_of_a_member_that_fell_
         c = judged(members, "killed killed killed")
         way = decide(c)[0]
         assert (way.id, way.source, way.losses[0].revision) == (Cure.SURVIVOR, "member://freshest", revision)
-        assert any(passed_over.loss("m2", others) in way.loses for others in (["m1"], ["m1", "m3"]))  # m3 may equal m2
+        assert way.losses[1].id == "passed-over"
+        assert way.losses[1].members in (("m1",), ("m1", "m2"), ("m1", "m3"))  # m3 may equal m2
         assert real.recover(members).revision == revision
         assert [m.data for m in c.members] == [Data.INTACT, Data.DAMAGED, Data.DAMAGED]
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 from dataclasses import dataclass
 
@@ -10,23 +11,25 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.model.plan import Recovery
+from runbook.restore.rollback_source import KeptData
 from runbook.snapshots.recovery.disks import CopiedDisk
 from runbook.snapshots.recovery.sources import from_members
 from runbook.snapshots.wal import records
 from runbook.survey.cause import Cure
 from runbook.triage.member_data import judge
+from runbook.triage.way import Loss
 from tests.support.members import noted
 from tests.support.snapshot_file import keyspace
 from tests.support.wal import CLUSTER, Files, put
 from tests.unit.snapshots.recovery.test_election import CONFIG, THREE, url
-from tests.unit.triage.sketches import cluster, decide
+from tests.unit.triage.sketches import cluster, decide, warnings
 
 FORK = 20
 
 
 @dataclass(frozen=True)
 class Host:
-    """``log`` and ``database`` are their last entries; 0 if they are gone."""
+    """``log`` and ``database`` are their last entries; 0 if they are gone. Every log has the old history."""
 
     history: str
     log: int = 0
@@ -47,7 +50,7 @@ class Host:
             for voter in THREE:
                 files.change(voter, 1, records.ADD_NODE, voter)
             for index in range(4, self.log + 1):
-                files.entry(index, 2, put(self.key(index)))
+                files.entry(index, 2, put(Host("old").key(index)))
             files.state(2, 0, self.log)
             for name, data in files.files.items():
                 (place / "member/wal" / name).write_bytes(data + bytes(8192))
@@ -76,7 +79,14 @@ def recover(place, *hosts):
         return from_members(disks, Recovery(member="freshest"), out)
 
 
-LOG, DATABASE = Host("old", log=25), Host("old", database=25)
+def triage(place, *hosts):
+    with disks_of(place, hosts) as disks:
+        for disk in disks:
+            disk.read_log()
+        return judge(cluster("killed killed killed"), disks, {}, 0)
+
+
+LOG, DATABASE, WHOLE, WIPED = Host("old", log=25), Host("old", database=25), Host("old", 25, 25), Host("old")
 
 
 @pytest.mark.parametrize(
@@ -107,7 +117,7 @@ def test_a_database_that_the_log_continues_passes_nobody_over(tmp_path):
 
 
 def test_the_database_that_a_majority_overrules_is_named(tmp_path):
-    account = recover(tmp_path, Host("forced", 15, 40, 3), Host("old", 25, 25), Host("old", 25, 25))
+    account = recover(tmp_path, Host("forced", 15, 40, 3), WHOLE, WHOLE)
     assert (account.revision, noted(account)["passed-over"]) == (23, {"names": ["m1"]})
 
 
@@ -115,11 +125,100 @@ def test_equal_databases_pass_nobody_over(tmp_path):
     assert "passed-over" not in noted(recover(tmp_path, DATABASE, DATABASE, DATABASE))
 
 
-@pytest.mark.parametrize("removed", [(), (2, 3)])
-def test_triage_recommends_no_source_that_the_run_refuses(tmp_path, removed):
-    with disks_of(tmp_path, (Host("forced", 15, 40, 3, removed), LOG, LOG)) as disks:
+@pytest.mark.parametrize(
+    ("hosts", "others"),
+    [
+        ((Host("forced", 15, 40, 3), LOG, LOG), ("m2", "m3")),
+        ((Host("forced", 15, 40, 3, removed=(2, 3)), LOG, LOG), ("m2", "m3")),
+        ((Host("forced", 15, 40, 3), LOG, WHOLE), ("m3", "m2")),
+        ((Host("forced", 15, 40, 3), WHOLE, WIPED), ("m2",)),
+        ((Host("forced", 25, 40, 3), Host("old", 24), Host("old", 24)), ("m2", "m3")),
+    ],
+    ids=["two logs", "removals", "a log and a whole member", "a whole member", "the longest log"],
+)
+def test_triage_recommends_no_source_that_the_run_refuses(tmp_path, hosts, others):
+    with pytest.raises(Refused) as refused:
+        recover(tmp_path / "run", *hosts)
+    assert refused.value.reference == "members-disagree"
+    judged = triage(tmp_path, *hosts)
+    assert decide(judged)[0].id is Cure.INVESTIGATE
+    assert judged.histories == (("m1",), others)
+
+
+@pytest.mark.parametrize(
+    ("hosts", "names"),
+    [
+        ((Host("forced", 15, 40, 3), LOG, WIPED), ["m2"]),
+        ((Host("old", 15, 40), WHOLE, WIPED), ["m2"]),
+        ((Host("forced", 0, 40, 3), DATABASE, WIPED), ["m2"]),
+        ((Host("forced", 15, 40, 3), WHOLE, WHOLE), ["m1"]),
+        ((Host("old", 15, 22), WHOLE, LOG), []),
+        ((Host("forced", 25, 40, 3), Host("old", 24), WIPED), ["m2"]),
+    ],
+    ids=["over a log", "over a whole member", "over a database", "overruled", "only behind", "the longest log"],
+)
+def test_triage_names_the_losses_that_the_run_warns_of(tmp_path, hosts, names):
+    assert noted(recover(tmp_path / "run", *hosts)).get("passed-over", {"names": []}) == {"names": names}
+    way = next(way for way in decide(triage(tmp_path, *hosts)) if way.id is Cure.SURVIVOR)
+    assert way.open
+    assert [name for loss in way.losses if loss.id == "passed-over" for name in loss.members] == names
+
+
+@pytest.mark.parametrize(("first", "names"), [(Host("forced", 15, 40, 3), ["m1"]), (Host("old", 15, 22), [])])
+@pytest.mark.parametrize("named", ["", "m2"])
+def test_a_rollback_knows_the_only_copy_of_the_overruled_writes(tmp_path, first, names, named):
+    with disks_of(tmp_path, (first, WHOLE, WHOLE)) as disks:
         for disk in disks:
             disk.read_log()
-        judged = judge(cluster("killed killed killed"), disks, {}, 0)
-    assert decide(judged)[0].id is Cure.INVESTIGATE
-    assert judged.histories == (("m1",), ("m2", "m3"))
+        kept = KeptData(disks, wiped=())
+        assert kept.passed_over(kept.source(named)) == names
+
+
+@pytest.mark.parametrize("log", [15, 25])
+def test_a_rollback_takes_no_database_that_has_left_the_logs_of_a_majority_unless_it_is_named(tmp_path, log):
+    with disks_of(tmp_path, (Host("forced", log, 40, 3), Host("old", 24), Host("old", 24))) as disks:
+        for disk in disks:
+            disk.read_log()
+        with pytest.raises(Refused) as refused:
+            KeptData(disks, wiped=()).source()
+        assert refused.value.reference == "members-disagree"
+        kept = KeptData(disks, wiped=())
+        assert kept.passed_over(kept.source("m1")) == ["m2", "m3"]
+
+
+@pytest.mark.parametrize("third", [Host("old", 0, 22), Host("old", 22, 22)], ids=str)
+def test_no_history_has_a_member_with_writes_that_its_source_lacks(tmp_path, third):
+    assert triage(tmp_path, Host("forced", 15, 40, 3), LOG, third).histories == (("m1",), ("m3",), ("m2",))
+
+
+def test_triage_does_not_recommend_the_only_database_if_it_contradicts_the_log(tmp_path):
+    hosts = (Host("forced", 15, 23, 2), LOG, LOG)
+    with pytest.raises(Refused):
+        recover(tmp_path / "run", *hosts)
+    assert triage(tmp_path, *hosts).histories == (("m1",), ("m2", "m3"))
+
+
+def test_the_overruled_member_is_named_also_if_the_others_need_no_restore(tmp_path):
+    judged = triage(tmp_path, Host("forced", 15, 40, 3), WHOLE, WHOLE)
+    assert "passed-over" in dict(warnings(judged))
+    serving = cluster("wiped up up", passed_over=judged.passed_over)
+    way = decide(serving)[0]
+    assert (way.id, way.losses) == (Cure.REPLACE, (Loss("passed-over", ("m1",)),))
+
+
+OTHERS = (LOG, DATABASE, WHOLE, WIPED, Host("old", 25, 18), Host("old", 12, 25))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", [Host("forced", 15, 40, 3), Host("forced", 0, 40, 3), Host("old", 15, 40)], ids=str)
+def test_triage_foresees_the_run_whatever_the_others_have_lost(tmp_path, first):
+    for number, others in enumerate(itertools.combinations_with_replacement(OTHERS, 2)):
+        judged = triage(tmp_path / f"triage-{number}", first, *others)
+        if judged.dispute:
+            with pytest.raises(Refused) as refused:
+                recover(tmp_path / f"run-{number}", first, *others)
+            assert refused.value.reference == "members-disagree", others
+            assert len(judged.histories) > 1, others
+        else:
+            warning = noted(recover(tmp_path / f"run-{number}", first, *others)).get("passed-over", {"names": []})
+            assert list((judged.other_source or judged).passed_over.names) == warning["names"], others
