@@ -236,11 +236,12 @@ class Life:
 
         Not ``tidy``: a power cut may have brought back what the rollback had removed; then only ``finish`` is judged.
         """
-        found = list(self.world.violations)
+        found, token = list(self.world.violations), self.wanted
+        generation = replay(self.lines).back.number if token else -1
         for host in self.world.hosts.values():
             host.stop_unwanted()
             host.reconcile()
-            want = f"restored {self.wanted}" if self.wanted else f"old {host.name}"
+            want = f"restored {token}" if token else f"old {host.name}"
             member = host.node.is_member
             if member and host.lineage() != want:
                 found.append(f"{host.name} holds {host.lineage()}, not {want}")
@@ -256,8 +257,9 @@ class Life:
                 found.append(f"{host.name}: in the kubelet's directory are {sorted(manifests)}")
             found += host.misplaced(restored=restored) if isinstance(host, MovingHost) else []
             if tidy:
-                found += [f"{host.name}: left {path}" for path in self._left(host)]
-            if self.wanted and member:
+                left = leftovers(self._created(host), host.node.paths, RUN, generation)
+                found += [f"{host.name}: left {path}" for path in left]
+            if token and member:
                 aside = host.glob(f"{host.hidden}/.{RUN}*.old")
                 kept = [host.read(f"{path}/member/snap/db") for path in aside]
                 found += [] if f"old {host.name}" in kept else [f"{host.name}: kept is {kept}, not the old data"]
@@ -268,15 +270,13 @@ class Life:
         ended = self.session("finish", accept=self.broken)  # a dead cluster is finished on consent only
         found = [] if ended in ("complete", "rolled-back") else [f"finish: {ended}"]
         for host in self.world.hosts.values():
-            found += [f"{host.name}: finish left {path}" for path in self._left(host, finished=True)]
+            found += [f"{host.name}: finish left {path}" for path in self._created(host)]
         return found
 
-    def _left(self, host: FakeHost, *, finished: bool = False) -> list[str]:
-        """The files that should not be on the host, by how the run ended."""
-        paths, generation = host.node.paths, replay(self.lines).back.number if self.wanted else -1
-        new = created(host.nodes, self.before[host.name], paths)
-        new = host.as_after_swap(new) if isinstance(host, MovingHost) else new
-        return new if finished else list(leftovers(new, paths, RUN, generation))
+    def _created(self, host: FakeHost) -> list[str]:
+        """The files that the host did not have before the run."""
+        new = created(host.nodes, self.before[host.name], host.node.paths)
+        return host.as_after_swap(new) if isinstance(host, MovingHost) else new
 
 
 __all__ = ["OWNER", "PROCEDURE", "Life", "plan"]
