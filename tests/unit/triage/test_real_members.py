@@ -13,6 +13,7 @@ from click.testing import CliRunner
 from runbook.base.errors import Refused
 from runbook.cli.snapshot.push import push
 from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS, Setup
+from runbook.restore.rollback_source import KeptData
 from runbook.snapshots.wal import records
 from runbook.supervisors.static_pods.observer import exit_of
 from runbook.survey.cause import Cure
@@ -25,6 +26,7 @@ from runbook.triage.report import Report
 from runbook.triage.ways.replace_member import to_replace
 from tests.lab.conftest import eventually
 from tests.support import members as real
+from tests.support.forced_survivor import force_the_third
 from tests.support.series import EVERY
 from tests.unit.triage.sketches import cluster, decide, situation
 
@@ -332,3 +334,31 @@ def test_a_log_lacks_writes_if_a_real_newcomer_gets_other_data(series: str, late
         new.start([m, new], "--initial-cluster-state=existing")
         new.wait()
         assert foreseen == (new.keys() != m.keys()) == (series == "3.5" or later < 100)
+
+
+def test_triage_restore_and_rollback_agree_on_a_forced_survivor_with_a_damaged_log():
+    def left_by_a_rollback():
+        with real.disks_of(members) as disks:
+            for disk in disks:
+                disk.read_log()
+            kept = KeptData(disks, wiped=())
+            return kept.passed_over(kept.source())
+
+    with real.cluster(3) as members:
+        members[2].put(CONFIG)
+        fork = force_the_third(members, skipped=2)
+        with (members[2].data / "member/wal" / fork.file).open("r+b") as log:
+            log.seek(fork.offset)
+            log.write(b"x" * 64)
+
+        assert real.noted(real.recover(members))["passed-over"] == {"names": ["m3"]}
+        assert judged(members, "killed killed killed").passed_over.names == ("m3",)
+        assert left_by_a_rollback() == ["m3"]
+
+        for member in members[:2]:
+            (member.data / "member/snap/db").unlink()
+        assert judged(members, "killed killed killed").histories[0] == ("m3",)
+        for operation in (lambda: real.recover(members), left_by_a_rollback):
+            with pytest.raises(Refused) as refused:
+                operation()
+            assert refused.value.reference == "members-disagree"

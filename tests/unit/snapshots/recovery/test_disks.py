@@ -19,6 +19,7 @@ from runbook.snapshots.format import content
 from runbook.snapshots.recovery.disks import CopiedDisk
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.wal import records
+from tests.support.forced_survivor import force_the_third
 from tests.support.members import Member, cluster, disks_of, noted, recover
 from tests.support.series import EVERY
 from tests.support.wal import proto, put
@@ -157,33 +158,9 @@ def test_a_survivor_that_was_forced_into_a_new_cluster_must_be_named(members: li
 
 @pytest.mark.parametrize("skipped", [1, 2])
 def test_a_forced_survivor_without_its_log_never_drops_the_others_writes_silently(skipped: int) -> None:
-    """Etcd logs the forced removals after the commit on record. Those that its database is past do not reach it."""
     with cluster(3) as members:
-        survivor = members[2]
-        for number in range(skipped):
-            survivor.put(f"/early/{number}")
-        survivor.snapshot().unlink()
-        survivor.kill()
-        members[1].wait()
-        members[1].put("/late")
-        members[1].snapshot().unlink()
-        for member in members[:2]:
-            member.kill()
-        with disks_of([survivor]) as (disk,):
-            disk.read_log()
-        assert disk.log
-        state = records.hard_state(disk.log.last_term + 5, 0, disk.applied - skipped)
-        with (survivor.data / "member/wal" / disk.log.end.file).open("r+b") as file:
-            file.seek(disk.log.end.offset)
-            file.write(records.encoded(records.STATE, state, disk.log.end.crc)[0])
-        survivor.start([survivor], "--force-new-cluster")
-        survivor.wait()
-        for _ in range(20):  # it overtakes the others in entries with a revision, and in those without
-            survivor.put("/doubt")
-            survivor.delete("/none")
-        survivor.snapshot().unlink()
-        survivor.kill()
-        shutil.rmtree(survivor.data / "member/wal")
+        force_the_third(members, skipped)
+        shutil.rmtree(members[2].data / "member/wal")
 
         assert refusal(members) == "members-disagree"
         if skipped == 1:

@@ -1,0 +1,37 @@
+"""Two histories of real members: one was started with --force-new-cluster, after the others had gone on."""
+
+from runbook.snapshots.wal import records
+from tests.support.members import disks_of
+
+
+def force_the_third(members, skipped):
+    """Leave all three stopped, the first two with /late, and the third with /doubt. Return where its old log ended.
+
+    Etcd logs the forced removals after the commit on record. The first ``skipped`` of them do not reach the database,
+    which is past them already.
+    """
+    survivor = members[2]
+    for number in range(skipped):
+        survivor.put(f"/early/{number}")
+    survivor.snapshot().unlink()
+    survivor.kill()
+    members[1].wait()
+    members[1].put("/late")
+    members[1].snapshot().unlink()
+    for member in members[:2]:
+        member.kill()
+    with disks_of([survivor]) as (disk,):
+        disk.read_log()
+    assert disk.log
+    state = records.hard_state(disk.log.last_term + 5, 0, disk.applied - skipped)
+    with (survivor.data / "member/wal" / disk.log.end.file).open("r+b") as file:
+        file.seek(disk.log.end.offset)
+        file.write(records.encoded(records.STATE, state, disk.log.end.crc)[0])
+    survivor.start([survivor], "--force-new-cluster")
+    survivor.wait()
+    for _ in range(20):  # it overtakes the others in entries with a revision, and in those without
+        survivor.put("/doubt")
+        survivor.delete("/none")
+    survivor.snapshot().unlink()
+    survivor.kill()
+    return disk.log.end
