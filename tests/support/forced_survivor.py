@@ -20,13 +20,7 @@ def force_the_third(members, skipped):
     members[1].snapshot().unlink()
     for member in members[:2]:
         member.kill()
-    with disks_of([survivor]) as (disk,):
-        disk.read_log()
-    assert disk.log
-    state = records.hard_state(disk.log.last_term + 5, 0, disk.applied - skipped)
-    with (survivor.data / "member/wal" / disk.log.end.file).open("r+b") as file:
-        file.seek(disk.log.end.offset)
-        file.write(records.encoded(records.STATE, state, disk.log.end.crc)[0])
+    fork = _skip_terms(survivor, 5, skipped)
     survivor.start([survivor], "--force-new-cluster")
     survivor.wait()
     for _ in range(20):  # it overtakes the others in entries with a revision, and in those without
@@ -34,4 +28,30 @@ def force_the_third(members, skipped):
         survivor.delete("/none")
     survivor.snapshot().unlink()
     survivor.kill()
+    return fork
+
+
+def overtake_the_third(members):
+    """Let the first two go on, beyond the third one's term, index and revision, and stop them again."""
+    for member in members[:2]:
+        _skip_terms(member, 10)
+        member.start(members)
+    members[0].wait()
+    for _ in range(60):
+        members[0].put("/later")
+    for member in members[:2]:
+        member.snapshot().unlink()
+    for member in members[:2]:
+        member.kill()
+
+
+def _skip_terms(member, terms, skipped=0):
+    """Record a later term, and a commit ``skipped`` entries before the database's. Return where the log ended."""
+    with disks_of([member]) as (disk,):
+        disk.read_log()
+    assert disk.log
+    state = records.hard_state(disk.log.last_term + terms, 0, disk.applied - skipped)
+    with (member.data / "member/wal" / disk.log.end.file).open("r+b") as file:
+        file.seek(disk.log.end.offset)
+        file.write(records.encoded(records.STATE, state, disk.log.end.crc)[0])
     return disk.log.end

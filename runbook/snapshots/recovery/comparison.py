@@ -34,6 +34,16 @@ def has_a_logged_term(database: Database, log: Log | None) -> None:
         raise NotBolt(f"claims term {database.term()}, but its log ends in term {log.last_term}")
 
 
+def may_contradict(keyspace: Keyspace, entries: Entries) -> bool:
+    """Return True unless this log shows that it has the last writes of a database, before any replay."""
+    try:
+        fits = ends_as_the_log(keyspace, entries)
+        has_the_logged_values(keyspace, entries)
+    except NotBolt:
+        return True
+    return not fits and keyspace.revision > 1
+
+
 def ends_as_the_log(keyspace: Keyspace, entries: Entries, *, grown: bool = False) -> bool:
     """Check a database, before any replay, at its own index. Raises NotBolt; False means that the log does not say.
 

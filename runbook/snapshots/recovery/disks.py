@@ -53,6 +53,7 @@ ATTEMPTS = 3
 """A running member changes its files while they are read."""
 _ONE_KEYSPACE = threading.Lock()
 """Databases are copied side by side, but verified in turn: all keys of one are in memory meanwhile."""
+_NOT_COPIED = (Unreadable, SourceTrouble, OSError)
 T = TypeVar("T")
 D = TypeVar("D", bound="Disk")
 
@@ -111,6 +112,7 @@ class Disk(ABC):
         """Whether its database is left unread, and its log may be only the end."""
         self.continues: frozenset[str] = frozenset()
         self._file = "db"
+        self._fingerprint: Fingerprint | None = None
 
     @property
     def applied(self) -> int:
@@ -147,10 +149,33 @@ class Disk(ABC):
         """Read which cluster the database holds, if it can be read. That takes a copy of it."""
         if self.marks or self.silent or self.skimmed or self.revision <= 1:
             return
-        unreadable = contextlib.suppress(Refused, Unreadable, SourceTrouble, OSError)
-        with unreadable, scratch.room(0) as copy, scratch.room(0) as spool, readable():
+        with contextlib.suppress(Refused, *_NOT_COPIED), self._keyspace() as keyspace:
+            self.marks = keyspace.marks(self.setup)
+
+    def fingerprint(self) -> Fingerprint | None:
+        """Return the checksums of the database, if it can be read. That takes a copy, unless it was verified."""
+        if not (self._fingerprint or self.silent or self.skimmed):
+            with contextlib.suppress(Refused, *_NOT_COPIED), self._keyspace() as keyspace:
+                self._fingerprint = keyspace.fingerprint(self.compacted)
+        return self._fingerprint
+
+    def may_contradict(self, entries: Entries) -> bool:
+        """Return True if the database may have other writes than another member's log. That takes a copy of it."""
+        if self.silent:
+            return True
+        try:
+            with self._keyspace() as keyspace:
+                return comparison.may_contradict(keyspace, entries)
+        except _NOT_COPIED:
+            return True
+        except Refused as error:  # no restore can take a damaged database
+            return error.reference != "member-data-unreadable"
+
+    @contextlib.contextmanager
+    def _keyspace(self) -> Iterator[Keyspace]:
+        with scratch.room(0) as copy, scratch.room(0) as spool, readable():
             self._copy_without_quorum(copy)
-            self.marks = Keyspace(opened(copy), spool).marks(self.setup)
+            yield Keyspace(opened(copy), spool)
 
     def has_grown(self, applied: int) -> bool:
         """Return True if a copy that ends at this entry shows that a running etcd went on since the first look."""
@@ -280,9 +305,9 @@ class Disk(ABC):
             if self.log and database.term() <= self.log.last_term:
                 comparison.ends_as_the_log(keyspace, self.entries, grown=self.has_grown(keyspace.applied))
                 comparison.has_the_logged_values(keyspace, self.entries)
-            fingerprint = None if horizon is None else keyspace.fingerprint(horizon)
+            self._fingerprint = None if horizon is None else keyspace.fingerprint(horizon)
             self.marks = keyspace.marks(self.setup)
-            return database.applied(), fingerprint
+            return database.applied(), self._fingerprint
 
     def _read(self, names: Sequence[str]) -> Log:
         self.entries.truncate(0)

@@ -16,7 +16,7 @@ from runbook.cluster.identity import BY_KUBEADM, Marks
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.recovery import emptiness
 from runbook.snapshots.recovery.account import RecoveryReport
-from runbook.snapshots.recovery.candidate import Candidate, Relation, may_have_forced_out, membership, relation
+from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, relation
 from runbook.snapshots.recovery.disks import Disk, in_parallel
 from runbook.snapshots.recovery.raft_order import Election, Standing, count, figures
 
@@ -214,18 +214,25 @@ def _two_clusters(field: Field, chosen: Election, strangers: Sequence[str]) -> s
 
 
 def _histories(field: Field) -> tuple[tuple[str, ...], ...]:
-    """Group the members whose logs show one history. A database without a log stands alone."""
-    with_data = {one.name: one for one in field.running if one.log or one.database.applied}
-    left = sorted(with_data)
-
-    def are_apart(one: Candidate, other: Candidate) -> bool:
-        return one is not other and (may_have_forced_out(one, other) or may_have_forced_out(other, one))
-
+    """Group the members whose logs show one history. A database that is past its own log stands alone."""
+    left = sorted((one for one in field.running if one.log or one.database.applied), key=lambda one: one.name)
     found = []
     while left:
-        chosen = field.count(left[0])
-        same = [name for name in left if chosen.standing[name] is Standing.SAME]
-        same = [name for name in same if not are_apart(with_data[name], with_data[left[0]])]
-        found.append(tuple(sorted(same, key=lambda name: name != chosen.best)))
-        left = [name for name in left if name not in same]
+        same = left[:1]
+        if not left[0].is_past_its_log:
+            standing = field.count(left[0].name).standing
+            same = [one for one in left if standing[one.name] is Standing.SAME and not one.is_past_its_log]
+        found.extend(as_sources(same, [one for one in same if one.database.applied]))
+        left = [one for one in left if one not in same]
     return tuple(found)
+
+
+def as_sources(history: Sequence[Candidate], with_database: Sequence[Candidate]) -> list[tuple[str, ...]]:
+    """Group the members of one history, so that the first of each group has all writes of that group.
+
+    A named member gets no other member's log. So a log that goes beyond all those ``with_database`` stands apart.
+    """
+    ranked = sorted(history, key=lambda one: (one in with_database, one.log_end, one.intact), reverse=True)
+    covered = tuple(one.name for one in ranked if one.log_end <= ranked[0].log_end)
+    beyond = tuple(one.name for one in ranked if one.name not in covered)
+    return [group for group in (covered, beyond) if group]

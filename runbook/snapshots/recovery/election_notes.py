@@ -46,7 +46,8 @@ def _note_choice(chosen: Election, winner: Disk, member: str, account: RecoveryR
         saw = f"uses the database of {winner.name} without a log, so all writes after revision {winner.revision} are "
         account.note("no-log", f"{saw}lost; a running member's database is up to 0.1 s behind its log", _ANOTHER_DISK)
     elif account.complete:
-        account.note("majority", f"{saw}; a majority of the logs is intact, so it has every write acknowledged so far")
+        saw += "; a majority of the logs is intact, so it has every write that a majority has acknowledged so far"
+        account.note("majority", saw)
     elif chosen.best == chosen.winner:
         saw += "; no majority of the logs is intact, so writes that only the other members had are lost"
         account.note("minority", saw, _ANOTHER_DISK)

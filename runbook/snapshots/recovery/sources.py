@@ -14,6 +14,7 @@ from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import Disk, in_parallel, read_whole_logs
 from runbook.snapshots.recovery.election import Election, Standing, choose
 from runbook.snapshots.recovery.keyspace import Keyspace
+from runbook.snapshots.recovery.raft_order import figures
 from runbook.snapshots.recovery.rebuild import LogToApply, opened, readable, rebuild, replay, write_moment
 from runbook.snapshots.wal.summary import Tail
 
@@ -29,11 +30,9 @@ def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> Recove
 def _from_members(
     disks: Sequence[Disk], how: Recovery, out: IO[bytes], early: Mapping[str, IO[bytes]]
 ) -> RecoveryReport:
-    """An ``early`` copy counts only if that member's later one is trusted."""
     read_whole_logs(disks, how.member, if_serving=bool(how.until or how.force))
     member, account = how.member or FRESHEST, RecoveryReport()
     chosen = choose(disks, member, account)
-    winner = next(disk for disk in disks if disk.name == chosen.winner)
     # An etcd that was started on a database without its log answers reads, and drops writes.
     history = [
         disk for disk in disks if chosen.standing[disk.name] is Standing.SAME and disk.entries.last >= disk.applied
@@ -41,14 +40,31 @@ def _from_members(
     if not (how.until or how.force) and any(in_parallel(history, lambda disk: disk.has_quorum())):
         raise Refused("the cluster has quorum, and serves this data already", reference="restore-needless")
     election_notes.note(chosen, disks, member, account)
-    named = member != FRESHEST
+    used = _write(disks, chosen, how, out, early, account)
+    if member == FRESHEST:
+        passed_over.note(used, disks, chosen, account)
+    given_up.note([disk for disk in disks if chosen.standing[disk.name] is Standing.OTHER], out, account)
+    return account
+
+
+def _write(
+    disks: Sequence[Disk],
+    chosen: Election,
+    how: Recovery,
+    out: IO[bytes],
+    early: Mapping[str, IO[bytes]],
+    account: RecoveryReport,
+) -> Disk:
+    """Write the snapshot, and return whose database it has. An ``early`` copy counts if its later one is trusted."""
+    winner = next(disk for disk in disks if disk.name == chosen.winner)
+    named = (how.member or FRESHEST) != FRESHEST
     ordered = in_order(disks, chosen, winner, first=winner if named else None)
     with databases.trusted(ordered, winner, chosen.committed, only_first=named) as choice:
         if choice.disk is not winner:
             account.note("database", f"the log is applied to the database of {choice.disk.name}", name=choice.disk.name)
         choice.note(account)
-        if not named:
-            passed_over.note(choice.disk, disks, chosen, account)
+        if not named and (why := passed_over.dispute(choice.disk, disks, chosen)):
+            raise Refused(f"{why}; {figures([disk.candidate() for disk in disks])}", reference="members-disagree")
         out.truncate(out.seek(0))
         try:
             write_moment(choice.replayed, how, out, account)
@@ -66,8 +82,7 @@ def _from_members(
             saw = f"etcd has just compacted, so the old revisions are from the first copy of {name} alone"
             do = "they were compared only with the log, as far as it reaches; look at the objects that come back"
             account.note("early-copy", saw, do)
-    given_up.note([disk for disk in disks if chosen.standing[disk.name] is Standing.OTHER], out, account)
-    return account
+    return choice.disk
 
 
 def in_order(disks: Sequence[Disk], chosen: Election, winner: Disk, first: Disk | None = None) -> list[Disk]:

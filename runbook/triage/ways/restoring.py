@@ -12,7 +12,7 @@ from runbook.guidance import measured_outage
 from runbook.model.repairs import PrepareRestore
 from runbook.snapshots.copying import progress
 from runbook.supervisors.systemd.unit import hold_of
-from runbook.survey.cause import TO_GET_NEW_DATA, TO_RUN_API, Problem
+from runbook.survey.cause import TO_GET_NEW_DATA, TO_RUN_API, Cure, Problem
 from runbook.survey.facts.etcd import Cluster, Data, Member, names
 from runbook.survey.facts.kubelet import KUBELET, RUNTIME
 from runbook.survey.facts.machine import Use, reserve, room_for_member
@@ -52,6 +52,9 @@ class Restore(WayOut):
         self, c: Cluster, rank: Rank, why: str, source: str, loses: str, losses: Sequence[Loss], why_not: str = ""
     ) -> Way:
         """Return the open way, with what every restore loses."""
+        others = (c.other_source or c).passed_over
+        if others.names and self.id in (Cure.SURVIVOR, Cure.POINT):  # the others lose all writes after their source
+            loses, losses = f"{loses}; {others.loses}", (*losses, Loss("passed-over", others.names))
         if apart := [m for m in c.members if m.has_own_cluster]:
             loses += f"; what was written to the separate cluster on {names(apart)} is lost"
         way = self.opened(rank, why, outage=RESTORE_OUTAGE, loses=loses, why_not=why_not)

@@ -39,9 +39,6 @@ class Survivor(Restore):
                 after(c.other_source.revision),
             )
             later = passed_over(c)
-        others = (c.other_source or c).passed_over
-        if others.names:
-            loses, losses = f"{loses}; {others.loses}", (*losses, Loss("passed-over", others.names))
         if c.quorum and source.startswith("member://"):
             source = with_option(source, "force=true")
         state = said(one for one in s.faults if self.id in one.cured_by)

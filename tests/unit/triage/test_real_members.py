@@ -26,8 +26,9 @@ from runbook.triage.report import Report
 from runbook.triage.ways.replace_member import to_replace
 from tests.lab.conftest import eventually
 from tests.support import members as real
-from tests.support.forced_survivor import force_the_third
+from tests.support.forced_survivor import force_the_third, overtake_the_third
 from tests.support.series import EVERY
+from tests.unit.snapshots.recovery.test_disks import built
 from tests.unit.triage.sketches import cluster, decide, situation
 
 pytestmark = pytest.mark.slow
@@ -362,3 +363,16 @@ def test_triage_restore_and_rollback_agree_on_a_forced_survivor_with_a_damaged_l
             with pytest.raises(Refused) as refused:
                 operation()
             assert refused.value.reference == "members-disagree"
+
+
+def test_of_two_databases_without_a_log_only_the_forced_one_is_named() -> None:
+    with real.cluster(3) as members:
+        members[2].put(CONFIG)
+        force_the_third(members, skipped=2)
+        overtake_the_third(members)
+        for member in members[1:]:
+            shutil.rmtree(member.data / "member/wal")
+
+        assert real.noted(real.recover(members))["passed-over"] == {"names": ["m3"]}
+        assert built(members) == {"/late"}
+        assert judged(members, "killed killed killed").passed_over.names == ("m3",)

@@ -30,8 +30,8 @@ def test_a_log_that_may_be_of_a_later_history_does_not(log: dict) -> None:
 
 
 def test_the_intact_logs_of_a_majority_do_not() -> None:
-    """No entry that they lack can have been committed in their history."""
-    assert elect([*hosts(configured=True), member(3, 250, configured=True)]).histories == (("m1",), ("m2", "m3"))
+    """No entry that they lack can have been committed in their history. Its source must have a database."""
+    assert elect([*hosts(configured=True), member(3, 250, configured=True)]).histories == (("m1",), ("m3", "m2"))
 
 
 def test_a_removal_that_the_log_lacks_may_be_that_of_a_forced_new_cluster() -> None:

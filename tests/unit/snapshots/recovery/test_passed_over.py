@@ -5,14 +5,17 @@ from __future__ import annotations
 import contextlib
 import itertools
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pytest
 
 from runbook.base.errors import Refused
 from runbook.model.plan import Recovery
 from runbook.restore.rollback_source import KeptData
+from runbook.snapshots import scratch
 from runbook.snapshots.recovery.disks import CopiedDisk
+from runbook.snapshots.recovery.keyspace import Keyspace
+from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.recovery.sources import from_members
 from runbook.snapshots.wal import records
 from runbook.survey.cause import Cure
@@ -22,7 +25,7 @@ from tests.support.members import noted
 from tests.support.snapshot_file import keyspace
 from tests.support.wal import CLUSTER, Files, put
 from tests.unit.snapshots.recovery.test_election import CONFIG, THREE, url
-from tests.unit.triage.sketches import cluster, decide, warnings
+from tests.unit.triage.sketches import DELETED, cluster, decide, warnings
 
 FORK = 20
 
@@ -36,6 +39,13 @@ class Host:
     database: int = 0
     term: int = 2
     removed: tuple[int, ...] = ()
+    log_term: int = 2
+    """That of the log's entries after the fork."""
+
+    @property
+    def writes(self):
+        logged = {Host("old").key(index) for index in range(4, self.log + 1)}
+        return logged | {self.key(index) for index in range(4, self.database + 1)}
 
     def key(self, index):
         if index == 5:
@@ -50,8 +60,8 @@ class Host:
             for voter in THREE:
                 files.change(voter, 1, records.ADD_NODE, voter)
             for index in range(4, self.log + 1):
-                files.entry(index, 2, put(Host("old").key(index)))
-            files.state(2, 0, self.log)
+                files.entry(index, self.log_term if index > FORK else 2, put(Host("old").key(index)))
+            files.state(self.log_term, 0, self.log)
             for name, data in files.files.items():
                 (place / "member/wal" / name).write_bytes(data + bytes(8192))
         if self.database:
@@ -74,9 +84,9 @@ def disks_of(place, hosts):
         yield disks
 
 
-def recover(place, *hosts):
+def recover(place, *hosts, member="freshest"):
     with disks_of(place, hosts) as disks, (place / "built.db").open("w+b") as out:
-        return from_members(disks, Recovery(member="freshest"), out)
+        return from_members(disks, Recovery(member=member), out)
 
 
 def triage(place, *hosts):
@@ -87,6 +97,7 @@ def triage(place, *hosts):
 
 
 LOG, DATABASE, WHOLE, WIPED = Host("old", log=25), Host("old", database=25), Host("old", 25, 25), Host("old")
+REELECTED = Host("old", 25, 25, 3, log_term=3)
 
 
 @pytest.mark.parametrize(
@@ -154,8 +165,23 @@ def test_triage_recommends_no_source_that_the_run_refuses(tmp_path, hosts, other
         ((Host("forced", 15, 40, 3), WHOLE, WHOLE), ["m1"]),
         ((Host("old", 15, 22), WHOLE, LOG), []),
         ((Host("forced", 25, 40, 3), Host("old", 24), WIPED), ["m2"]),
+        ((Host("forced", 0, 25), DATABASE, DATABASE), ["m2", "m3"]),
+        ((Host("forced", 15, 23, 3), REELECTED, WIPED), ["m1"]),
+        ((Host("forced", 0, 23, 3), REELECTED, REELECTED), ["m1"]),
+        ((Host("old", 0, 23, 3), REELECTED, REELECTED), []),
     ],
-    ids=["over a log", "over a whole member", "over a database", "overruled", "only behind", "the longest log"],
+    ids=[
+        "over a log",
+        "over a whole member",
+        "over a database",
+        "overruled",
+        "only behind",
+        "the longest log",
+        "equal figures",
+        "overtaken",
+        "overtaken by a majority",
+        "only behind, without a log",
+    ],
 )
 def test_triage_names_the_losses_that_the_run_warns_of(tmp_path, hosts, names):
     assert noted(recover(tmp_path / "run", *hosts)).get("passed-over", {"names": []}) == {"names": names}
@@ -204,6 +230,48 @@ def test_the_overruled_member_is_named_also_if_the_others_need_no_restore(tmp_pa
     serving = cluster("wiped up up", passed_over=judged.passed_over)
     way = decide(serving)[0]
     assert (way.id, way.losses) == (Cure.REPLACE, (Loss("passed-over", ("m1",)),))
+
+
+def test_a_majority_vouches_only_for_its_own_history(tmp_path):
+    account = recover(tmp_path, Host("forced", 15, 40, 3), WHOLE, WHOLE)
+    (said,) = (note["saw"] for note in account.notes if note["id"] == "majority")
+    assert said.endswith("every write that a majority has acknowledged so far")
+
+
+def test_a_point_in_time_names_the_overruled_member_too(tmp_path):
+    judged = replace(triage(tmp_path, Host("forced", 15, 40, 3), WHOLE, WHOLE), deletions=DELETED)
+    way = next(way for way in decide(judged) if way.id is Cure.POINT)
+    assert Loss("passed-over", ("m1",)) in way.losses
+
+
+def test_a_short_log_does_not_put_its_database_into_a_history(tmp_path):
+    judged = triage(tmp_path, Host("forced", 15, 40, 3), DATABASE, Host("old", 12, 25))
+    assert judged.histories == (("m1",), ("m2",), ("m3",))
+
+
+def with_lost_writes(place, hosts):
+    """Return the members that have a key which the built snapshot lacks."""
+    with (place / "built.db").open("rb") as built, scratch.room(0) as spool:
+        restored = {change.key.decode() for change in Keyspace(opened(built), spool).newest_first()}
+    return {f"m{node}" for node, host in enumerate(hosts, 1) if host.writes - restored}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("log", [0, 15])
+@pytest.mark.parametrize("database", [23, 25, 40])
+def test_every_member_with_a_lost_write_is_named(tmp_path, log, database):
+    left = (REELECTED, replace(REELECTED, database=0), Host("old", 0, 25, 3), Host("old", 12, 25, 3), WIPED)
+    for number, others in enumerate(itertools.combinations_with_replacement(left, 2)):
+        hosts, place = (Host("forced", log, database, 3), *others), tmp_path / str(number)
+        judged = triage(place / "triage", *hosts)
+        if not judged.dispute:
+            named = noted(recover(place, *hosts)).get("passed-over", {"names": []})["names"]
+            assert with_lost_writes(place, hosts) <= set(named), others
+            assert list((judged.other_source or judged).passed_over.names) == named, others
+        has_database = {f"m{node}" for node, host in enumerate(hosts, 1) if host.database}
+        for history in (history for history in judged.histories if has_database.intersection(history)):
+            recover(place / history[0], *hosts, member=history[0])
+            assert with_lost_writes(place / history[0], hosts).isdisjoint(history), others
 
 
 OTHERS = (LOG, DATABASE, WHOLE, WIPED, Host("old", 25, 18), Host("old", 12, 25))
