@@ -108,7 +108,7 @@ class KeptData:
 
     def passed_over(self, source: Source) -> list[str]:
         """Return the hosts that may have writes which the source lacks. Unlike a restore, it gets no other log."""
-        end, standing = source.disk.candidate().log_end, source.election.standing
+        end, standing = source.disk.candidate().end, source.election.standing
         others = [disk.candidate() for disk in self.disks if disk is not source.disk and disk.name in self.real]
         newer = [] if source.election.complete else [c for c in others if c.log_end > end or c.is_newer_than(end)]
         unproven = passed_over.by(source.disk, self.disks, source.election).names

@@ -36,6 +36,11 @@ class _Read:
     history: History
     keys: dict[bytes, int] = field(default_factory=dict)
 
+    @property
+    def objects(self) -> dict[bytes, int]:
+        """The keys that a cluster does not write by routine."""
+        return {key: value for key, value in self.keys.items() if not key.startswith(ROUTINE)}
+
 
 def compared(c: Cluster, disks: Sequence[Disk], prefix: str) -> list[History]:
     """Describe each of the cluster's histories. The logs were read. Raises OSError for this machine's disk."""
@@ -92,6 +97,8 @@ def _of_keyspace(history: History, keyspace: Keyspace, prefix: str) -> _Read:
 def _beside(own: _Read, others: Sequence[_Read]) -> History:
     if own.history.unread or not others:
         return own.history
+    # A database that no log vouches for stands alone, although it may be a second copy of this history.
+    others = [other for other in others if other.objects != own.objects] or others
     only, changed = [], []
     for key, value in own.keys.items():
         theirs = [other.keys[key] for other in others if key in other.keys]

@@ -81,6 +81,18 @@ class Candidate:
         return self.database.applied > self.log_end[1]
 
     @property
+    def may_hide_a_fork(self) -> bool:
+        """Whether it may have been forced after its log ends. A forced member takes writes only in a new term."""
+        return self.is_past_its_log and not (self.log and self.log.last_term == self.database.term)
+
+    @property
+    def end(self) -> tuple[int, int]:
+        """Term and index of the last entry that its log or its database has."""
+        if self.is_past_its_log:
+            return self.database.term or self.log_end[0], self.database.applied
+        return self.log_end
+
+    @property
     def highest_revision(self) -> int:
         """An upper bound for its revision, since an entry adds at most one; 0 without a database."""
         database = self.database

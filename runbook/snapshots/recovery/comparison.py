@@ -37,11 +37,17 @@ def has_a_logged_term(database: Database, log: Log | None) -> None:
 def may_contradict(keyspace: Keyspace, entries: Entries) -> bool:
     """Return True unless this log shows that it has the last writes of a database, before any replay."""
     try:
-        fits = ends_as_the_log(keyspace, entries)
+        ends_as_the_log(keyspace, entries)
         has_the_logged_values(keyspace, entries)
     except NotBolt:
         return True
-    return not fits and keyspace.revision > 1
+    at = min(keyspace.applied, entries.last) + 1
+    for changes in _revisions(keyspace):
+        if not (at := _writer(entries, at - 1, changes)):
+            return True
+        if not all(change.deletes for change in changes):  # any revoke fits a deletion, so only a put is a proof
+            break
+    return False
 
 
 def ends_as_the_log(keyspace: Keyspace, entries: Entries, *, grown: bool = False) -> bool:

@@ -113,6 +113,7 @@ class Disk(ABC):
         self.continues: frozenset[str] = frozenset()
         self._file = "db"
         self._fingerprint: Fingerprint | None = None
+        self._contradicted: dict[Disk, bool] = {}
 
     @property
     def applied(self) -> int:
@@ -159,10 +160,13 @@ class Disk(ABC):
                 self._fingerprint = keyspace.fingerprint(self.compacted)
         return self._fingerprint
 
-    def may_contradict(self, entries: Entries) -> bool:
+    def may_contradict(self, other: Disk) -> bool:
         """Return True if the database may have other writes than another member's log. That takes a copy of it."""
-        if self.silent:
-            return True
+        if other not in self._contradicted:
+            self._contradicted[other] = self.silent or self._may_contradict(other.entries)
+        return self._contradicted[other]
+
+    def _may_contradict(self, entries: Entries) -> bool:
         try:
             with self._keyspace() as keyspace:
                 return comparison.may_contradict(keyspace, entries)

@@ -16,7 +16,7 @@ from runbook.cluster.identity import BY_KUBEADM, Marks
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.recovery import emptiness
 from runbook.snapshots.recovery.account import RecoveryReport
-from runbook.snapshots.recovery.candidate import Candidate, Relation, membership, relation
+from runbook.snapshots.recovery.candidate import Candidate, Relation, may_have_forced_out, membership, relation
 from runbook.snapshots.recovery.disks import Disk, in_parallel
 from runbook.snapshots.recovery.raft_order import Election, Standing, count, figures
 
@@ -214,17 +214,24 @@ def _two_clusters(field: Field, chosen: Election, strangers: Sequence[str]) -> s
 
 
 def _histories(field: Field) -> tuple[tuple[str, ...], ...]:
-    """Group the members whose logs show one history. A database that is past its own log stands alone."""
+    """Group the members whose logs show one history. A database that may hide a fork stands alone."""
     left = sorted((one for one in field.running if one.log or one.database.applied), key=lambda one: one.name)
     found = []
     while left:
-        same = left[:1]
-        if not left[0].is_past_its_log:
-            standing = field.count(left[0].name).standing
-            same = [one for one in left if standing[one.name] is Standing.SAME and not one.is_past_its_log]
-        found.extend(as_sources(same, [one for one in same if one.database.applied]))
-        left = [one for one in left if one not in same]
+        first, *rest = left
+        standing = field.count(first.name).standing
+        same = [first, *(one for one in rest if standing[one.name] is Standing.SAME and not _are_apart(one, first))]
+        found.extend(as_sources(same, [one for one in same if one.database.applied or one.serves]))
+        left = [one for one in rest if one not in same]
     return tuple(found)
+
+
+def _are_apart(one: Candidate, other: Candidate) -> bool:
+    """Return True if two databases may be of different histories, although their members' logs are of one."""
+    if may_have_forced_out(one, other) or may_have_forced_out(other, one):
+        return True
+    began_a_new_log_together = all(member.serves and member.is_past_its_log for member in (one, other))
+    return (one.may_hide_a_fork or other.may_hide_a_fork) and not began_a_new_log_together
 
 
 def as_sources(history: Sequence[Candidate], with_database: Sequence[Candidate]) -> list[tuple[str, ...]]:
@@ -232,7 +239,7 @@ def as_sources(history: Sequence[Candidate], with_database: Sequence[Candidate])
 
     A named member gets no other member's log. So a log that goes beyond all those ``with_database`` stands apart.
     """
-    ranked = sorted(history, key=lambda one: (one in with_database, one.log_end, one.intact), reverse=True)
-    covered = tuple(one.name for one in ranked if one.log_end <= ranked[0].log_end)
+    ranked = sorted(history, key=lambda one: (one in with_database, one.end, one.intact), reverse=True)
+    covered = tuple(one.name for one in ranked if one.end <= ranked[0].end)
     beyond = tuple(one.name for one in ranked if one.name not in covered)
     return [group for group in (covered, beyond) if group]

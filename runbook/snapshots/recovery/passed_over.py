@@ -11,11 +11,11 @@ from collections.abc import Sequence
 from runbook.base.text import listed
 from runbook.snapshots.recovery.account import PassedOver, RecoveryReport
 from runbook.snapshots.recovery.disks import Disk
-from runbook.snapshots.recovery.election import APART, Election, as_sources
+from runbook.snapshots.recovery.election import APART, Election, Standing, as_sources
 
-_NEWER = "the data of {names} has entries that the log of {winner} lacks; they are not restored"
+_NEWER = "the data of {names} has entries that the {source} lacks; they are not restored"
 _DOUBTFUL = "if any member was started with --force-new-cluster, the last writes on {names} may be lost"
-_NAME_IT = "if --force-new-cluster was used, name the member whose data you want: member://NODE"
+_NAME_IT = "if --force-new-cluster was used, make sure that this is the data you want; member://NODE takes another's"
 
 
 def by(used: Disk, disks: Sequence[Disk], chosen: Election) -> PassedOver:
@@ -25,15 +25,16 @@ def by(used: Disk, disks: Sequence[Disk], chosen: Election) -> PassedOver:
     """
     winner = _winner(disks, chosen)
     others = [disk for disk in _ours(disks, chosen) if disk is not used]
-    newer = []
-    if winner.log and not _is_ahead(used, winner):
+    if winner.log and not is_rival(used, winner, chosen):
+        source, others = f"log of {winner.name}", [disk for disk in others if is_rival(disk, winner, chosen)]
         newer = [disk.name for disk in others if _is_ahead(disk, winner)]
-        doubtful = [disk.name for disk in others if disk.name not in newer and _may_have_left(disk, winner)]
     else:
-        doubtful = [disk.name for disk in others if not _equals(disk, used)]
+        source, end = f"database of {used.name}", max(used.candidate().end, winner.candidate().log_end)
+        newer = [disk.name for disk in others if disk.candidate().is_newer_than(end)]
+    doubtful = [disk.name for disk in others if disk.name not in newer and not _equals(disk, used)]
     loses = []
     if newer:
-        loses.append(_NEWER.format(names=listed(newer), winner=winner.name))
+        loses.append(_NEWER.format(names=listed(newer), source=source))
     if doubtful:
         loses.append(_DOUBTFUL.format(names=listed(doubtful)))
     return PassedOver((*newer, *doubtful), "; ".join(loses))
@@ -48,14 +49,21 @@ def note(used: Disk, disks: Sequence[Disk], chosen: Election, account: RecoveryR
 
 def dispute(used: Disk, disks: Sequence[Disk], chosen: Election) -> str:
     """Return why a person must choose, if the best database has left the history of a majority's logs; else ""."""
-    if chosen.complete and used in ahead(disks, chosen):
+    if chosen.complete and _is_ahead(used, _winner(disks, chosen)):
         return f"the only usable database, that of {used.name}, has entries that the logs of a majority lack"
     return ""
 
 
-def ahead(disks: Sequence[Disk], chosen: Election) -> list[Disk]:
-    """Return the disks of the elected cluster whose databases have entries that no log shows."""
-    return [disk for disk in _ours(disks, chosen) if _is_ahead(disk, _winner(disks, chosen))]
+def is_rival(disk: Disk, winner: Disk, chosen: Election) -> bool:
+    """Return True unless a log shows that this database is a state of the winner's log."""
+    own = disk.candidate()
+    if _is_ahead(disk, winner):
+        return True
+    if not own.is_past_its_log or disk.skimmed:
+        return False
+    if chosen.standing[disk.name] is Standing.SAME and not own.may_hide_a_fork:
+        return False
+    return not winner.log or disk.applied < winner.log.first_index or disk.may_contradict(winner)
 
 
 def histories(usable: Sequence[Disk], disks: Sequence[Disk], chosen: Election) -> tuple[tuple[str, ...], ...]:
@@ -77,16 +85,6 @@ def _is_ahead(disk: Disk, winner: Disk) -> bool:
     """Return True if this database has entries that neither its own log nor the winner's shows."""
     own = disk.candidate()
     return own.is_past_its_log and own.is_newer_than(winner.candidate().log_end)
-
-
-def _may_have_left(disk: Disk, winner: Disk) -> bool:
-    """Return True unless a log shows that this database, which is not ahead, is an earlier state of the winner's."""
-    own = disk.candidate()
-    if not own.is_past_its_log or disk.skimmed:
-        return False
-    if own.log and own.log.last_term == own.database.term:  # a forced member takes writes only in a new term
-        return False
-    return not winner.log or disk.applied < winner.log.first_index or disk.may_contradict(winner.entries)
 
 
 def _equals(disk: Disk, used: Disk) -> bool:

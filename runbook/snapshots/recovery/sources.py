@@ -41,8 +41,7 @@ def _from_members(
         raise Refused("the cluster has quorum, and serves this data already", reference="restore-needless")
     election_notes.note(chosen, disks, member, account)
     used = _write(disks, chosen, how, out, early, account)
-    if member == FRESHEST:
-        passed_over.note(used, disks, chosen, account)
+    passed_over.note(used, disks, chosen, account)
     given_up.note([disk for disk in disks if chosen.standing[disk.name] is Standing.OTHER], out, account)
     return account
 
@@ -95,7 +94,8 @@ def in_order(disks: Sequence[Disk], chosen: Election, winner: Disk, first: Disk 
     def rank(disk: Disk) -> tuple[object, ...]:
         ahead = (disk.position.term, disk.applied) if disk.candidate().is_newer_than(end) else (0, 0)
         suspect = chosen.complete and ahead != (0, 0)
-        return disk is first, not suspect, bool(disk.log), ahead, disk.is_at_hand(), disk is winner, disk.applied
+        vouched = bool(disk.log) or disk is winner
+        return disk is first, not suspect, vouched, ahead, disk.is_at_hand(), disk is winner, disk.applied
 
     fit = (Standing.SAME, Standing.NO_LOG)
     usable = [d for d in disks if d is winner or (chosen.standing[d.name] in fit and (d.log or d.applied))]

@@ -57,7 +57,7 @@ class ReplaceMembers(WayOut):
         if ahead := [m for m in members if m.name in c.passed_over.names]:
             lost = [m for m in members if m in ahead or m.has_own_cluster]
             losses = (*way.losses, Loss("passed-over", tuple(m.name for m in ahead)))
-            return replace(way, loses=f"the writes that are only in the data of {names(lost)}", losses=losses)
+            return replace(way, loses=f"any writes that are only in the data of {names(lost)}", losses=losses)
         return way
 
     def _needs(self, s: Situation, m: Member) -> frozenset[Need]:

@@ -18,12 +18,13 @@ from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.recovery.sources import from_members
 from runbook.snapshots.wal import records
+from runbook.snapshots.wal.requests import REVOKE
 from runbook.survey.cause import Cure
 from runbook.triage.member_data import judge
 from runbook.triage.way import Loss
 from tests.support.members import noted
 from tests.support.snapshot_file import keyspace
-from tests.support.wal import CLUSTER, Files, put
+from tests.support.wal import CLUSTER, Files, proto, put
 from tests.unit.snapshots.recovery.test_election import CONFIG, THREE, url
 from tests.unit.triage.sketches import DELETED, cluster, decide, warnings
 
@@ -41,6 +42,11 @@ class Host:
     removed: tuple[int, ...] = ()
     log_term: int = 2
     """That of the log's entries after the fork."""
+    first: int = 1
+    """The log's first entry."""
+    revoke: int = 0
+    """The entry that revokes a lease, and so deletes a key from before the fork."""
+    alarm: bool = False
 
     @property
     def writes(self):
@@ -56,11 +62,10 @@ class Host:
         for name in ("snap", "wal"):
             (place / "member" / name).mkdir(parents=True)
         if self.log:
-            files = Files(CLUSTER, node).cut().snap(0, 0)
-            for voter in THREE:
-                files.change(voter, 1, records.ADD_NODE, voter)
-            for index in range(4, self.log + 1):
-                files.entry(index, self.log_term if index > FORK else 2, put(Host("old").key(index)))
+            files = self._begun_log(node)
+            for index in range(max(4, self.first), self.log + 1):
+                request = proto((REVOKE, proto((1, 77)))) if index == self.revoke else put(Host("old").key(index))
+                files.entry(index, self._term_at(index), request)
             files.state(self.log_term, 0, self.log)
             for name, data in files.files.items():
                 (place / "member/wal" / name).write_bytes(data + bytes(8192))
@@ -70,7 +75,22 @@ class Host:
             keys = [(index - 2, self.key(index).encode(), b"v") for index in range(4, self.database + 1)]
             meta = {b"consistent_index": self.database.to_bytes(8, "big"), b"term": self.term.to_bytes(8, "big")}
             removed = {b"%x" % one: b"removed" for one in self.removed}
-            (place / "member/snap/db").write_bytes(keyspace(keys, meta=meta, members=members, members_removed=removed))
+            if self.revoke:
+                keys[self.revoke - 4] = (self.revoke - 2, self.key(7).encode(), None)
+            alarms = {proto((1, node), (2, 1)): b""} if self.alarm else {}
+            database = keyspace(keys, meta=meta, members=members, members_removed=removed, alarm=alarms)
+            (place / "member/snap/db").write_bytes(database)
+
+    def _term_at(self, index):
+        return self.log_term if index > FORK else 2
+
+    def _begun_log(self, node):
+        if self.first > 1:
+            return Files(CLUSTER, node).cut(self.first).snap(self.first - 1, self._term_at(self.first - 1), THREE)
+        files = Files(CLUSTER, node).cut().snap(0, 0)
+        for voter in THREE:
+            files.change(voter, 1, records.ADD_NODE, voter)
+        return files
 
 
 @contextlib.contextmanager
