@@ -211,7 +211,9 @@ def _database_to_use(usable: Sequence[Disk], disks: Sequence[Disk], chosen: Elec
     """
     ordered = in_order(usable, chosen, winner) or usable
     needs_other_log = ordered[0] is not winner and ordered[0].candidate().is_past_its_log
-    has_rival = len(ordered) > 1 and any(passed_over.is_rival(disk, winner, chosen) for disk in ordered)
+    # The vote leaves out a database without a log that does not fit the winner's log.
+    voting = [disk for disk in ordered if disk.log or disk.candidate().is_newer_than(winner.candidate().log_end)]
+    has_rival = len(ordered) > 1 and any(passed_over.is_rival(disk, winner, chosen) for disk in voting)
     were_read = any(disk.log for disk in disks) and not any(disk.skimmed for disk in (winner, *ordered))
     if (needs_other_log or has_rival) and were_read:
         try:

@@ -89,7 +89,7 @@ def _is_ahead(disk: Disk, winner: Disk) -> bool:
 
 def _equals(disk: Disk, used: Disk) -> bool:
     """Return True if this disk has exactly the data of the database that is used."""
-    if disk.position != used.position or disk.entries.last > used.applied:
+    if disk.position != used.position or disk.candidate().log_end[1] > used.applied:
         return False
     own, theirs = disk.fingerprint(), used.fingerprint()
     return bool(own and theirs and own.agrees(theirs))
