@@ -1,6 +1,7 @@
 """Layouts as packages and installers leave them."""
 
 import json
+import time
 
 import pytest
 
@@ -19,7 +20,10 @@ def login(lab):
 
 
 def triage(desk):
-    return json.loads(desk.runbook("triage", *login(desk.lab), "-o", desk.home / "ways", "--output=json").stdout)
+    """These layouts never had the keys that `forget_setup` deletes, so that must not count as a recent accident."""
+    time.sleep(1)
+    options = ("--since=1s", "-o", desk.home / "ways", "--output=json")
+    return json.loads(desk.runbook("triage", *login(desk.lab), *options).stdout)
 
 
 def forget_setup(desk):
@@ -30,6 +34,7 @@ def forget_setup(desk):
 def replace_m3(desk):
     before = members(desk)["m3"]["ID"]
     ways = {way["id"]: way for way in triage(desk)["ways"]}
+    assert ways["replace-member"]["plan"], "\n".join(f"{way['id']}: {way['why']}" for way in ways.values())
     desk.runbook("run", ways["replace-member"]["plan"], "--yes")
     assert members(desk)["m3"]["ID"] != before
     desk.runbook("finish", "--yes")
