@@ -14,7 +14,7 @@ from runbook.triage.situation import Situation
 from runbook.triage.way import Loss, Rank, Way, Work, entry, said
 from runbook.triage.ways.replace_member import ReplaceMembers
 from runbook.triage.ways.restart import RestartStopped
-from runbook.triage.ways.restoring import blockers, ruled_out
+from runbook.triage.ways.restoring import after, blockers, ruled_out
 from runbook.triage.ways.survivor import Survivor, with_last_writes
 from runbook.triage.young_log import LACKS_WRITES
 
@@ -72,7 +72,11 @@ def _restoring(s: Situation, history: History, why: str) -> Way:
     member, others = history.read_from or history.hosts[0], _others(s.cluster, history.hosts)
     why = f"this puts the data of {member} on all hosts; the others cannot simply join it, because {why}"
     loses, source = f"what is only in the data of {listed(others)}", f"member://{member}?force=true"
-    way = Survivor().restoring(s.cluster, Rank.OFFER, why, source, loses, [Loss("other-cluster", others)])
+    losses = [Loss("other-cluster", others)]
+    if history.longer_logs:
+        loses += f"; the writes after revision {history.revision}, which {listed(history.longer_logs)} had"
+        losses += after(history.revision)
+    way = Survivor().restoring(s.cluster, Rank.OFFER, why, source, loses, losses)
     return with_last_writes(replace(way, why_not=""), [m for m in s.cluster.members if m.name in history.hosts])
 
 

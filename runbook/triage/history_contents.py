@@ -64,8 +64,9 @@ def _read(disks: Sequence[Disk], damaged: set[str], prefix: str) -> _Read:
                 keyspace = Keyspace(opened(copy), spool)
                 if disk.log:
                     replay(keyspace, LogToApply(disk.entries, 0))
-                found = replace(history, read_from=disk.name, log_lacks_writes=young_log.lacks_writes(disk))
-                return _of_keyspace(found, keyspace, prefix)
+                longer = tuple(other.name for other in disks if other.candidate().end > disk.candidate().end)
+                found = replace(history, read_from=disk.name, longer_logs=longer)
+                return _of_keyspace(replace(found, log_lacks_writes=young_log.lacks_writes(disk)), keyspace, prefix)
         except Refused as error:
             faults.append(f"on {disk.name}, {error.message}")
         except (Unreadable, SourceTrouble) as error:

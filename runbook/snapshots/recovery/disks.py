@@ -170,10 +170,8 @@ class Disk(ABC):
         try:
             with self._keyspace() as keyspace:
                 return comparison.may_contradict(keyspace, entries)
-        except _NOT_COPIED:
+        except (Refused, *_NOT_COPIED):  # a salvage can get writes out of a damaged database too
             return True
-        except Refused as error:  # no restore can take a damaged database
-            return error.reference != "member-data-unreadable"
 
     @contextlib.contextmanager
     def _keyspace(self) -> Iterator[Keyspace]:

@@ -31,15 +31,14 @@ def _from_members(
     disks: Sequence[Disk], how: Recovery, out: IO[bytes], early: Mapping[str, IO[bytes]]
 ) -> RecoveryReport:
     read_whole_logs(disks, how.member, if_serving=bool(how.until or how.force))
-    member, account = how.member or FRESHEST, RecoveryReport()
-    chosen = choose(disks, member, account)
+    account = RecoveryReport()
+    chosen = choose(disks, how.member or FRESHEST, account)
     # An etcd that was started on a database without its log answers reads, and drops writes.
     history = [
         disk for disk in disks if chosen.standing[disk.name] is Standing.SAME and disk.entries.last >= disk.applied
     ]
     if not (how.until or how.force) and any(in_parallel(history, lambda disk: disk.has_quorum())):
         raise Refused("the cluster has quorum, and serves this data already", reference="restore-needless")
-    election_notes.note(chosen, disks, member, account)
     used = _write(disks, chosen, how, out, early, account)
     passed_over.note(used, disks, chosen, account)
     given_up.note([disk for disk in disks if chosen.standing[disk.name] is Standing.OTHER], out, account)
@@ -56,12 +55,11 @@ def _write(
 ) -> Disk:
     """Write the snapshot, and return whose database it has. An ``early`` copy counts if its later one is trusted."""
     winner = next(disk for disk in disks if disk.name == chosen.winner)
-    named = (how.member or FRESHEST) != FRESHEST
+    member = how.member or FRESHEST
+    named = member != FRESHEST
     ordered = in_order(disks, chosen, winner, first=winner if named else None)
     with databases.trusted(ordered, winner, chosen.committed, only_first=named) as choice:
-        if choice.disk is not winner:
-            account.note("database", f"the log is applied to the database of {choice.disk.name}", name=choice.disk.name)
-        choice.note(account)
+        election_notes.note(chosen, choice, disks, member, account)
         if not named and (why := passed_over.dispute(choice.disk, disks, chosen)):
             raise Refused(f"{why}; {figures([disk.candidate() for disk in disks])}", reference="members-disagree")
         out.truncate(out.seek(0))

@@ -246,6 +246,8 @@ class History:
     """Whether a new member would be built from a log that lacks some of the database's writes."""
     if_chosen: Cluster | None = None
     """If it has a quorum: the cluster by its member list, in which the other histories are foreign."""
+    longer_logs: tuple[str, ...] = ()
+    """Its members that have writes after ``revision``, but no usable database."""
 
 
 @dataclass(frozen=True)

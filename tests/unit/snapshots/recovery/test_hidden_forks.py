@@ -8,11 +8,23 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.restore.rollback_source import KeptData
+from runbook.triage.choices import choices
 from runbook.triage.history_contents import compared
 from runbook.triage.member_data import judge
+from runbook.triage.way import Loss
 from tests.support.members import noted
-from tests.unit.snapshots.recovery.test_passed_over import REELECTED, WHOLE, WIPED, Host, disks_of, recover, triage
-from tests.unit.triage.sketches import cluster
+from tests.unit.snapshots.recovery.test_passed_over import (
+    LOG,
+    REELECTED,
+    WHOLE,
+    WIPED,
+    Host,
+    disks_of,
+    recover,
+    triage,
+    with_lost_writes,
+)
+from tests.unit.triage.sketches import cluster, situation
 
 LATER = Host("old", 30, 30, 3, log_term=3)
 PURGED = Host("old", 60, 60, 3, log_term=3, first=40)
@@ -26,6 +38,9 @@ FORCED = Host("forced", 15, 25, 3)
         pytest.param(FORCED, replace(LATER, database=0, first=26), ["m2", "m3"], id="used, logs begin behind it"),
         pytest.param(replace(FORCED, log=0, revoke=25), replace(LATER, revoke=25), ["m1"], id="equal last deletion"),
         pytest.param(Host("forced", 28, 30, 3, log_term=3, first=24), PURGED, ["m1"], id="log begins after the fork"),
+        pytest.param(replace(FORCED, damaged=True), LATER, ["m1"], id="damaged"),
+        pytest.param(replace(FORCED, log=0, damaged=True), LATER, ["m1"], id="damaged, without a log"),
+        pytest.param(Host("old", 30, 25, 3, log_term=3, damaged=True), LATER, [], id="damaged, with its whole log"),
         pytest.param(Host("old", 0, 25, 3, alarm=True), LATER, [], id="only behind, alarm"),
         pytest.param(Host("old", 0, 25, 3, revoke=25), replace(LATER, revoke=25), [], id="only behind, deletion"),
     ],
@@ -40,6 +55,13 @@ def test_the_newest_database_is_restored_although_older_ones_have_a_piece_of_log
     hosts = (Host("old", 0, 40, 3), Host("old", 15, 25, 3), Host("old", 15, 25, 3))
     assert recover(tmp_path / "run", *hosts).revision == 38
     assert triage(tmp_path, *hosts).other_source.revision == 38
+
+
+def test_the_notes_name_the_database_that_has_outvoted_the_elected_one(tmp_path):
+    hosts = (Host("forced", 0, 40, 3), Host("old", 15, 25, 3), Host("old", 15, 25, 3))
+    notes = noted(recover(tmp_path, *hosts))
+    assert with_lost_writes(tmp_path, hosts) == {"m1"}
+    assert (notes["no-log"], notes["passed-over"]) == ({"name": "m2", "revision": 23}, {"names": ["m1"]})
 
 
 def test_a_named_member_passes_a_database_over_too(tmp_path):
@@ -74,3 +96,40 @@ def test_a_rollback_names_no_member_with_the_same_database(tmp_path):
             disk.read_log()
         kept = KeptData(disks, wiped=())
         assert kept.passed_over(kept.source()) == []
+
+
+RIVAL, BEHIND, RUINED = Host("forced", 0, 40, 3, removed=(2, 3)), Host("old", 22, 22), replace(WHOLE, damaged=True)
+
+
+@pytest.mark.parametrize(("second", "losses"), [(RUINED, [Loss("after-revision", revision=20)]), (WHOLE, [])])
+def test_the_plan_of_a_history_names_the_writes_that_only_a_log_beside_a_damaged_database_has(tmp_path, second, losses):
+    hosts = (RIVAL, second, BEHIND)
+    with disks_of(tmp_path / "triage", hosts) as disks:
+        for disk in disks:
+            disk.read_log()
+        judged = judge(cluster("killed killed killed"), disks, {}, 0)
+        judged = replace(judged, rivals=tuple(compared(judged, disks, "/registry")))
+    choice = next(one for one in choices(situation(judged)) if "m3" in one.history.hosts)
+    assert list(choice.way.losses) == [Loss("other-cluster", ("m1",)), *losses]
+    recover(tmp_path, *hosts, member=choice.history.read_from)
+    assert ("m2" in with_lost_writes(tmp_path, hosts)) == bool(losses)
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "advised"),
+    [
+        pytest.param(WHOLE, WHOLE, "freshest", id="one history"),
+        pytest.param(WIPED, RUINED, "freshest", id="one history, damaged"),
+        pytest.param(RIVAL, WHOLE, "m2", id="a dispute"),
+        pytest.param(RIVAL, RUINED, "", id="a dispute, damaged"),
+        pytest.param(RIVAL, LOG, "", id="a dispute, only a log"),
+        pytest.param(Host("forced", 15, 40, 3), LOG, "", id="a dispute of the databases"),
+    ],
+)
+def test_a_member_that_is_behind_leads_only_to_a_source_with_the_newer_writes(tmp_path, first, second, advised):
+    hosts = (first, second, BEHIND)
+    source = noted(recover(tmp_path / "named", *hosts, member="m3"))["behind"]["source"]
+    assert source.removeprefix("member://") == advised
+    if advised:
+        recover(tmp_path, *hosts, member=advised)
+        assert "m2" not in with_lost_writes(tmp_path, hosts)

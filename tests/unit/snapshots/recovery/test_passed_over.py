@@ -47,6 +47,8 @@ class Host:
     revoke: int = 0
     """The entry that revokes a lease, and so deletes a key from before the fork."""
     alarm: bool = False
+    damaged: bool = False
+    """Whether the database lacks a revision."""
 
     @property
     def writes(self):
@@ -77,6 +79,8 @@ class Host:
             removed = {b"%x" % one: b"removed" for one in self.removed}
             if self.revoke:
                 keys[self.revoke - 4] = (self.revoke - 2, self.key(7).encode(), None)
+            if self.damaged:
+                del keys[6]
             alarms = {proto((1, node), (2, 1)): b""} if self.alarm else {}
             database = keyspace(keys, meta=meta, members=members, members_removed=removed, alarm=alarms)
             (place / "member/snap/db").write_bytes(database)
