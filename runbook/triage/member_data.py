@@ -211,8 +211,7 @@ def _database_to_use(usable: Sequence[Disk], disks: Sequence[Disk], chosen: Elec
     """
     ordered = in_order(usable, chosen, winner) or usable
     needs_other_log = ordered[0] is not winner and ordered[0].candidate().is_past_its_log
-    # The vote leaves out a database without a log that does not fit the winner's log.
-    voting = [disk for disk in ordered if disk.log or disk.candidate().is_newer_than(winner.candidate().log_end)]
+    voting = [disk for disk in ordered if _may_vote(disk, winner)]
     has_rival = len(ordered) > 1 and any(passed_over.is_rival(disk, winner, chosen) for disk in voting)
     were_read = any(disk.log for disk in disks) and not any(disk.skimmed for disk in (winner, *ordered))
     if (needs_other_log or has_rival) and were_read:
@@ -224,6 +223,12 @@ def _database_to_use(usable: Sequence[Disk], disks: Sequence[Disk], chosen: Elec
             if is_about_data and not any(disk.silent for disk in ordered):
                 raise
     return ordered[0]
+
+
+def _may_vote(disk: Disk, winner: Disk) -> bool:
+    """Return False for an older database without a log that the winner's log does not reach: the vote leaves it out."""
+    is_reached = bool(winner.log and winner.log.first_index <= disk.applied)
+    return bool(disk.log) or is_reached or disk.candidate().is_newer_than(winner.candidate().log_end)
 
 
 def _member_to_name(disks: Sequence[Disk], chosen: Election, databases: Sequence[Disk]) -> str:

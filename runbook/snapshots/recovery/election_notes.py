@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.model.recovery_url import FRESHEST
-from runbook.snapshots.recovery import passed_over
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.databases import Choice
 from runbook.snapshots.recovery.disks import Disk
@@ -32,14 +31,12 @@ def note(chosen: Election, database: Choice, disks: Sequence[Disk], member: str,
         saw = f"the log of {winner.name} may have been cut after entry {winner.entries.last}: its last file lacks the "
         account.note("shortened", f"{saw}zeros that etcd preallocates", "if this is a copy, make sure that it is whole")
     if winner.log:
-        _note_log(chosen, database, disks, member, account)
+        _note_log(chosen, winner, disks, member, account)
     else:
         _note_no_log(database.disk, account)
     if (used := database.disk.name) != winner.name:
-        saw = f"the log is applied to the database of {used}"
-        if not winner.log:
-            saw = f"the database of {winner.name} is the newest, but it is damaged or outvoted"
-        account.note("database", saw, name=used)
+        how = "the log is applied to" if winner.log else f"in place of that of {winner.name}, the data is from"
+        account.note("database", f"{how} the database of {used}", name=used)
     database.note(account)
 
 
@@ -56,32 +53,35 @@ def _note_no_log(used: Disk, account: RecoveryReport) -> None:
     account.note("no-log", saw, _ANOTHER_DISK, name=used.name, revision=used.revision)
 
 
-def _note_log(chosen: Election, database: Choice, disks: Sequence[Disk], member: str, account: RecoveryReport) -> None:
+def _note_log(chosen: Election, winner: Disk, disks: Sequence[Disk], member: str, account: RecoveryReport) -> None:
     why = "its log ends with the highest term and index of its cluster" if member == FRESHEST else "the plan names it"
-    saw = f"uses the data of {chosen.winner}, because {why}"
+    saw = f"uses the data of {winner.name}, because {why}"
+    best = next(disk for disk in disks if disk.name == chosen.best)
+    own, newest = winner.candidate(), best.candidate().log_end
     if account.complete:
         saw += "; a majority of the logs is intact, so it has every write that a majority has acknowledged so far"
         account.note("majority", saw)
-    elif chosen.best == chosen.winner:
+    elif own.log_end == newest:
         saw += "; no majority of the logs is intact, so writes that only the other members had are lost"
         account.note("minority", saw, _ANOTHER_DISK)
+    elif own.end >= newest:
+        saw += f"; the log of {best.name} is longer, but goes no further than this database"
+        account.note("behind", saw, _ANOTHER_DISK, source="")
     else:
-        source = _with_the_newest_log(chosen, database, disks)
-        do = f"use {source}"
-        if not source:
-            do = f"its later writes are lost, because {chosen.best} has no usable database and the histories compete"
-        account.note("behind", f"{saw}; but the log of {chosen.best} is newer", do, source=source)
+        source, do = _to_the_newest_log(winner, best, disks)
+        account.note("behind", f"{saw}; but the log of {best.name} is newer", do, source=source)
 
 
-def _with_the_newest_log(chosen: Election, database: Choice, disks: Sequence[Disk]) -> str:
-    """Return a source that has the newest log of the named member's history; "" if none would be taken."""
+def _to_the_newest_log(named: Disk, best: Disk, disks: Sequence[Disk]) -> tuple[str, str]:
+    """Return the source that takes the log of ``best``, or "", and the advice. The databases may still refuse it."""
     freshest = elect([disk.candidate() for disk in disks])
-    if freshest.winner == chosen.best and not freshest.dispute:
-        best = next(disk for disk in disks if disk.name == chosen.best)
-        if not any(passed_over.is_rival(disk, best, freshest) for disk in disks):
-            return f"member://{FRESHEST}"
-    has_database = any(disk.name == chosen.best and disk.applied for disk in disks)
-    return f"member://{chosen.best}" if has_database and chosen.best not in database.faults else ""
+    if freshest.winner == best.name and not freshest.dispute:
+        source, unless = f"member://{FRESHEST}", "the databases disagree"
+    elif best.applied:
+        source, unless = f"member://{best.name}", "its database is damaged"
+    else:
+        return "", f"those writes are not restored, because the histories compete, and {best.name} has no database"
+    return source, f"put {source} in place of member://{named.name}: that restores those writes too, unless {unless}"
 
 
 def _note_disk(disk: Disk, standing: Standing, account: RecoveryReport) -> None:

@@ -91,5 +91,5 @@ def _equals(disk: Disk, used: Disk) -> bool:
     """Return True if this disk has exactly the data of the database that is used."""
     if disk.position != used.position or disk.candidate().log_end[1] > used.applied:
         return False
-    own, theirs = disk.fingerprint(), used.fingerprint()
-    return bool(own and theirs and own.agrees(theirs))
+    own = disk.fingerprint()
+    return bool(own and (theirs := used.fingerprint()) and own.agrees(theirs))

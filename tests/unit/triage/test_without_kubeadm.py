@@ -35,6 +35,10 @@ class Read(CopiedDisk):
     def verify(self, horizon=None):
         return Verdict(State.VERIFIED) if self.log else Verdict(State.DAMAGED, "no-log")
 
+    def may_contradict(self, other):
+        """There is no file to compare."""
+        return self.applied > other.candidate().log_end[1]
+
 
 def way(states: str, *disks, snapshot: int = 0) -> Way:
     source = Source("file:///s.db", revision=snapshot) if snapshot else Source()

@@ -120,16 +120,33 @@ def test_the_plan_of_a_history_names_the_writes_that_only_a_log_beside_a_damaged
     [
         pytest.param(WHOLE, WHOLE, "freshest", id="one history"),
         pytest.param(WIPED, RUINED, "freshest", id="one history, damaged"),
+        pytest.param(Host("old", 0, 22, damaged=True), LOG, "freshest", id="a damaged database without a log"),
+        pytest.param(Host("old", 0, 10), replace(LOG, first=15), "freshest", id="an outdated database without a log"),
         pytest.param(RIVAL, WHOLE, "m2", id="a dispute"),
-        pytest.param(RIVAL, RUINED, "", id="a dispute, damaged"),
         pytest.param(RIVAL, LOG, "", id="a dispute, only a log"),
-        pytest.param(Host("forced", 15, 40, 3), LOG, "", id="a dispute of the databases"),
     ],
 )
-def test_a_member_that_is_behind_leads_only_to_a_source_with_the_newer_writes(tmp_path, first, second, advised):
+def test_a_member_that_is_behind_leads_to_the_source_with_the_newer_writes(tmp_path, first, second, advised):
     hosts = (first, second, BEHIND)
     source = noted(recover(tmp_path / "named", *hosts, member="m3"))["behind"]["source"]
     assert source.removeprefix("member://") == advised
     if advised:
         recover(tmp_path, *hosts, member=advised)
         assert "m2" not in with_lost_writes(tmp_path, hosts)
+
+
+@pytest.mark.parametrize("first", [Host("old", 15, 40), Host("old", 22, 25), Host("forced", 15, 40, 3)], ids=str)
+def test_a_database_that_is_past_the_longest_log_leads_to_no_other_source(tmp_path, first):
+    assert noted(recover(tmp_path, first, WHOLE, WIPED, member="m1"))["behind"] == {"source": ""}
+
+
+def test_an_equal_log_is_not_called_newer(tmp_path):
+    notes = noted(recover(tmp_path, LOG, Host("old", 25, 26), WIPED, member="m2"))
+    assert ("minority" in notes, "behind" in notes) == (True, False)
+
+
+def test_triage_foresees_the_vote_of_a_database_without_a_log_that_ends_with_a_deletion(tmp_path):
+    hosts = (replace(FORCED, log=0, revoke=25), replace(LATER, revoke=25), WIPED)
+    with pytest.raises(Refused):
+        recover(tmp_path / "run", *hosts)
+    assert triage(tmp_path, *hosts).histories == (("m1",), ("m2",))
