@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import json
+import math
 import os
 import subprocess
 import sys
@@ -21,6 +22,12 @@ from tests.long.standing import Standing
 from tests.real.lab import NAME
 
 
+def shared_out(pieces: list[list[Case]], sessions: int) -> list[list[Case]]:
+    """Cut each piece that has more than one session's share of the tests, so that a large file leaves no core idle."""
+    share = math.ceil(sum(map(len, pieces)) / sessions)
+    return [piece[at : at + share] for piece in pieces for at in range(0, len(piece), share)]
+
+
 @dataclass
 class Sitting:
     root: Path
@@ -33,8 +40,10 @@ class Sitting:
     def run(self, pieces: list[list[Case]]) -> None:
         """Run them in order. Only pieces of one kind run side by side: a busy machine fails the tests on a lab."""
         for at_once, alike in itertools.groupby(pieces, lambda piece: piece[0].at_once):
-            with ThreadPoolExecutor(min(at_once, self.most_at_once)) as pool:
-                list(pool.map(lambda piece: self._piece(piece, first=piece is pieces[0]), alike))
+            sessions = min(at_once, self.most_at_once)
+            with ThreadPoolExecutor(sessions) as pool:
+                shares = shared_out(list(alike), sessions)
+                list(pool.map(lambda piece: self._piece(piece, first=piece[0] is pieces[0][0]), shares))
 
     def _piece(self, piece: list[Case], *, first: bool) -> None:
         """Run a piece while there is time. The first test of a sitting always runs."""

@@ -7,7 +7,7 @@ import pytest
 from tests import product
 from tests.long import record
 from tests.long.cases import NEWEST, Case, cases_of
-from tests.long.sitting import Sitting
+from tests.long.sitting import Sitting, shared_out
 from tests.long.standing import Standing, State
 
 SUITE = """
@@ -63,6 +63,17 @@ def test_other_releases_of_etcd_and_kubernetes_are_cases_of_their_own():
     scenario = {"id": "tests/real/repairs.py::test_expired", "target": "real", "marks": ["real"]}
     assert [case.etcd for case in cases_of(story)] == ["3.6", "3.7"]
     assert [case.kubernetes for case in cases_of(scenario)] == [NEWEST, "1.31.4"]
+
+
+@pytest.mark.parametrize(
+    ("sizes", "sessions", "shares"),
+    [([60, 2, 1], 3, [21, 21, 18, 2, 1]), ([4, 4, 4, 4], 3, [4, 4, 4, 4]), ([60, 2], 1, [60, 2]), ([1], 3, [1])],
+)
+def test_a_large_file_is_shared_out_among_the_sessions(sizes, sessions, shares):
+    pieces = [[Case(f"{file}.py::test_{n}") for n in range(size)] for file, size in enumerate(sizes)]
+    found = shared_out(pieces, sessions)
+    assert [len(piece) for piece in found] == shares
+    assert [case for piece in found for case in piece] == [case for piece in pieces for case in piece]
 
 
 @pytest.mark.slow
