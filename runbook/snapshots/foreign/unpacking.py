@@ -125,6 +125,16 @@ class _Stream:
 
     def __init__(self, pieces: Iterable[bytes]) -> None:
         self._pieces, self._waiting, self._at = iter(pieces), bytearray(), 0
+        self._for_headers: int | None = None
+
+    @contextlib.contextmanager
+    def reading_headers(self) -> Iterator[None]:
+        """Limit all reads together: tarfile keeps an entry's headers in memory, however long they claim to be."""
+        self._for_headers = _SMALL
+        try:
+            yield
+        finally:
+            self._for_headers = None
 
     def peek(self, length: int) -> bytes:
         while len(self._waiting) < length and (piece := next(self._pieces, None)) is not None:
@@ -132,8 +142,13 @@ class _Stream:
         return bytes(self._waiting[:length])
 
     def read(self, length: int) -> bytes:
-        if not 0 <= length <= _SMALL:  # tarfile reads an extended header at once, however long it claims to be
-            raise tarfile.ReadError
+        if self._for_headers is not None:
+            if not 0 <= length <= self._for_headers:
+                raise tarfile.ReadError
+            self._for_headers -= length
+        return self._take(length)
+
+    def _take(self, length: int) -> bytes:
         data = self.peek(length)
         del self._waiting[:length]
         self._at += len(data)
@@ -145,7 +160,7 @@ class _Stream:
     def seek(self, offset: int) -> None:
         if offset < self._at:
             raise tarfile.ReadError
-        while self.read(min(_PIECE, offset - self._at)):
+        while self._take(min(_PIECE, offset - self._at)):
             pass
 
     def __iter__(self) -> Iterator[bytes]:
@@ -209,8 +224,10 @@ class _Search:
 
     def _archive(self, stream: _Stream, layer: int) -> None:
         try:
-            with tarfile.open(fileobj=cast("IO[bytes]", stream), mode="r:") as archive:
-                for entry in archive:
+            with stream.reading_headers():
+                archive = tarfile.TarFile(fileobj=cast("IO[bytes]", stream))
+            with archive:
+                while entry := _next_entry(archive, stream):
                     self._count(max(0, entry.size) + entry.offset_data - entry.offset)
                     self._in_memory += entry.offset_data - entry.offset  # tarfile keeps every header
                     if entry.isreg() and (file := archive.extractfile(entry)):
@@ -253,6 +270,11 @@ class _Search:
 
     def _too_large(self, found: str) -> BadArchive:
         return BadArchive(self._name, found, reference="archive-too-large")
+
+
+def _next_entry(archive: tarfile.TarFile, stream: _Stream) -> tarfile.TarInfo | None:
+    with stream.reading_headers():
+        return archive.next()
 
 
 def _is_database(head: bytes) -> bool:

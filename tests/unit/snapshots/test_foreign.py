@@ -240,6 +240,15 @@ def test_an_oversized_file_is_refused_early(start, reference, home):
     assert (caught.value.reference, len(list(pieces)) > 19_700) == (reference, True)
 
 
+@pytest.mark.parametrize("first", [b"", header(0)], ids=["the first entry", "a later entry"])
+def test_the_headers_of_an_entry_are_limited_also_if_each_is_small(first, home):
+    name = gzip.compress(header(1 << 20, tarfile.GNUTYPE_LONGNAME) + bytes(1 << 20))
+    pieces = iter([gzip.compress(first), *[name] * 500])
+    with pytest.raises(Refused) as caught, (home / "out").open("wb") as out:
+        unpacking.unpack(pieces, "a.gz", out, str(home))
+    assert (caught.value.reference, len(list(pieces)) > 350) == ("archive-damaged", True)
+
+
 def test_two_snapshots_in_one_archive_are_refused(home):
     write(home, {"a.tar": tar({"main.db": GOOD, "events.db": at_revision(900)})})
     assert answer("verify", "a.tar", code=3)["reference"] == "archive-ambiguous"
