@@ -18,6 +18,7 @@ from __future__ import annotations
 import gzip
 import io
 import json
+import zlib
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -29,6 +30,7 @@ from runbook.undelete import scopes
 from runbook.undelete.item import Id, Item
 
 FILE = "objects.gz"
+_AS_GZIP = 16 + zlib.MAX_WBITS
 
 
 class Form(StrEnum):
@@ -57,7 +59,7 @@ class Packer:
     def __init__(self) -> None:
         self.items: dict[Id, Item] = {}
         self._packed = io.BytesIO()
-        self._file = gzip.GzipFile(fileobj=self._packed, mode="wb", compresslevel=3, mtime=0)
+        self._compressor = zlib.compressobj(3, wbits=_AS_GZIP)  # unlike a GzipFile, it may be dropped after a refusal
         self._needs: list[str] = []
 
     def add(self, item: Item, forms: dict[Form, Json], status: object, applied: Json) -> None:
@@ -84,8 +86,8 @@ class Packer:
         self._line("note", compact(vars(note)))
 
     def packed(self) -> bytes:
-        """Return the file."""
-        self._file.close()
+        """Return the file. Nothing can be added afterwards."""
+        self._packed.write(self._compressor.flush())
         index = "".join(f"{line}\n" for line in self._index())
         return gzip.compress(index.encode(), 3, mtime=0) + self._packed.getvalue()
 
@@ -99,7 +101,7 @@ class Packer:
         yield from (*self._needs, "end")
 
     def _line(self, *fields: str) -> None:
-        self._file.write("\t".join(fields).encode() + b"\n")
+        self._packed.write(self._compressor.compress("\t".join(fields).encode() + b"\n"))
 
 
 def compact(value: object) -> str:
