@@ -31,7 +31,7 @@ def note(chosen: Election, database: Choice, disks: Sequence[Disk], member: str,
         saw = f"the log of {winner.name} may have been cut after entry {winner.entries.last}: its last file lacks the "
         account.note("shortened", f"{saw}zeros that etcd preallocates", "if this is a copy, make sure that it is whole")
     if winner.log:
-        _note_log(chosen, winner, disks, member, account)
+        _note_log(chosen, database, disks, member, account)
     else:
         _note_no_log(database.disk, account)
     if (used := database.disk.name) != winner.name:
@@ -53,7 +53,8 @@ def _note_no_log(used: Disk, account: RecoveryReport) -> None:
     account.note("no-log", saw, _ANOTHER_DISK, name=used.name, revision=used.revision)
 
 
-def _note_log(chosen: Election, winner: Disk, disks: Sequence[Disk], member: str, account: RecoveryReport) -> None:
+def _note_log(chosen: Election, database: Choice, disks: Sequence[Disk], member: str, account: RecoveryReport) -> None:
+    winner = next(disk for disk in disks if disk.name == chosen.winner)
     why = "its log ends with the highest term and index of its cluster" if member == FRESHEST else "the plan names it"
     saw = f"uses the data of {winner.name}, because {why}"
     best = next(disk for disk in disks if disk.name == chosen.best)
@@ -64,24 +65,29 @@ def _note_log(chosen: Election, winner: Disk, disks: Sequence[Disk], member: str
     elif own.log_end == newest:
         saw += "; no majority of the logs is intact, so writes that only the other members had are lost"
         account.note("minority", saw, _ANOTHER_DISK)
-    elif own.end >= newest:
+    elif own.end >= newest and winner.applied >= best.entries.last:
         saw += f"; the log of {best.name} is longer, but goes no further than this database"
         account.note("behind", saw, _ANOTHER_DISK, source="")
     else:
-        source, do = _to_the_newest_log(winner, best, disks)
+        source, do = _to_the_newest_log(winner, best, disks, database)
         account.note("behind", f"{saw}; but the log of {best.name} is newer", do, source=source)
 
 
-def _to_the_newest_log(named: Disk, best: Disk, disks: Sequence[Disk]) -> tuple[str, str]:
+def _to_the_newest_log(named: Disk, best: Disk, disks: Sequence[Disk], database: Choice) -> tuple[str, str]:
     """Return the source that takes the log of ``best``, or "", and the advice. The databases may still refuse it."""
+    first = best.log.first_index if best.log else 0
+    usable = [disk for disk in disks if disk.applied and disk.applied + 1 >= first and disk.name not in database.faults]
+    if not usable:
+        return "", "those writes are not restored, because no usable database reaches the start of that log"
     freshest = elect([disk.candidate() for disk in disks])
     if freshest.winner == best.name and not freshest.dispute:
-        source, unless = f"member://{FRESHEST}", "the databases disagree"
-    elif best.applied:
+        source, unless = f"member://{FRESHEST}", "the databases disagree, or none fits that log"
+    elif best in usable:
         source, unless = f"member://{best.name}", "its database is damaged"
     else:
-        return "", f"those writes are not restored, because the histories compete, and {best.name} has no database"
-    return source, f"put {source} in place of member://{named.name}: that restores those writes too, unless {unless}"
+        why = f"the histories compete, and {best.name} has no usable database"
+        return "", f"those writes are not restored, because {why}"
+    return source, f"put {source} in place of member://{named.name}: that uses the newer log, unless {unless}"
 
 
 def _note_disk(disk: Disk, standing: Standing, account: RecoveryReport) -> None:

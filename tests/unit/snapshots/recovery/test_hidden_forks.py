@@ -124,6 +124,7 @@ def test_the_plan_of_a_history_names_the_writes_that_only_a_log_beside_a_damaged
         pytest.param(Host("old", 0, 10), replace(LOG, first=15), "freshest", id="an outdated database without a log"),
         pytest.param(RIVAL, WHOLE, "m2", id="a dispute"),
         pytest.param(RIVAL, LOG, "", id="a dispute, only a log"),
+        pytest.param(RIVAL, RUINED, "", id="a dispute, damaged"),
     ],
 )
 def test_a_member_that_is_behind_leads_to_the_source_with_the_newer_writes(tmp_path, first, second, advised):
@@ -138,6 +139,21 @@ def test_a_member_that_is_behind_leads_to_the_source_with_the_newer_writes(tmp_p
 @pytest.mark.parametrize("first", [Host("old", 15, 40), Host("old", 22, 25), Host("forced", 15, 40, 3)], ids=str)
 def test_a_database_that_is_past_the_longest_log_leads_to_no_other_source(tmp_path, first):
     assert noted(recover(tmp_path, first, WHOLE, WIPED, member="m1"))["behind"] == {"source": ""}
+
+
+def test_a_log_that_no_database_reaches_leads_to_no_other_source(tmp_path):
+    hosts = (Host("old", 22, 10), Host("old", 30, 0, first=20), WIPED)
+    assert noted(recover(tmp_path / "named", *hosts, member="m1"))["behind"] == {"source": ""}
+    with pytest.raises(Refused):
+        recover(tmp_path, *hosts)
+
+
+def test_a_database_of_a_later_term_is_behind_a_log_with_more_entries(tmp_path):
+    hosts = (Host("forced", 15, 23, 3), Host("old", 30, 30), Host("old", 30, 30))
+    source = noted(recover(tmp_path / "named", *hosts, member="m1"))["behind"]["source"]
+    assert source
+    recover(tmp_path, *hosts, member=source.removeprefix("member://"))
+    assert with_lost_writes(tmp_path, hosts) == {"m1"}
 
 
 def test_an_equal_log_is_not_called_newer(tmp_path):
