@@ -18,7 +18,7 @@ from runbook.base.age_keys import recipient
 from runbook.base.untrusted import Untrusted, load
 from runbook.model.bundle import MODES, Bundle, File
 from runbook.planfile.locations import host_path
-from runbook.snapshots import catalogue
+from runbook.snapshots import catalogue, tars
 from runbook.snapshots.provenance import is_signed
 from runbook.snapshots.sealing import Locked, Unsealable
 from runbook.snapshots.sidecar import BUNDLE, Sidecar, StoredBundle
@@ -104,17 +104,16 @@ def _archive(bundle: Bundle) -> bytes:
 def _opened(name: str, data: bytes) -> Bundle:
     """Nothing is unpacked to a disk, and only regular files count. Raises Unsealable."""
     try:
-        with tarfile.open(fileobj=io.BytesIO(data), mode="r:") as archive:
-            found = {
-                entry.name: File(entry.name.removeprefix(_FILES), stream.read(), entry.mode)
-                for entry in archive
-                if entry.isreg() and not entry.issparse() and (stream := archive.extractfile(entry))
-            }
+        found = {
+            entry.name: File(entry.name.removeprefix(_FILES), content.read(), entry.mode)
+            for entry, content in tars.entries(tars.Stream([data]))
+            if content and not entry.issparse()
+        }
         about = load(found[_ABOUT].content)
         if later := formats.BUNDLE.later(about[formats.KEY]):
             raise StoreTrouble(f"{name} is {later}", formats.UPGRADE, "later-release")
         return _bundle(name, about, found)
-    except (tarfile.TarError, KeyError, TypeError, ValueError) as error:
+    except (*tars.DAMAGE, KeyError, TypeError) as error:
         raise Unsealable(f"{name} is not a bundle: {type(error).__name__}: {str(error)[:200]}") from None
 
 

@@ -18,7 +18,7 @@ import zlib
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import IO, Any, cast
+from typing import IO, Any
 
 import zstandard
 
@@ -26,10 +26,11 @@ from runbook.base.errors import Refused
 from runbook.base.packing import HEAD, READABLE, is_packed, packing
 from runbook.base.text import listed, printable, size
 from runbook.model.bundle import File
-from runbook.snapshots import scratch, zipped
+from runbook.snapshots import scratch, tars, zipped
 from runbook.snapshots.format.bolt import MAGIC, Database, NotBolt
 from runbook.snapshots.format.integrity import TRAILER
 from runbook.snapshots.sealing import Counted
+from runbook.snapshots.tars import Stream
 from runbook.snapshots.zipped import LIMIT, UNUSED
 
 ENTRIES = 20_000
@@ -39,6 +40,8 @@ _LAYERS = 4
 """Enough for a compressed archive inside another."""
 _SMALL, _ALL_SMALL = 4 << 20, 64 << 20
 """The most bytes of one small file, and of all."""
+_STRAY = 512
+"""Bytes other than zeros that may follow an archive, such as a script's last line. A zeroed header hides more."""
 _DECOMPRESSORS: dict[str, Callable[[Any], Any]] = {
     "gzip": gzip.open,
     "bzip2": bz2.open,
@@ -80,7 +83,7 @@ def unpack(
     Raises Refused, OSError, and what ``pieces`` raises.
     """
     stored = Counted(pieces)
-    stream, search = _Stream(stored), _Search(name, into, where)
+    stream, search = Stream(stored), _Search(name, into, where)
     kind = packing(stream.peek(HEAD))
     if kind == "zip":
         with scratch.room(0) as whole:  # a zip has its list of files at its end
@@ -103,7 +106,7 @@ def unpack(
 def small_files(pieces: Iterable[bytes], name: str) -> list[File]:
     """Return the small files of an archive; none for any other file. Raises Refused, and what ``pieces`` raises."""
     search = _Search(name, None, "")
-    search.look(_Stream(pieces))
+    search.look(Stream(pieces))
     return search.files
 
 
@@ -120,53 +123,6 @@ def plain(path: Path, private: Callable[[], Path]) -> Iterator[Path]:
         yield copy
 
 
-class _Stream:
-    """Pieces as a file that only moves forward."""
-
-    def __init__(self, pieces: Iterable[bytes]) -> None:
-        self._pieces, self._waiting, self._at = iter(pieces), bytearray(), 0
-        self._for_headers: int | None = None
-
-    @contextlib.contextmanager
-    def reading_headers(self) -> Iterator[None]:
-        """Limit all reads together: tarfile keeps an entry's headers in memory, however long they claim to be."""
-        self._for_headers = _SMALL
-        try:
-            yield
-        finally:
-            self._for_headers = None
-
-    def peek(self, length: int) -> bytes:
-        while len(self._waiting) < length and (piece := next(self._pieces, None)) is not None:
-            self._waiting += piece
-        return bytes(self._waiting[:length])
-
-    def read(self, length: int) -> bytes:
-        if self._for_headers is not None:
-            if not 0 <= length <= self._for_headers:
-                raise tarfile.ReadError
-            self._for_headers -= length
-        return self._take(length)
-
-    def _take(self, length: int) -> bytes:
-        data = self.peek(length)
-        del self._waiting[:length]
-        self._at += len(data)
-        return data
-
-    def tell(self) -> int:
-        return self._at
-
-    def seek(self, offset: int) -> None:
-        if offset < self._at:
-            raise tarfile.ReadError
-        while self._take(min(_PIECE, offset - self._at)):
-            pass
-
-    def __iter__(self) -> Iterator[bytes]:
-        return iter(lambda: self.read(_PIECE), b"")
-
-
 class _Search:
     """One pass through all layers of a file. Without a file to write ``into``, databases are passed over."""
 
@@ -180,13 +136,13 @@ class _Search:
         self._made = [0] * _LAYERS
         """The decompressed bytes of each layer. An archive's headers do not show those of a compressed entry."""
 
-    def look(self, stream: _Stream, entry: tarfile.TarInfo | None = None, layer: int = 0) -> None:
+    def look(self, stream: Stream, entry: tarfile.TarInfo | None = None, layer: int = 0) -> None:
         head = stream.peek(HEAD)
         kind = packing(head) if layer < _LAYERS else ""
         if _is_database(head):
             self._database(stream, entry)
         elif kind in _DECOMPRESSORS:
-            self.look(_Stream(self._decompressed(stream, kind, layer)), entry, layer + 1)
+            self.look(Stream(self._decompressed(stream, kind, layer)), entry, layer + 1)
         elif kind == "tar":
             self._archive(stream, layer)
         elif entry and entry.size <= _SMALL and self._in_memory < _ALL_SMALL:
@@ -204,7 +160,7 @@ class _Search:
             said = f"it has {len(found)} databases ({names}), so take the right one out yourself"
             raise BadArchive(self._name, said, reference="archive-ambiguous")
 
-    def _decompressed(self, stream: _Stream, kind: str, layer: int) -> Iterator[bytes]:
+    def _decompressed(self, stream: Stream, kind: str, layer: int) -> Iterator[bytes]:
         try:
             pieces = _pieces(_DECOMPRESSORS[kind](stream))
             first = next(pieces, b"")
@@ -222,21 +178,21 @@ class _Search:
                 raise
             raise self._damaged(f"this {kind} file is damaged") from None
 
-    def _archive(self, stream: _Stream, layer: int) -> None:
+    def _archive(self, stream: Stream, layer: int) -> None:
         try:
-            with stream.reading_headers():
-                archive = tarfile.TarFile(fileobj=cast("IO[bytes]", stream))
-            with archive:
-                while entry := _next_entry(archive, stream):
-                    self._count(max(0, entry.size) + entry.offset_data - entry.offset)
-                    self._in_memory += entry.offset_data - entry.offset  # tarfile keeps every header
-                    if entry.isreg() and (file := archive.extractfile(entry)):
-                        self.look(_Stream(_pieces(file)), entry, layer + 1)
-        except (tarfile.TarError, RecursionError, IndexError, OverflowError, ValueError):
+            for entry, file in tars.entries(stream):
+                self._count(max(0, entry.size) + entry.offset_data - entry.offset)
+                self._in_memory += entry.offset_data - entry.offset  # a small file is kept with its name
+                if file:
+                    self.look(Stream(_pieces(file)), entry, layer + 1)
+        except tars.DAMAGE:
             raise self._damaged("this tar archive is cut short or damaged") from None
-        stream.seek(stream.tell() + UNUSED)  # the checksum of the compression follows the archive's padding
+        # The checksum of the compression follows the archive's padding.
+        stray = sum(len(piece) - piece.count(0) for piece in itertools.islice(stream, UNUSED // _PIECE))
         if stream.peek(1):
             raise self._too_large(f"more than {size(UNUSED)} follow the end of the archive")
+        if stray > _STRAY:
+            raise self._damaged("data follows the end of this tar archive, so it is damaged, or two archives in a row")
 
     def _count(self, octets: int) -> None:
         self._declared += octets
@@ -246,7 +202,7 @@ class _Search:
         if self._entries > ENTRIES or self._in_memory > 2 * _ALL_SMALL:
             raise self._too_large(f"its list of files is too long; the limit is {ENTRIES} entries")
 
-    def _database(self, stream: _Stream, entry: tarfile.TarInfo | None) -> None:
+    def _database(self, stream: Stream, entry: tarfile.TarInfo | None) -> None:
         is_raw = entry is not None and (entry.size % 512 != TRAILER and "/snap/" in f"/{entry.name}")
         (self._raw if is_raw else self._snapshots).append(entry.name if entry else "")
         is_best = len(self._snapshots) + (len(self._raw) if is_raw else 0) == 1
@@ -270,11 +226,6 @@ class _Search:
 
     def _too_large(self, found: str) -> BadArchive:
         return BadArchive(self._name, found, reference="archive-too-large")
-
-
-def _next_entry(archive: tarfile.TarFile, stream: _Stream) -> tarfile.TarInfo | None:
-    with stream.reading_headers():
-        return archive.next()
 
 
 def _is_database(head: bytes) -> bool:

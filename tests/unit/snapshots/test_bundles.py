@@ -104,6 +104,15 @@ def test_a_bundle_with_an_unsafe_file_is_refused(store: Files, file: File) -> No
         bundles.read(store, stored, [IDENTITY])
 
 
+def test_a_bundle_with_endless_headers_is_refused(store: Files, monkeypatch: pytest.MonkeyPatch) -> None:
+    name = tarfile.TarInfo("name")
+    name.type = tarfile.GNUTYPE_LONGNAME
+    monkeypatch.setattr(bundles, "_archive", lambda _: name.tobuf(tarfile.GNU_FORMAT) * 2000)
+    stored = bundles.write(store, "s.db", bundle(), [PUBLIC])
+    with pytest.raises(Unsealable, match="is not a bundle"):
+        bundles.read(store, stored, [IDENTITY])
+
+
 def test_age_and_tar_open_a_bundle_without_runbook(store: Files) -> None:
     stored: StoredBundle = put(store, 1).bundle
     plain = pyrage.decrypt(store.read_small(stored.name, stored.size), [IDENTITY])

@@ -6,6 +6,7 @@ import io
 import json
 import os
 import tarfile
+import tracemalloc
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -247,6 +248,58 @@ def test_the_headers_of_an_entry_are_limited_also_if_each_is_small(first, home):
     with pytest.raises(Refused) as caught, (home / "out").open("wb") as out:
         unpacking.unpack(pieces, "a.gz", out, str(home))
     assert (caught.value.reference, len(list(pieces)) > 350) == ("archive-damaged", True)
+
+
+def second_header(archive):
+    with tarfile.open(fileobj=io.BytesIO(archive)) as opened:
+        return opened.getmembers()[1].offset
+
+
+@pytest.mark.parametrize(
+    "damaged",
+    [
+        pytest.param(lambda whole, at: whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :], id="one bit"),
+        pytest.param(lambda whole, at: whole[:at] + bytes(4096) + whole[at + 4096 :], id="a block of zeros"),
+        pytest.param(lambda whole, at: whole[: at + 100], id="cut"),
+        pytest.param(lambda whole, at: whole[:at] + bytes(1024) + whole[at:], id="two archives in a row"),
+    ],
+)
+def test_a_damaged_header_does_not_hide_a_newer_snapshot(damaged, home):
+    whole = tar({"old.db": at_revision(900), "new.db": GOOD})
+    write(home, {"a.tar": damaged(whole, second_header(whole))})
+    assert answer("verify", "a.tar", code=3)["reference"] == "archive-damaged"
+
+
+@pytest.mark.parametrize("end", [b"", bytes(100), bytes(1024) + b"backup done\n"], ids=["none", "cut", "a message"])
+def test_whole_entries_count_whatever_the_end_of_the_archive(end, home):
+    whole = tar({"a.db": GOOD, "note": b"x"})
+    write(home, {"a.tar": whole[: second_header(whole)] + end})
+    assert supplied("a.tar")[1] == 1000
+
+
+@pytest.mark.parametrize(("keys", "accepted"), [(1, True), (5000, False)])
+def test_the_global_headers_that_each_entry_gets_a_copy_of_are_limited(keys, accepted, home):
+    shared = tarfile.TarInfo.create_pax_global_header({f"key{number}": "x" for number in range(keys)})
+    write(home, {"a.tar": shared + tar({"a.db": GOOD})})
+    if accepted:
+        assert supplied("a.tar")[1] == 1000
+    else:
+        assert answer("verify", "a.tar", code=3)["reference"] == "archive-damaged"
+
+
+def test_the_headers_of_earlier_entries_do_not_stay_in_memory():
+    entry = tarfile.TarInfo("sparse")
+    entry.type, entry.pax_headers = tarfile.DIRTYPE, {"GNU.sparse.map": ",".join(["1"] * 20_000)}
+
+    def peak(entries):
+        tracemalloc.start()
+        try:
+            unpacking.small_files([entry.tobuf()] * entries, "a.tar")
+            return tracemalloc.get_traced_memory()[1]
+        finally:
+            tracemalloc.stop()
+
+    assert peak(12) < 2 * peak(2)
 
 
 def test_two_snapshots_in_one_archive_are_refused(home):

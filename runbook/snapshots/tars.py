@@ -1,0 +1,94 @@
+"""Read a tar archive that nobody vouches for, in one pass and with bounded memory."""
+
+from __future__ import annotations
+
+import contextlib
+import tarfile
+from collections.abc import Iterable, Iterator
+from typing import IO, Any, cast
+
+DAMAGE = (tarfile.TarError, RecursionError, IndexError, OverflowError, ValueError)
+"""What tarfile raises for a damaged archive, while it reads a header or an entry's content."""
+_PIECE = 1 << 20
+_HEADERS = 4 << 20
+"""The most bytes in the headers of one entry."""
+_GLOBAL_HEADERS = 4 << 10
+"""The most characters in all global headers. tarfile copies them for each later header."""
+
+
+class Stream:
+    """Pieces as a file that only moves forward."""
+
+    def __init__(self, pieces: Iterable[bytes]) -> None:
+        self._pieces, self._waiting, self._at = iter(pieces), bytearray(), 0
+        self._for_headers: int | None = None
+        self.last_header = b""
+
+    @contextlib.contextmanager
+    def reading_headers(self) -> Iterator[None]:
+        """Limit all reads together: tarfile keeps an entry's headers in memory, however long they claim to be."""
+        self._for_headers = _HEADERS
+        try:
+            yield
+        finally:
+            self._for_headers = None
+
+    def peek(self, length: int) -> bytes:
+        """Return the next bytes, and leave them to be read."""
+        while len(self._waiting) < length and (piece := next(self._pieces, None)) is not None:
+            self._waiting += piece
+        return bytes(self._waiting[:length])
+
+    def read(self, length: int) -> bytes:
+        """Return the next bytes. Raises ReadError beyond the limit on headers."""
+        if self._for_headers is None:
+            return self._take(length)
+        if not 0 <= length <= self._for_headers:
+            raise tarfile.ReadError("the headers of an entry are too long")
+        self._for_headers -= length
+        self.last_header = self._take(length)
+        return self.last_header
+
+    def _take(self, length: int) -> bytes:
+        data = self.peek(length)
+        del self._waiting[:length]
+        self._at += len(data)
+        return data
+
+    def tell(self) -> int:
+        """Return how many bytes were read or skipped."""
+        return self._at
+
+    def seek(self, offset: int) -> None:
+        """Skip to this offset, or to the end. Raises ReadError for one that has passed."""
+        if offset < self._at:
+            raise tarfile.ReadError
+        while self._take(min(_PIECE, offset - self._at)):
+            pass
+
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(lambda: self.read(_PIECE), b"")
+
+
+class _Entry(tarfile.TarInfo):
+    def _proc_member(self, archive: tarfile.TarFile) -> Any:
+        """Check before each header. The source of tarfile offers this method to subclasses."""
+        if sum(len(key) + len(value) for key, value in archive.pax_headers.items()) > _GLOBAL_HEADERS:
+            raise tarfile.ReadError("its global headers are too long")
+        return super()._proc_member(archive)  # type: ignore[misc]
+
+
+def entries(stream: Stream) -> Iterator[tuple[tarfile.TarInfo, IO[bytes] | None]]:
+    """Yield each entry, and a regular file's content, which can be read until the next one. Raises DAMAGE."""
+    with stream.reading_headers():
+        archive = tarfile.TarFile(fileobj=cast("IO[bytes]", stream), tarinfo=_Entry)
+    with archive:
+        while True:
+            with stream.reading_headers():
+                entry = archive.next()
+            if not entry:
+                break
+            cast("Any", archive).members.clear()
+            yield entry, archive.extractfile(entry) if entry.isreg() else None
+    if any(stream.last_header):  # tarfile takes a damaged or cut header for the end
+        raise tarfile.ReadError("a header is damaged")
