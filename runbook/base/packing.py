@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tarfile
 from pathlib import Path
 
 HEAD = 512
@@ -12,7 +13,8 @@ TAR, TAR_AT = b"ustar", 257
 _STARTS = {
     b"\x1f\x8b": "gzip",
     b"\x28\xb5\x2f\xfd": "zstd",
-    b"\x50\x2a\x4d\x18": "zstd",  # pzstd begins with a skippable frame
+    # Skippable frames: pzstd begins with one, and the seekable format ends with one.
+    **{bytes([first]) + b"\x2a\x4d\x18": "zstd" for first in range(0x50, 0x60)},
     b"BZh": "bzip2",
     b"\xfd7zXZ": "xz",
     b"PK\x03\x04": "zip",
@@ -24,7 +26,16 @@ _STARTS = {
 def packing(head: bytes) -> str:
     """Return the format of a packed file; "" for any other file."""
     found = next((name for start, name in _STARTS.items() if head.startswith(start)), "")
-    return found or ("tar" if head.startswith(TAR, TAR_AT) else "")
+    return found or ("tar" if head.startswith(TAR, TAR_AT) or _is_tar_header(head) else "")
+
+
+def _is_tar_header(head: bytes) -> bool:
+    """Go by the checksum: the header of `tar --label`, and that of the oldest format, lack the magic word."""
+    try:
+        tarfile.TarInfo.frombuf(head[:HEAD], "utf-8", "replace")
+    except tarfile.HeaderError:
+        return False
+    return True
 
 
 def is_packed(path: Path) -> bool:

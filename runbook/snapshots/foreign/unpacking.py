@@ -7,26 +7,21 @@ refused before it is unpacked.
 
 from __future__ import annotations
 
-import bz2
 import contextlib
-import gzip
 import itertools
-import lzma
 import os
 import tarfile
-import zlib
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import IO, Any
-
-import zstandard
+from typing import IO
 
 from runbook.base.errors import Refused
 from runbook.base.packing import HEAD, READABLE, is_packed, packing
 from runbook.base.text import listed, printable, size
 from runbook.model.bundle import File
 from runbook.snapshots import scratch, tars, zipped
+from runbook.snapshots.foreign import decompression
 from runbook.snapshots.format.bolt import MAGIC, Database, NotBolt
 from runbook.snapshots.format.integrity import TRAILER
 from runbook.snapshots.sealing import Counted
@@ -40,16 +35,6 @@ _LAYERS = 4
 """Enough for a compressed archive inside another."""
 _SMALL, _ALL_SMALL = 4 << 20, 64 << 20
 """The most bytes of one small file, and of all."""
-_STRAY = 512
-"""Bytes other than zeros that may follow an archive, such as a script's last line. A zeroed header hides more."""
-_DECOMPRESSORS: dict[str, Callable[[Any], Any]] = {
-    "gzip": gzip.open,
-    "bzip2": bz2.open,
-    "xz": lzma.open,
-    "zstd": lambda file: zstandard.ZstdDecompressor(max_window_size=1 << 31).stream_reader(
-        file, read_across_frames=True, closefd=False
-    ),
-}
 
 
 class BadArchive(Refused):
@@ -133,26 +118,32 @@ class _Search:
         self._raw: list[str] = []
         """Databases without a checksum, such as member/snap/db. They count only if there is no snapshot."""
         self._declared = self._entries = self._in_memory = 0
+        self._too_deep = False
         self._made = [0] * _LAYERS
         """The decompressed bytes of each layer. An archive's headers do not show those of a compressed entry."""
 
-    def look(self, stream: Stream, entry: tarfile.TarInfo | None = None, layer: int = 0) -> None:
+    def look(
+        self, stream: Stream, entry: tarfile.TarInfo | None = None, layer: int = 0, *, as_stored: bool = True
+    ) -> None:
+        """``as_stored`` is False for data that was decompressed: that is no small file of the archive."""
         head = stream.peek(HEAD)
-        kind = packing(head) if layer < _LAYERS else ""
+        kind = packing(head)
         if _is_database(head):
             self._database(stream, entry)
-        elif kind in _DECOMPRESSORS:
-            self.look(Stream(self._decompressed(stream, kind, layer)), entry, layer + 1)
+        elif kind and layer >= _LAYERS:
+            self._too_deep = True
+        elif kind in decompression.KINDS:
+            self.look(Stream(self._decompressed(stream, kind, entry, layer)), entry, layer + 1, as_stored=False)
         elif kind == "tar":
-            self._archive(stream, layer)
-        elif entry and entry.size <= _SMALL and self._in_memory < _ALL_SMALL:
-            content = stream.read(_SMALL)
-            self._in_memory += len(content)
-            if len(content) == entry.size:  # else the entry itself was compressed
-                self.files.append(File(entry.name, content, entry.mode))
+            self._archive(stream, entry, layer)
+        elif entry and as_stored and entry.size <= _SMALL and self._in_memory < _ALL_SMALL:
+            self._in_memory += entry.size
+            self.files.append(File(entry.name, stream.read(_SMALL), entry.mode))
 
     def require_one(self, kind: str) -> None:
         found = self._snapshots or self._raw
+        if not found and self._too_deep:
+            raise self._too_large(f"it has more than {_LAYERS} layers of archives and compression, which is the limit")
         if not found:
             raise NoSnapshot(self._name, f"this {kind} file has no etcd snapshot in it", reference="snapshot-invalid")
         if len(found) > 1:
@@ -160,25 +151,19 @@ class _Search:
             said = f"it has {len(found)} databases ({names}), so take the right one out yourself"
             raise BadArchive(self._name, said, reference="archive-ambiguous")
 
-    def _decompressed(self, stream: Stream, kind: str, layer: int) -> Iterator[bytes]:
+    def _decompressed(self, stream: Stream, kind: str, entry: tarfile.TarInfo | None, layer: int) -> Iterator[bytes]:
         try:
-            pieces = _pieces(_DECOMPRESSORS[kind](stream))
-            first = next(pieces, b"")
-            if not (first or layer):  # zstd ends in silence where a file is cut
-                raise self._damaged(f"this {kind} file is empty or cut short")
-            for piece in itertools.chain([first], pieces):
+            for piece in decompression.decompressed(stream, kind):
                 self._made[layer] += len(piece)
                 if self._made[layer] > LIMIT:
                     raise self._too_large(f"it unpacks to more than the limit of {size(LIMIT)}")
                 yield piece
-        except EOFError:
-            raise self._damaged(f"this {kind} file is cut short") from None
-        except (OSError, zlib.error, lzma.LZMAError, zstandard.ZstdError) as error:
-            if isinstance(error, OSError) and error.errno:  # of the disk, not of gzip or bzip2
-                raise
-            raise self._damaged(f"this {kind} file is damaged") from None
+        except decompression.Damaged as error:
+            raise self._damaged(f"this {kind} file {error}", entry) from None
+        if not (layer or self._made[layer]):
+            raise self._damaged(f"this {kind} file is empty", entry)
 
-    def _archive(self, stream: Stream, layer: int) -> None:
+    def _archive(self, stream: Stream, outer: tarfile.TarInfo | None, layer: int) -> None:
         try:
             for entry, file in tars.entries(stream):
                 self._count(max(0, entry.size) + entry.offset_data - entry.offset)
@@ -186,13 +171,13 @@ class _Search:
                 if file:
                     self.look(Stream(_pieces(file)), entry, layer + 1)
         except tars.DAMAGE:
-            raise self._damaged("this tar archive is cut short or damaged") from None
+            raise self._damaged("this tar archive is cut short or damaged", outer) from None
         # The checksum of the compression follows the archive's padding.
         stray = sum(len(piece) - piece.count(0) for piece in itertools.islice(stream, UNUSED // _PIECE))
         if stream.peek(1):
             raise self._too_large(f"more than {size(UNUSED)} follow the end of the archive")
-        if stray > _STRAY:
-            raise self._damaged("data follows the end of this tar archive, so it is damaged, or two archives in a row")
+        if stray > decompression.STRAY:
+            raise self._damaged("data follows the end of this tar archive: it is damaged, or two in a row", outer)
 
     def _count(self, octets: int) -> None:
         self._declared += octets
@@ -212,7 +197,7 @@ class _Search:
         try:
             used = Database(lambda offset, length: head[offset : offset + length], len(head)).meta.size
         except NotBolt as error:
-            raise self._damaged(f"the database in it {error}") from None
+            raise self._damaged(f"the database in it {error}", entry) from None
         if used > LIMIT:
             raise self._too_large(f"the database in it has {size(used)}, but the limit is {size(LIMIT)}")
         self._into.truncate(self._into.seek(0))
@@ -221,7 +206,9 @@ class _Search:
         if stream.peek(1):
             raise self._too_large(f"it unpacks to far more than the {size(used)} of the database in it")
 
-    def _damaged(self, found: str) -> BadArchive:
+    def _damaged(self, found: str, entry: tarfile.TarInfo | None) -> BadArchive:
+        if entry:
+            found = f"its entry {printable(entry.name[-80:])}: {found}"
         return BadArchive(self._name, found, reference="archive-damaged")
 
     def _too_large(self, found: str) -> BadArchive:

@@ -5,6 +5,7 @@ import hashlib
 import io
 import json
 import os
+import subprocess
 import tarfile
 import tracemalloc
 from datetime import UTC, datetime
@@ -275,6 +276,62 @@ def test_whole_entries_count_whatever_the_end_of_the_archive(end, home):
     whole = tar({"a.db": GOOD, "note": b"x"})
     write(home, {"a.tar": whole[: second_header(whole)] + end})
     assert supplied("a.tar")[1] == 1000
+
+
+NOISE = hashlib.shake_128().digest(5000)
+COMPRESSORS = [pytest.param(PACKERS[f"db.{ending}"], id=ending) for ending in ("gz", "zst", "xz", "bz2")]
+
+
+@pytest.mark.parametrize("compress", COMPRESSORS)
+@pytest.mark.parametrize(
+    "damaged",
+    [
+        pytest.param(lambda packed: packed[:-200], id="cut"),
+        pytest.param(lambda packed: bytes(8) + packed, id="padded"),
+        pytest.param(lambda packed: bytes(16) + packed[16:], id="its start is zeroed"),
+    ],
+)
+def test_a_second_compressed_stream_is_not_overlooked(compress, damaged, home):
+    newer = compress(tar({"new.db": GOOD, "noise": NOISE}))
+    write(home, {"a": compress(tar({"old.db": at_revision(900)})) + damaged(newer)})
+    assert answer("verify", "a", code=3)["reference"] == "archive-damaged"
+
+
+@pytest.mark.parametrize("compress", COMPRESSORS)
+@pytest.mark.parametrize("end", [bytes(5000), b"backup done\n"], ids=["padding", "a message"])
+def test_a_whole_compressed_file_may_have_an_appendix(compress, end, home):
+    write(home, {"a": compress(GOOD) + end})
+    assert supplied("a")[1] == 1000
+
+
+def test_the_index_of_a_seekable_zstd_file_is_skipped(home):
+    index = b"\x5e\x2a\x4d\x18" + len(NOISE).to_bytes(4, "little") + NOISE
+    write(home, {"a.zst": zstandard.compress(GOOD) + index})
+    assert supplied("a.zst")[1] == 1000
+
+
+@pytest.mark.parametrize("option", ["--label=etcd", "--format=v7"])
+def test_a_tar_need_not_begin_with_the_magic_word(option, home):
+    write(home, {"new.db": GOOD, "cron/etcd-2026-04-08.db": at_revision(900)})
+    subprocess.run(["tar", option, "-cf", "cron/etcd-2026-04-09.tar", "new.db"], check=True)
+    assert supplied("cron")[1] == 1000
+
+
+def test_a_cut_log_file_beside_the_snapshot_does_no_harm(home):
+    log = gzip.compress(NOISE)
+    write(home, {"a.tar": tar({"cron.log.gz": log[:-100], "a.db": GOOD})})
+    assert supplied("a.tar")[1] == 1000
+
+
+def test_the_damaged_entry_is_named():
+    with pytest.raises(Refused, match=r"etc\.tgz"):
+        unpacking.small_files([tar({"etc.tgz": gzip.compress(tar({"ca.crt": b"x"}))[:-9]})], "a.tar")
+
+
+def test_too_many_layers_are_not_called_empty(home):
+    inner = gzip.compress(tar({"a.db.gz": gzip.compress(GOOD)}))
+    write(home, {"a.tgz": gzip.compress(tar({"inner.tgz": inner}))})
+    assert answer("verify", "a.tgz", code=3)["reference"] == "archive-too-large"
 
 
 @pytest.mark.parametrize(("keys", "accepted"), [(1, True), (5000, False)])
