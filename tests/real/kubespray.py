@@ -111,7 +111,8 @@ def control_plane_as_units(lab: Lab) -> None:
     for host in lab.api_hosts:
         for name in CLIENTS:
             manifest = yaml.safe_load(sh(lab, host, f"cat /etc/kubernetes/manifests/{name}.yaml"))
-            flags = manifest["spec"]["containers"][0]["command"][1:]
+            # Scenarios delete the lines of etcd's flags. None may be the last, or the one before continues too far.
+            flags = sorted(manifest["spec"]["containers"][0]["command"][1:])
             write(lab, host, f"{UNITS}/{name}.service", _unit(" \\\n  ".join([f"/opt/kube/bin/{name}", *flags])))
             sh(lab, host, f"mkdir -p /opt/kube/bin; cp /proc/$(pidof -s {name})/exe /opt/kube/bin/{name}")
         sh(lab, host, "rm /etc/kubernetes/manifests/*; systemctl daemon-reload")

@@ -171,11 +171,13 @@ def test_control_plane_units(desk: RealDesk) -> None:
 
 def test_repaired_control_plane_units(desk: RealDesk) -> None:
     """On that control plane, a member loses its data, and an API server is stopped."""
-    lab, (first, second, third) = desk.lab, desk.lab.nodes
+    lab, (first, *others) = desk.lab, desk.lab.nodes
     if sh(lab, first, "ls /etc/kubernetes/manifests"):
         kubespray.control_plane_as_units(lab)
         eventually("the API servers answer", lambda: servers_not_ready(lab))
     desk.seen = desk.revision_shown()
+    # A wiped leader needs no repair: the next leader expects no entries of it, and sends it all data.
+    second, third = sorted(others, key=lambda host: members.status(lab, host).leads)
     with Writer(lab, first) as writer:
         sh(lab, second, f"{members.WIPE}; systemctl kill -s KILL etcd")
         sh(lab, third, "systemctl stop --no-block kube-apiserver; systemctl kill -s KILL kube-apiserver || :")
