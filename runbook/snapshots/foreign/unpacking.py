@@ -172,12 +172,19 @@ class _Search:
                     self.look(Stream(_pieces(file)), entry, layer + 1)
         except tars.DAMAGE:
             raise self._damaged("this tar archive is cut short or damaged", outer) from None
-        # The checksum of the compression follows the archive's padding.
+        self._require_end(stream, outer)
+
+    def _require_end(self, stream: Stream, outer: tarfile.TarInfo | None) -> None:
+        """Read what follows an archive's end marker, up to the checksum of the compression. It must hide no entry."""
+        marker = stream.tell()
         stray = sum(len(piece) - piece.count(0) for piece in itertools.islice(stream, UNUSED // _PIECE))
         if stream.peek(1):
             raise self._too_large(f"more than {size(UNUSED)} follow the end of the archive")
         if stray > decompression.STRAY:
             raise self._damaged("data follows the end of this tar archive: it is damaged, or two in a row", outer)
+        if not tars.is_padding(stream.tell() - marker - stray, stream.tell() - stray):
+            zeros = size(stream.tell() - marker)
+            raise self._damaged(f"this tar archive ends in {zeros} of zeros, where entries may have been", outer)
 
     def _count(self, octets: int) -> None:
         self._declared += octets

@@ -262,6 +262,8 @@ def second_header(archive):
         pytest.param(lambda whole, at: whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :], id="one bit"),
         pytest.param(lambda whole, at: whole[:at] + bytes(4096) + whole[at + 4096 :], id="a block of zeros"),
         pytest.param(lambda whole, at: whole[: at + 100], id="cut"),
+        pytest.param(lambda whole, at: whole[:at], id="cut between two entries"),
+        pytest.param(lambda whole, at: whole[:at].ljust(len(whole), b"\0"), id="zeroed from there on"),
         pytest.param(lambda whole, at: whole[:at] + bytes(1024) + whole[at:], id="two archives in a row"),
     ],
 )
@@ -271,10 +273,17 @@ def test_a_damaged_header_does_not_hide_a_newer_snapshot(damaged, home):
     assert answer("verify", "a.tar", code=3)["reference"] == "archive-damaged"
 
 
-@pytest.mark.parametrize("end", [b"", bytes(100), bytes(1024) + b"backup done\n"], ids=["none", "cut", "a message"])
+@pytest.mark.parametrize("end", [bytes(100), bytes(1024) + b"backup done\n"], ids=["cut", "a message"])
 def test_whole_entries_count_whatever_the_end_of_the_archive(end, home):
     whole = tar({"a.db": GOOD, "note": b"x"})
     write(home, {"a.tar": whole[: second_header(whole)] + end})
+    assert supplied("a.tar")[1] == 1000
+
+
+@pytest.mark.parametrize("blocks", [1, 20, 126, 128, 2048, 8192])
+def test_the_zeros_that_fill_the_last_record_hide_nothing(blocks, home):
+    write(home, {"a.db": GOOD})
+    subprocess.run(["tar", f"--blocking-factor={blocks}", "-cf", "a.tar", "a.db"], cwd=home, check=True)
     assert supplied("a.tar")[1] == 1000
 
 
@@ -351,7 +360,7 @@ def test_the_headers_of_earlier_entries_do_not_stay_in_memory():
     def peak(entries):
         tracemalloc.start()
         try:
-            unpacking.small_files([entry.tobuf()] * entries, "a.tar")
+            unpacking.small_files([*[entry.tobuf()] * entries, bytes(1024)], "a.tar")
             return tracemalloc.get_traced_memory()[1]
         finally:
             tracemalloc.stop()
@@ -390,7 +399,7 @@ def test_an_empty_compressed_log_does_not_spoil_its_archive(home):
 @pytest.mark.parametrize("start", [b"", tar({"a": b"b"})], ids=["files", "archives"])
 def test_the_limit_covers_what_compressed_entries_unpack_to(start, monkeypatch):
     monkeypatch.setattr(unpacking, "LIMIT", 4 << 20)
-    entries = dict.fromkeys("abcdefgh", gzip.compress(start + bytes(1 << 20)))
+    entries = dict.fromkeys("abcdefgh", gzip.compress(start.ljust(1 << 20, b"\0")))
     with pytest.raises(Refused) as caught:
         unpacking.small_files([tar(entries)], "a.tar")
     assert caught.value.reference == "archive-too-large"
