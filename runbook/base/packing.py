@@ -25,8 +25,10 @@ _STARTS = {
 
 def packing(head: bytes) -> str:
     """Return the format of a packed file; "" for any other file."""
+    if _is_tar_header(head):  # it begins with a name, which may look like another format
+        return "tar"
     found = next((name for start, name in _STARTS.items() if head.startswith(start)), "")
-    return found or ("tar" if head.startswith(TAR, TAR_AT) or _is_tar_header(head) else "")
+    return found or ("tar" if head.startswith(TAR, TAR_AT) else "")
 
 
 def _is_tar_header(head: bytes) -> bool:

@@ -14,8 +14,6 @@ _HEADERS = 4 << 20
 """The most bytes in the headers of one entry."""
 _GLOBAL_HEADERS = 4 << 10
 """The most characters in all global headers. tarfile copies them for each later header."""
-_USUAL_RECORD = 64 << 10
-"""More than any tar's default, and less than a compressed snapshot of an empty cluster."""
 
 
 class Stream:
@@ -94,12 +92,3 @@ def entries(stream: Stream) -> Iterator[tuple[tarfile.TarInfo, IO[bytes] | None]
             yield entry, archive.extractfile(entry) if entry.isreg() else None
     if not stream.last_header or any(stream.last_header):  # tarfile takes any header that it cannot read for the end
         raise tarfile.ReadError("a header is missing or damaged")
-
-
-def is_padding(zeros: int, length: int) -> bool:
-    """Return whether tar may have written this many zeros behind the end marker of an archive of this length.
-
-    It fills its last record. Longer records than the usual ones are expected to have a power of two as their size.
-    """
-    longest_record = length & -length
-    return zeros <= max(_USUAL_RECORD, longest_record)

@@ -15,25 +15,22 @@ from typing import Any
 import zstandard
 
 from runbook.base.packing import HEAD, packing
+from runbook.snapshots.foreign.endings import STRAY, Damaged, require_harmless
 from runbook.snapshots.tars import Stream
 from runbook.snapshots.zipped import UNUSED
 
-STRAY = 512
-"""Bytes other than zeros that may follow the data, such as a script's last line. More could be a hidden snapshot."""
 _PIECE = 1 << 20
-
-
-class Damaged(Exception):
-    """The message continues a sentence about the file."""
 
 
 def decompressed(stream: Stream, kind: str) -> Iterator[bytes]:
     """Yield the data of one of the ``KINDS``. Raises Damaged, and what the stream raises."""
+    zeros = 0
     while packing(stream.peek(HEAD)) == kind:
         yield from filter(None, KINDS[kind](stream))
+        end = stream.tell()
         _skip_padding(stream)
-    if len(stream.peek(STRAY + 1)) > STRAY:
-        raise Damaged("is damaged: other data follows its end")
+        zeros = stream.tell() - end
+    require_harmless(zeros=zeros, stray=len(stream.peek(STRAY + 1)), padded_to=stream.tell())
 
 
 def _skip_padding(stream: Stream) -> None:

@@ -21,7 +21,7 @@ from runbook.base.packing import HEAD, READABLE, is_packed, packing
 from runbook.base.text import listed, printable, size
 from runbook.model.bundle import File
 from runbook.snapshots import scratch, tars, zipped
-from runbook.snapshots.foreign import decompression
+from runbook.snapshots.foreign import decompression, endings, names
 from runbook.snapshots.format.bolt import MAGIC, Database, NotBolt
 from runbook.snapshots.format.integrity import TRAILER
 from runbook.snapshots.sealing import Counted
@@ -31,6 +31,8 @@ from runbook.snapshots.zipped import LIMIT, UNUSED
 ENTRIES = 20_000
 """The most entries of an archive."""
 _PIECE = 1 << 20
+_PAGE = 4096
+"""The smallest page of a database."""
 _LAYERS = 4
 """Enough for a compressed archive inside another."""
 _SMALL, _ALL_SMALL = 4 << 20, 64 << 20
@@ -117,6 +119,10 @@ class _Search:
         self._snapshots: list[str] = []
         self._raw: list[str] = []
         """Databases without a checksum, such as member/snap/db. They count only if there is no snapshot."""
+        self._holders: list[str] = []
+        """The entry that is the first snapshot, and those that it lies in."""
+        self._others: dict[str, int] = {}
+        """The lengths of the entries that are neither packed nor databases."""
         self._declared = self._entries = self._in_memory = 0
         self._too_deep = False
         self._made = [0] * _LAYERS
@@ -136,9 +142,8 @@ class _Search:
             self.look(Stream(self._decompressed(stream, kind, entry, layer)), entry, layer + 1, as_stored=False)
         elif kind == "tar":
             self._archive(stream, entry, layer)
-        elif entry and as_stored and entry.size <= _SMALL and self._in_memory < _ALL_SMALL:
-            self._in_memory += entry.size
-            self.files.append(File(entry.name, stream.read(_SMALL), entry.mode))
+        elif entry and as_stored:
+            self._other_file(stream, entry)
 
     def require_one(self, kind: str) -> None:
         found = self._snapshots or self._raw
@@ -147,9 +152,25 @@ class _Search:
         if not found:
             raise NoSnapshot(self._name, f"this {kind} file has no etcd snapshot in it", reference="snapshot-invalid")
         if len(found) > 1:
-            names = listed(printable(name[-80:]) for name in found[:3])
-            said = f"it has {len(found)} databases ({names}), so take the right one out yourself"
+            some = listed(printable(name[-80:]) for name in found[:3])
+            said = f"it has {len(found)} databases ({some}), so take the right one out yourself"
             raise BadArchive(self._name, said, reference="archive-ambiguous")
+        for name, length in self._others.items():
+            if self._snapshots and self._was_a_snapshot(name, length):
+                said = f"its entry {printable(name[-80:])} looks like a second snapshot whose start is damaged"
+                raise BadArchive(self._name, said, reference="archive-damaged")
+
+    def _was_a_snapshot(self, name: str, length: int) -> bool:
+        """Go by name and length, because the content no longer tells."""
+        if names.promises_snapshot(name) and length > _PAGE and length % _PAGE == TRAILER:
+            return True
+        return length > 0 and any(names.are_alike(name, other) for other in self._holders)
+
+    def _other_file(self, stream: Stream, entry: tarfile.TarInfo) -> None:
+        self._others[entry.name] = entry.size
+        if entry.size <= _SMALL and self._in_memory < _ALL_SMALL:
+            self._in_memory += entry.size
+            self.files.append(File(entry.name, stream.read(_SMALL), entry.mode))
 
     def _decompressed(self, stream: Stream, kind: str, entry: tarfile.TarInfo | None, layer: int) -> Iterator[bytes]:
         try:
@@ -158,7 +179,7 @@ class _Search:
                 if self._made[layer] > LIMIT:
                     raise self._too_large(f"it unpacks to more than the limit of {size(LIMIT)}")
                 yield piece
-        except decompression.Damaged as error:
+        except endings.Damaged as error:
             raise self._damaged(f"this {kind} file {error}", entry) from None
         if not (layer or self._made[layer]):
             raise self._damaged(f"this {kind} file is empty", entry)
@@ -169,7 +190,10 @@ class _Search:
                 self._count(max(0, entry.size) + entry.offset_data - entry.offset)
                 self._in_memory += entry.offset_data - entry.offset  # a small file is kept with its name
                 if file:
+                    had_one = bool(self._snapshots)
                     self.look(Stream(_pieces(file)), entry, layer + 1)
+                    if self._snapshots and not had_one:
+                        self._holders.append(entry.name)
         except tars.DAMAGE:
             raise self._damaged("this tar archive is cut short or damaged", outer) from None
         self._require_end(stream, outer)
@@ -180,11 +204,11 @@ class _Search:
         stray = sum(len(piece) - piece.count(0) for piece in itertools.islice(stream, UNUSED // _PIECE))
         if stream.peek(1):
             raise self._too_large(f"more than {size(UNUSED)} follow the end of the archive")
-        if stray > decompression.STRAY:
-            raise self._damaged("data follows the end of this tar archive: it is damaged, or two in a row", outer)
-        if not tars.is_padding(stream.tell() - marker - stray, stream.tell() - stray):
-            zeros = size(stream.tell() - marker)
-            raise self._damaged(f"this tar archive ends in {zeros} of zeros, where entries may have been", outer)
+        padded_to = stream.tell() - stray
+        try:
+            endings.require_harmless(zeros=padded_to - marker, stray=stray, padded_to=padded_to)
+        except endings.Damaged as error:
+            raise self._damaged(f"this tar archive {error}", outer) from None
 
     def _count(self, octets: int) -> None:
         self._declared += octets

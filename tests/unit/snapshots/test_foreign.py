@@ -287,6 +287,39 @@ def test_the_zeros_that_fill_the_last_record_hide_nothing(blocks, home):
     assert supplied("a.tar")[1] == 1000
 
 
+def test_a_round_length_does_not_excuse_any_number_of_zeros(home):
+    write(home, {"a.tar": tar({"a.db": GOOD}).ljust(8 << 20, b"\0")})
+    assert answer("verify", "a.tar", code=3)["reference"] == "archive-damaged"
+
+
+@pytest.mark.parametrize(
+    ("older", "newer", "packed"),
+    [
+        ("old.db", "new.db", bytes),
+        ("etcd-0409.db.gz", "etcd-0410.db.gz", gzip.compress),
+        ("0409/backup.tar", "0410/backup.tar", lambda snapshot: tar({"snapshot.db": snapshot})),
+    ],
+)
+def test_a_newer_snapshot_whose_start_is_lost_is_not_taken_for_another_file(older, newer, packed, home):
+    write(home, {"a.tar": tar({older: packed(at_revision(900)), newer: bytes(512) + packed(GOOD)[512:]})})
+    refused = answer("verify", "a.tar", code=3)
+    assert (refused["reference"], newer in refused["message"]) == ("archive-damaged", True)
+
+
+@pytest.mark.parametrize(
+    ("name", "other"),
+    [
+        pytest.param("m1/etcd.db", b"", id="a backup that has failed"),
+        pytest.param("grafana.db", b"SQLite format 3".ljust(8192), id="another database"),
+        pytest.param("kubelet.log", b"x" * len(GOOD), id="a snapshot's size"),
+        pytest.param("BZh.txt", b"x", id="a name like the start of bzip2"),
+    ],
+)
+def test_other_files_in_the_archive_are_not_taken_for_a_damaged_snapshot(name, other, home):
+    write(home, {"a.tar": tar({name: other, "m2/etcd.db": GOOD})})
+    assert supplied("a.tar")[1] == 1000
+
+
 NOISE = hashlib.shake_128().digest(5000)
 COMPRESSORS = [pytest.param(PACKERS[f"db.{ending}"], id=ending) for ending in ("gz", "zst", "xz", "bz2")]
 
@@ -298,6 +331,7 @@ COMPRESSORS = [pytest.param(PACKERS[f"db.{ending}"], id=ending) for ending in ("
         pytest.param(lambda packed: packed[:-200], id="cut"),
         pytest.param(lambda packed: bytes(8) + packed, id="padded"),
         pytest.param(lambda packed: bytes(16) + packed[16:], id="its start is zeroed"),
+        pytest.param(lambda packed: bytes(300_001), id="only zeros were written"),
     ],
 )
 def test_a_second_compressed_stream_is_not_overlooked(compress, damaged, home):
