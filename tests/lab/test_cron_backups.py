@@ -54,6 +54,13 @@ def test_triage_finds_the_newest_good_backup_by_itself(desk):
     assert desk.get("m1", "day") == "08"
 
 
+def test_a_broken_link_on_a_node_is_named(desk):
+    on(desk, "m1", "cd /opt/backup; ln -s /mnt/nfs/etcd.db etcd-2026-04-10.db; ln -s etcd-2026-04-08.db.gz good.gz")
+    on(desk, "m1", DESTROY)
+    warnings = json.dumps(asked(desk, "triage", "-o", desk.home / "ways")["warnings"])
+    assert ("etcd-2026-04-10.db" in warnings, "good.gz" in warnings) == (True, False)
+
+
 def test_a_backup_deep_in_folders_is_found_and_restored(desk):
     folder = "/var/backups/etcd/2026/04/08"
     on(desk, "m1", f"mkdir -p {folder}; mv /opt/backup/*-08.db.gz '{folder}/etcd (m1).db.gz'; {DESTROY}")

@@ -98,14 +98,14 @@ class Choice:
         return _some([f"{one.backup.entry.name} ({one.why})" for one in self.skipped])
 
     def warnings(self) -> tuple[ChoiceWarning, ...]:
-        """Return the warnings about the skipped files, and about the folders that were not searched."""
+        """Return the warnings about the skipped files, and about the places that were not searched."""
         found = []
         if self.skipped:
             saw = f"skipped {plural(len(self.skipped), 'newer backup')}: {self.passed_over()}"
             do = "if you have a good copy of a newer backup, name that instead"
             found.append(ChoiceWarning("newer-faulty", saw, do))
         if self.unsearched:
-            saw = f"these folders were not searched, and may have newer backups: {_some(self.unsearched)}"
+            saw = f"these folders or links were not searched, and may have newer backups: {_some(self.unsearched)}"
             found.append(ChoiceWarning(UNSEARCHED, saw, "if one has this cluster's backups, name it instead"))
         return tuple(found)
 
@@ -154,10 +154,10 @@ def in_reach(store: Store) -> list[Entry]:
 
 
 def unsearched(store: Store, backups: Iterable[Backup]) -> tuple[str, ...]:
-    """Return the folders that may have backups beside these. Raises StoreTrouble."""
+    """Return the folders and links that may have backups beside these. Raises StoreTrouble."""
     known = {"lost+found", *(one.entry.name.partition("/")[0] for one in backups)}
     folders = (f"{name}/" for name in store.folders() if name not in known and not names.has_date(name))
-    return tuple(sorted(filter(names.may_be_backup, folders)))
+    return tuple(sorted(filter(names.may_be_backup, (*folders, *store.unfollowed_links()))))
 
 
 def choose(backups: Iterable[Backup], objection: Callable[[Content], str] = lambda _: "") -> Choice:

@@ -97,6 +97,10 @@ class Store(ABC):
         """Return the names of the folders directly in the store."""
         return []
 
+    def unfollowed_links(self) -> list[str]:
+        """Return the paths of the symbolic links behind which :meth:`tree` misses files."""
+        return []
+
     @abstractmethod
     def read(self, name: str) -> Iterator[bytes]:
         """Yield the file in pieces. Raises NotThere."""

@@ -69,14 +69,27 @@ class Files(Store):
                         found.append(Entry(entry.name, seen.st_size, datetime.fromtimestamp(seen.st_mtime, UTC)))
         return sorted(found, key=lambda e: e.name)
 
-    def tree(self, depth: int = 3) -> list[Entry]:
+    def tree(self) -> list[Entry]:
         """See :class:`Store`. A folder that cannot be listed is an error, because it may have the newest backup."""
-        found = self.entries()
-        with self._translated("list"), os.scandir(self.path) as every:
-            folders = [one.name for one in every if one.is_dir(follow_symlinks=False) and NUMBERED.search(one.name)]
-        for folder in folders if depth else ():
-            found += [replace(one, name=f"{folder}/{one.name}") for one in Files(self.path / folder).tree(depth - 1)]
+        return [replace(one, name=f"{prefix}{one.name}") for prefix, folder in self._walk() for one in folder.entries()]
+
+    def unfollowed_links(self) -> list[str]:
+        """See :class:`Store`. No link is followed, but one to a file or folder of this store hides nothing."""
+        found, root = [], os.path.realpath(self.path)
+        for prefix, folder in self._walk():
+            with folder._translated("list"), os.scandir(folder.path) as every:
+                targets = {one.name: os.path.realpath(one) for one in every if one.is_symlink()}
+            for name, target in targets.items():
+                if not (os.path.exists(target) and Path(target).is_relative_to(root)):
+                    found.append(f"{prefix}{name}")
         return found
+
+    def _walk(self, prefix: str = "", depth: int = 3) -> Iterator[tuple[str, Files]]:
+        """Yield this directory and the folders below it that may be dated, each after the prefix of its files."""
+        yield prefix, self
+        for name in self.folders() if depth else ():
+            if NUMBERED.search(name):
+                yield from Files(self.path / name)._walk(f"{prefix}{name}/", depth - 1)
 
     def folders(self) -> list[str]:
         """See :class:`Store`."""

@@ -41,6 +41,7 @@ GONE, TAKEN = 3, 4
 ENTRIES = load(scripts.__file__, "list_store", "host.ENTRIES")
 TREE = load(scripts.__file__, "list_tree", "host.TREE")
 FOLDERS = load(scripts.__file__, "list_folders", "host.FOLDERS")
+BROKEN_LINKS = load(scripts.__file__, "list_broken_links", "host.BROKEN_LINKS")
 RECEIVE = load(scripts.__file__, "receive_file", "host.RECEIVE")
 NAME = load(scripts.__file__, "name_file", "host.NAME")
 """Arguments: directory, name, nonce of the receiving script, SHA-256, and "" unless a file may be overwritten.
@@ -81,6 +82,10 @@ class HostFiles(Store):
     def folders(self) -> list[str]:
         """See :class:`Store`."""
         return self._ask("list", FOLDERS).out.splitlines()
+
+    def unfollowed_links(self) -> list[str]:
+        """See :class:`Store`. These are the broken ones, such as those to a disk that is not mounted."""
+        return self._ask("list", BROKEN_LINKS).out.splitlines()
 
     def typed(self, verb: str, name: str = "", plan: str = "") -> str:
         """See :class:`Store`. `snapshot list` would need a backup plan for this very directory."""

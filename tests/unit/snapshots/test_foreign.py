@@ -446,6 +446,34 @@ def test_folders_that_are_not_searched_are_named(home):
     assert warning.saw.endswith(": daily/, node01/")
 
 
+@pytest.mark.parametrize(
+    ("link", "target"),
+    [
+        ("etcd-2026-04-09.db", "../disk/etcd.db"),
+        ("etcd-2026-04-09.db", "../unmounted/etcd.db"),
+        ("etcd-2026-04-09.db", "gone.db"),
+        ("etcd-2026-04-09.db", "etcd-2026-04-09.db"),
+        ("2026-04-09", "../disk"),
+        ("2026-04-08/newer.db", "../../disk/etcd.db"),
+    ],
+)
+def test_a_link_that_may_lead_to_a_newer_backup_is_named(link, target, home):
+    write(home, {"b/2026-04-08/etcd.db": at_revision(900), "disk/etcd.db": GOOD})
+    (home / "b" / link).symlink_to(target)
+    (home / "b/latest").symlink_to("2026-04-08")
+    (home / "b/2026-04-08/last.db").symlink_to(home / "b/2026-04-08/etcd.db")
+    snapshot, revision = supplied("b")
+    assert (revision, [warning.saw.rpartition(": ")[2] for warning in snapshot.warnings]) == (900, [link])
+    if (home / "b" / link).exists():
+        assert supplied(f"b/{link}")[1] == 1000
+
+
+def test_a_directory_with_only_undated_folders_names_them(home):
+    write(home / "b", {"cp1/snapshot.db": GOOD, "cp2/snapshot.db": GOOD})
+    assert "cp1/, cp2/" in answer("verify", "b", code=3)["message"]
+    assert supplied("b/cp1")[1] == 1000
+
+
 @pytest.mark.parametrize(("newer", "older"), [("25-04", "12-04"), ("02-05", "25-04"), ("04-25", "04-12")])
 def test_one_certain_date_tells_how_to_read_the_others(newer, older, home):
     write(home / "b", {f"etcd-{newer}-2025.db": GOOD, f"etcd-{older}-2025.db": at_revision(900)})
