@@ -90,7 +90,7 @@ class Service:
     show_log: tuple[str, ...] = ()
     """The command that shows its log on the host."""
     recent_log: tuple[str, ...] = ()
-    """The command that prints what its running container has logged in the last half minute."""
+    """The command that prints what it has logged in the last half minute. Of the units, only etcd has one."""
     halt: tuple[str, ...] = ()
     """For etcd, the lines for a root shell that stop it until a repair starts it."""
 

@@ -46,6 +46,11 @@ def show_log(name: str) -> tuple[str, ...]:
     return ("journalctl", "-u", name, "-n", "200", "--no-pager")
 
 
+def recent_log(name: str) -> tuple[str, ...]:
+    """Return the command that prints what the unit has logged in the last half minute."""
+    return ("journalctl", "-u", name, "--since=-30s", "--no-pager")
+
+
 def answered(name: str, result: Result) -> State:
     """Parse the answer to :func:`question`. Raises ParseError."""
     head, cut, log = result.out.partition(log_lines.CUT)

@@ -65,6 +65,7 @@ class Units(Editor):
                 own,
                 is_unit=True,
                 show_log=self.show_log(name),
+                recent_log=state.recent_log(own) if name == ETCD else (),
                 halt=(f"systemctl stop {shlex.quote(own)}",) if name == ETCD else (),
                 configured=seen.load != "not-found" and not seen.is_held,
                 invalid="" if seen.load in ("loaded", "not-found") else f"systemd has it as {seen.load}",

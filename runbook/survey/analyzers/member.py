@@ -13,7 +13,7 @@ from runbook.survey.analyzing import Analyzer
 from runbook.survey.cause import Problem, Severity
 from runbook.survey.causes import member as causes
 from runbook.survey.facts import Facts, HostFacts, NotChecked
-from runbook.survey.facts.member import Connection, Metrics
+from runbook.survey.facts.member import Connection, MemberState
 from runbook.survey.facts.nodes import Pulse
 from runbook.survey.moved_hosts import moved_hosts
 from runbook.survey.requests import may_run
@@ -64,25 +64,26 @@ def metrics(facts: Facts) -> Iterator[Problem | NotChecked]:
     """The counters are history. A slow disk is a fault only if it stalls during the survey, and requests fail."""
     restless = []
     for host, member in ((host, host.member) for host in facts.hosts if host.member):
-        if not (seen := member.metrics):
-            if member.status:
-                yield NotChecked("etcd-metrics", host.name, f"etcd's metrics on {host.name}: curl did not get them")
-            continue
-        if said := _slowness(seen):
+        seen = member.metrics
+        if member.status and not seen:
+            yield NotChecked("etcd-metrics", host.name, f"etcd's metrics on {host.name}: curl did not get them")
+        if said := _slowness(member):
             fails = not member.has_leader or (host.api and not host.api.ready)
             fails = fails or any(leader.lease is Pulse.STALE for leader in facts.nodes.leaders)
-            severity = Severity.FAULT if fails and (seen.recent_sync or 0) >= STALLING else Severity.RISK
+            severity = Severity.FAULT if fails and member.recent_sync >= STALLING else Severity.RISK
             said = f"etcd's disk on {host.name} is slow: {said}; etcd wants 10 ms"
             yield causes.DISK_SLOW.seen(host.name, said, service=ETCD, severity=severity)
-        if seen.leader_changes >= RESTLESS * max(1, seen.uptime / 3600):
+        if seen and seen.leader_changes >= RESTLESS * max(1, seen.uptime / 3600):
             restless.append(f"{host.name} has seen {seen.leader_changes} leader changes in {duration(seen.uptime)}")
     if restless:
         yield causes.LEADER_CHANGES.seen("", f"etcd on {restless[0]}", service=ETCD)
 
 
-def _slowness(seen: Metrics) -> str:
-    if seen.recent_sync and seen.recent_sync >= STALLING:
-        return f"an fsync of its log takes {duration(seen.recent_sync)}"
+def _slowness(member: MemberState) -> str:
+    if member.recent_sync >= STALLING:
+        return f"an fsync of its log takes {duration(member.recent_sync)}"
+    if not (seen := member.metrics):
+        return ""
     if seen.syncs_over_512ms >= max(5, seen.syncs / 100):
         return f"{seen.syncs_over_512ms} of {seen.syncs} fsyncs of its log took more than 512 ms"
     if seen.syncs_over_64ms >= max(20, seen.syncs / 10):

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import math
+import re
+import statistics
 from dataclasses import replace
 
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError
 from runbook.cluster import clients, etcd
 from runbook.hosts.commands import ask, is_member, script
+from runbook.model.durations import parse_duration
 from runbook.model.network_address import host_and_port
 from runbook.model.services import ETCD
 from runbook.model.step import Command, Result, Target
@@ -19,8 +22,11 @@ from runbook.survey.facts.member import MemberState, Metrics
 from runbook.survey.requests import PATIENT, QUICK, curl, error_of, may_run, quorum_is_possible, side_by_side
 
 METRICS = load(__file__, "etcd_metrics", "survey.METRICS")
+SLOW_SYNCS = load(__file__, "slow_syncs", "survey.SLOW_SYNCS")
 SAMPLE = 3
 """Seconds between two readings of the metrics."""
+_LOST_IN_SYNCS = 5
+"""Seconds of slow syncs in the recent log that are more than a hiccup. etcd logs each that takes over a second."""
 _SYNC = "etcd_disk_wal_fsync_duration_seconds"
 
 
@@ -44,7 +50,8 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     if any(one.error and one.member in running for one in peers.connections(heard, first.get("peers"))):
         again["peers"] = asked["peers"]
     metrics = _counted(before)
-    if metrics and metrics.pending and metrics.syncs_over_512ms:
+    seems_slow = metrics and metrics.pending and metrics.syncs_over_512ms
+    if seems_slow:
         yield {"pause": ask("sleep", str(SAMPLE))}
         again["metrics"] = asked["metrics"]
     last = {**first, **(yield again)} if again else first
@@ -53,6 +60,9 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     if metrics and later and later.syncs > metrics.syncs:
         mean = (later.sync_seconds - metrics.sync_seconds) / (later.syncs - metrics.syncs)
         metrics = replace(later, recent_sync=mean)
+    logged_sync = None
+    if runs and (not metrics or (seems_slow and metrics.recent_sync is None)):
+        logged_sync = yield from _logged_sync(visit)
     status = _parsed(last["status"]) or status
     quota = int(before.get("etcd_server_quota_backend_bytes", 0))
     configured = visit.config.member.quota if visit.config.member else None
@@ -62,7 +72,21 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
         peers.connections(heard, last.get("peers")),
         metrics,
         quota if quota > 0 else configured,
+        logged_sync,
     )
+
+
+def _logged_sync(visit: Visit) -> Collecting[float | None]:
+    """Ask the log instead: the metrics wait for a lock that etcd holds while it syncs the end of a lease."""
+    service = visit.own.services and visit.own.services.of(ETCD)
+    if not (service and service.recent_log):
+        return None
+    answers = yield {"syncs": script(SLOW_SYNCS, *service.recent_log)}
+    seconds = []
+    for took in re.findall(r'"took": ?"([^"]*)"', answers["syncs"].out):
+        with contextlib.suppress(ValueError):
+            seconds.append(parse_duration(took))
+    return statistics.fmean(seconds) if sum(seconds) >= _LOST_IN_SYNCS else None
 
 
 def _other_host_at_its_url(visit: Visit) -> str:

@@ -46,6 +46,13 @@ class MemberState:
     metrics: Metrics | None = None
     quota: int | None = None
     """In bytes; None if it is disabled or unknown."""
+    logged_sync: float | None = None
+    """The mean seconds of the slow syncs in its recent log, if the metrics could not tell, and they add up."""
+
+    @property
+    def recent_sync(self) -> float:
+        """The seconds that a sync takes now; 0 if the member does not seem slow."""
+        return (self.metrics and self.metrics.recent_sync) or self.logged_sync or 0.0
 
     @property
     def has_leader(self) -> bool:

@@ -51,6 +51,24 @@ def test_the_second_answer_counts():
     assert not any(one.error for one in collected(WRITES, {"Pod": [LATE, Result(0)]}).attempts)
 
 
+SLOW_SYNC = '{"level":"warn","caller":"wal/wal.go:885","msg":"slow fdatasync","took":"%s","expected-duration":"1s"}\n'
+STALLED = (
+    'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.512"} 9990\n'
+    "etcd_disk_wal_fsync_duration_seconds_count 9993\netcd_server_proposals_pending 40\n"
+)
+LOGS = {"services": {"services": {"etcd": {"recent_log": ["crictl", "logs"]}}}}
+
+
+@pytest.mark.parametrize("metrics", [[LATE], [Result(0, STALLED), LATE]], ids=["never", "once"])
+@pytest.mark.parametrize(
+    ("took", "mean"),
+    [(["2s", "3s", "2.5s"], 2.5), (["1m2.5s"], 62.5), (["1.2s"], None), (["soon"], None), ([], None)],
+)
+def test_the_log_shows_a_disk_that_stalls_the_metrics_too(metrics, took, mean):
+    log = Result(0, "".join(SLOW_SYNC % one for one in took))
+    assert collected(MEMBER, {"metrics": list(metrics), "syncs": [log]}, m1=LOGS).logged_sync == mean
+
+
 def test_nothing_is_asked_again_without_a_possible_quorum():
     assert not collected(API, {"ready": [LATE]}, m2=NO_ETCD, m3=NO_ETCD).ready
     assert not collected(MEMBER, {"status": [LATE]}, m2=NO_ETCD, m3=NO_ETCD).status
