@@ -99,9 +99,9 @@ def find(
     if not own_only and (backups := choice.listed(store, listed)):
         intact, chosen = newest_good(store, backups, reference.moment)
         return _of_another_tool(intact.backup.entry, chosen)
-    if not own_only and not listed.items and (places := choice.unsearched(store, ())):
+    if not own_only and not (listed.items or listed.orphans) and (places := choice.unsearched(store, ())):
         what = f"{store.url} has no snapshot, but these folders or links were not searched: {_listed(places)}"
-        raise NoneFits(what, "name the one that has this cluster's backups")
+        raise NoneFits(what, choice.NAME_ONE)
     newest = usable(store, listed, reference.moment, now, cluster)[0]
     refuse_gap(store, listed, newest, reference.moment)
     return Found(newest.name, newest, newest.stored.size, newest.taken, listed)

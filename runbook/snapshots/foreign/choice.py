@@ -33,6 +33,7 @@ from runbook.snapshots.stores.base import Entry, NotThere, Store
 
 EMPTY = "it is of an empty cluster"
 UNSEARCHED = "folders-unsearched"
+NAME_ONE = "if one has this cluster's backups, name it instead; for a link, name its target, and mount that if need be"
 _NAMED = 5
 """How many skipped files a message names."""
 
@@ -106,7 +107,7 @@ class Choice:
             found.append(ChoiceWarning("newer-faulty", saw, do))
         if self.unsearched:
             saw = f"these folders or links were not searched, and may have newer backups: {_some(self.unsearched)}"
-            found.append(ChoiceWarning(UNSEARCHED, saw, "if one has this cluster's backups, name it instead"))
+            found.append(ChoiceWarning(UNSEARCHED, saw, NAME_ONE))
         return tuple(found)
 
 

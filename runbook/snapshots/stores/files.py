@@ -74,14 +74,14 @@ class Files(Store):
         return [replace(one, name=f"{prefix}{one.name}") for prefix, folder in self._walk() for one in folder.entries()]
 
     def unfollowed_links(self) -> list[str]:
-        """See :class:`Store`. No link is followed, but one to a file or folder of this store hides nothing."""
-        found, root = [], os.path.realpath(self.path)
-        for prefix, folder in self._walk():
+        """See :class:`Store`. No link is followed, but one to a file or folder that is searched hides nothing."""
+        folders, root = dict(self._walk()), Path(os.path.realpath(self.path))
+        searched = {root / name for name in (*folders, *(entry.name for entry in self.tree()))}
+        found = []
+        for prefix, folder in folders.items():
             with folder._translated("list"), os.scandir(folder.path) as every:
-                targets = {one.name: os.path.realpath(one) for one in every if one.is_symlink()}
-            for name, target in targets.items():
-                if not (os.path.exists(target) and Path(target).is_relative_to(root)):
-                    found.append(f"{prefix}{name}")
+                links = [one for one in every if one.is_symlink()]
+            found += [f"{prefix}{one.name}" for one in links if Path(os.path.realpath(one)) not in searched]
         return found
 
     def _walk(self, prefix: str = "", depth: int = 3) -> Iterator[tuple[str, Files]]:

@@ -61,7 +61,7 @@ def peer_urls(facts: Facts) -> Iterator[Problem]:
 
 @Analyzer
 def metrics(facts: Facts) -> Iterator[Problem | NotChecked]:
-    """The counters are history. A slow disk is a fault only if it stalls during the survey, and requests fail."""
+    """The counters are history. A slow disk is a fault only if it stalls now or has just done so, and requests fail."""
     restless = []
     for host, member in ((host, host.member) for host in facts.hosts if host.member):
         seen = member.metrics
@@ -80,6 +80,8 @@ def metrics(facts: Facts) -> Iterator[Problem | NotChecked]:
 
 
 def _slowness(member: MemberState) -> str:
+    if member.logged_sync:
+        return f"in the last half minute, several fsyncs of its log took about {duration(member.logged_sync)}"
     if member.recent_sync >= STALLING:
         return f"an fsync of its log takes {duration(member.recent_sync)}"
     if not (seen := member.metrics):

@@ -26,7 +26,7 @@ SLOW_SYNCS = load(__file__, "slow_syncs", "survey.SLOW_SYNCS")
 SAMPLE = 3
 """Seconds between two readings of the metrics."""
 _LOST_IN_SYNCS = 5
-"""Seconds of slow syncs in the recent log that are more than a hiccup. etcd logs each that takes over a second."""
+"""Seconds that several syncs in the recent log must have taken together. etcd logs each that takes over a second."""
 _SYNC = "etcd_disk_wal_fsync_duration_seconds"
 
 
@@ -50,8 +50,7 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     if any(one.error and one.member in running for one in peers.connections(heard, first.get("peers"))):
         again["peers"] = asked["peers"]
     metrics = _counted(before)
-    seems_slow = metrics and metrics.pending and metrics.syncs_over_512ms
-    if seems_slow:
+    if metrics and metrics.pending and metrics.syncs_over_512ms:
         yield {"pause": ask("sleep", str(SAMPLE))}
         again["metrics"] = asked["metrics"]
     last = {**first, **(yield again)} if again else first
@@ -61,7 +60,7 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
         mean = (later.sync_seconds - metrics.sync_seconds) / (later.syncs - metrics.syncs)
         metrics = replace(later, recent_sync=mean)
     logged_sync = None
-    if runs and (not metrics or (seems_slow and metrics.recent_sync is None)):
+    if runs and (not metrics or (metrics.syncs_over_512ms and metrics.recent_sync is None)):
         logged_sync = yield from _logged_sync(visit)
     status = _parsed(last["status"]) or status
     quota = int(before.get("etcd_server_quota_backend_bytes", 0))
@@ -86,7 +85,7 @@ def _logged_sync(visit: Visit) -> Collecting[float | None]:
     for took in re.findall(r'"took": ?"([^"]*)"', answers["syncs"].out):
         with contextlib.suppress(ValueError):
             seconds.append(parse_duration(took))
-    return statistics.fmean(seconds) if sum(seconds) >= _LOST_IN_SYNCS else None
+    return statistics.fmean(seconds) if len(seconds) > 1 and sum(seconds) >= _LOST_IN_SYNCS else None
 
 
 def _other_host_at_its_url(visit: Visit) -> str:

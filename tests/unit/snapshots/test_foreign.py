@@ -453,12 +453,13 @@ def test_folders_that_are_not_searched_are_named(home):
         ("etcd-2026-04-09.db", "../unmounted/etcd.db"),
         ("etcd-2026-04-09.db", "gone.db"),
         ("etcd-2026-04-09.db", "etcd-2026-04-09.db"),
+        ("etcd-2026-04-09.db", ".pool/etcd.db"),
         ("2026-04-09", "../disk"),
         ("2026-04-08/newer.db", "../../disk/etcd.db"),
     ],
 )
 def test_a_link_that_may_lead_to_a_newer_backup_is_named(link, target, home):
-    write(home, {"b/2026-04-08/etcd.db": at_revision(900), "disk/etcd.db": GOOD})
+    write(home, {"b/2026-04-08/etcd.db": at_revision(900), "b/.pool/etcd.db": GOOD, "disk/etcd.db": GOOD})
     (home / "b" / link).symlink_to(target)
     (home / "b/latest").symlink_to("2026-04-08")
     (home / "b/2026-04-08/last.db").symlink_to(home / "b/2026-04-08/etcd.db")

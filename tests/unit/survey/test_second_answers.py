@@ -59,12 +59,23 @@ STALLED = (
 LOGS = {"services": {"services": {"etcd": {"recent_log": ["crictl", "logs"]}}}}
 
 
-@pytest.mark.parametrize("metrics", [[LATE], [Result(0, STALLED), LATE]], ids=["never", "once"])
+@pytest.mark.parametrize(
+    "metrics",
+    [[LATE], [Result(0, STALLED), LATE], [Result(0, STALLED.replace("pending 40", "pending 0"))]],
+    ids=["never", "once", "nothing is pending"],
+)
 @pytest.mark.parametrize(
     ("took", "mean"),
-    [(["2s", "3s", "2.5s"], 2.5), (["1m2.5s"], 62.5), (["1.2s"], None), (["soon"], None), ([], None)],
+    [
+        (["2s", "3s", "2.5s"], 2.5),
+        (["1m2s", "2s"], 32),
+        (["9s"], None),
+        (["1s", "2s"], None),
+        (["soon"], None),
+        ([], None),
+    ],
 )
-def test_the_log_shows_a_disk_that_stalls_the_metrics_too(metrics, took, mean):
+def test_the_log_shows_a_stalling_disk_where_the_metrics_do_not(metrics, took, mean):
     log = Result(0, "".join(SLOW_SYNC % one for one in took))
     assert collected(MEMBER, {"metrics": list(metrics), "syncs": [log]}, m1=LOGS).logged_sync == mean
 
