@@ -88,12 +88,19 @@ def _found(seen: Sequence[HostSurvey], objection: Callable[[Content], str], desc
             backups = list(_lying(seen, held))
             order = names.order_among(one.entry for one in backups)
             backups.sort(key=lambda one: order(one.entry), reverse=True)
-            found = choice.choose(backups, objection)
+            found = replace(choice.choose(backups, objection), unsearched=_broken_links(backups))
     except (StoreTrouble, OSError) as error:
         return Source(damage=f"the backups on the hosts could not be read: {error}")
     if found.chosen:
         return described(found.chosen, found)
     return Source(damage=f"no backup on the hosts can be used: {found.passed_over()}" if found.skipped else "")
+
+
+def _broken_links(backups: Sequence[Backup]) -> tuple[str, ...]:
+    """The search does not see a backup behind one of these, such as on a disk that is not mounted."""
+    stores = {one.store.url: one.store for one in backups}
+    links = (f"{url}/{link}" for url, store in stores.items() for link in store.unfollowed_links())
+    return tuple(sorted(filter(names.suggests_cluster, links)))
 
 
 def _lying(seen: Sequence[HostSurvey], held: contextlib.ExitStack) -> Iterator[Backup]:
