@@ -80,6 +80,10 @@ class HostSurvey:
     secrets: Mapping[str, int] = field(default_factory=dict)
     kubeadm: Mapping[str, str] = field(default_factory=dict)
     backups: tuple[Backup, ...] = ()
+    broken_links: tuple[str, ...] = ()
+    """Those in the usual directories for backups."""
+    backups_unlisted: bool = False
+    """The search for backups did not finish."""
     client: Choice = field(default_factory=Choice)
     api_addresses: tuple[str, ...] = ()
     """The API servers that its member's data names. Only an external etcd is asked."""
@@ -422,7 +426,8 @@ def third(seen: HostSurvey, answers: Mapping[str, Result], snapshot: str = "") -
     if config := answers.get("kubeadm"):
         seen = replace(seen, kubeadm=_kubeadm(config))
     if lying := answers.get("backups"):
-        seen = replace(seen, backups=tuple(asks.backups(lying)))
+        backups, links = tuple(asks.backups(lying)), tuple(asks.broken_links(lying))
+        seen = replace(seen, backups=backups, broken_links=links, backups_unlisted=not lying.ok)
     return seen
 
 

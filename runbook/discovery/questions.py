@@ -6,6 +6,7 @@ No answer is trusted: invalid values are left out and never raise an error.
 from __future__ import annotations
 
 import base64
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -233,6 +234,16 @@ def backups(result: Result) -> list[Backup]:
     likely = [one for one in _files(result) if backup_names.suggests_cluster(one.path)]
     order = backup_names.order_among(one.entry for one in likely)
     return sorted(likely, key=lambda one: order(one.entry), reverse=True)
+
+
+def broken_links(result: Result) -> list[str]:
+    """Return the links in the output of :data:`BACKUPS` that may lead to backups, on a disk that is not mounted."""
+
+    def may_hide_backups(path: str) -> bool:
+        return path in DIRECTORIES or backup_names.suggests_cluster(path) or backup_names.has_date(path)
+
+    links = re.findall(r"^\d+ broken (/.*)", result.out, re.MULTILINE)
+    return sorted({path for path in links if backup_names.may_be_backup(path) and may_hide_backups(path)})
 
 
 def _files(result: Result) -> Iterator[Backup]:

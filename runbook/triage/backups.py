@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import partial
 
 from runbook.base.errors import Refused
+from runbook.base.text import listed
 from runbook.checks.preflight.backups_cluster import ca_question
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.discovery import stored_snapshot
@@ -42,7 +43,7 @@ def chosen(
 ) -> Source:
     """Return the newest good backup. Its ``damage`` names the skipped files."""
     source = c.snapshot
-    if not (source.unread or any(s.backups for s in seen)):
+    if not (source.unread or any(s.backups or s.broken_links or s.backups_unlisted for s in seen)):
         return source
     cas = [answer.out for (answer,) in hosts.ask({n.name: [ca_question(n)] for n in nodes}).values()]
     # Only kubeadm's ConfigMap proves that a disk does not hold an empty cluster, which has a UID of its own.
@@ -53,8 +54,10 @@ def chosen(
         source = _given(source, seen, objection, described)
     if not source.url and are_needed(replace(c, snapshot=source)):
         bare = {m.name for m in c.members if m.bare}  # no plan has such a host
-        found = _found([s for s in seen if s.name and s.name not in bare], objection, described)
-        source = replace(found, damage="; ".join(filter(None, (source.damage, found.damage))), searched=True)
+        searched = [s for s in seen if s.name and s.name not in bare]
+        found = _found(searched, objection, described)
+        doubts = (source.damage, found.damage, *_unsearched(searched))
+        source = replace(found, damage="; ".join(filter(None, doubts)), searched=True)
     return replace(source, store=c.snapshot.store)
 
 
@@ -88,7 +91,7 @@ def _found(seen: Sequence[HostSurvey], objection: Callable[[Content], str], desc
             backups = list(_lying(seen, held))
             order = names.order_among(one.entry for one in backups)
             backups.sort(key=lambda one: order(one.entry), reverse=True)
-            found = replace(choice.choose(backups, objection), unsearched=_broken_links(backups))
+            found = choice.choose(backups, objection)
     except (StoreTrouble, OSError) as error:
         return Source(damage=f"the backups on the hosts could not be read: {error}")
     if found.chosen:
@@ -96,11 +99,15 @@ def _found(seen: Sequence[HostSurvey], objection: Callable[[Content], str], desc
     return Source(damage=f"no backup on the hosts can be used: {found.passed_over()}" if found.skipped else "")
 
 
-def _broken_links(backups: Sequence[Backup]) -> tuple[str, ...]:
-    """The search does not see a backup behind one of these, such as on a disk that is not mounted."""
-    stores = {one.store.url: one.store for one in backups}
-    links = (f"{url}/{link}" for url, store in stores.items() for link in store.unfollowed_links())
-    return tuple(sorted(filter(names.suggests_cluster, links)))
+def _unsearched(seen: Sequence[HostSurvey]) -> Iterator[str]:
+    """Say where the search may have missed backups."""
+    if links := [f"host://{s.name}{path}" for s in seen for path in s.broken_links]:
+        yield f"backups may be behind these broken links, so mount their targets: {choice.some(links)}"
+    if hosts := [s.name for s in seen if s.backups_unlisted]:
+        yield (
+            f"the search for backups on {listed(hosts)} did not finish, perhaps because a mount hangs: "
+            "name their directory with --snapshot host://NAME/DIRECTORY"
+        )
 
 
 def _lying(seen: Sequence[HostSurvey], held: contextlib.ExitStack) -> Iterator[Backup]:

@@ -60,6 +60,26 @@ def test_a_broken_link_on_a_node_is_named(desk):
     warnings = json.dumps(asked(desk, "triage", "-o", desk.home / "ways")["warnings"])
     assert ("etcd-2026-04-10.db" in warnings, "good.gz" in warnings) == (True, False)
 
+    on(desk, "m1", "mkdir -p /mnt/weekly /opt/backup/2026-04-01; ln -s /mnt/weekly /opt/backup/")
+    on(desk, "m1", "ln -s 2026-04-01 /opt/backup/latest")
+    given = asked(desk, "triage", "-o", desk.home / "ways", "--snapshot", "host://m1/opt/backup")
+    warnings = json.dumps(given["warnings"])
+    assert ("weekly/" in warnings, "latest/" in warnings) == (True, False)
+
+
+def test_triage_says_where_it_could_not_look_for_backups(desk):
+    def doubts():
+        warnings = asked(desk, "triage", "-o", desk.home / "ways")["warnings"]
+        return json.dumps([one for one in warnings if one["id"] == "snapshot-doubtful"])
+
+    on(desk, "m1", f"{DESTROY}; mv /opt/backup /opt/unmounted; ln -s /mnt/nfs /opt/backup")
+    assert "host://m1/opt/backup" in doubts()
+
+    hangs = 'case "$*" in */opt/backup*) exec sleep 60; esac; exec /usr/bin/find "$@"'
+    on(desk, "m1", f"rm /opt/backup; printf '#!/bin/sh\\n%s\\n' '{hangs}' > /usr/local/bin/find")
+    on(desk, "m1", "chmod +x /usr/local/bin/find; mv /opt/unmounted /opt/backup")
+    assert "on m1 did not finish" in doubts()
+
 
 def test_a_backup_deep_in_folders_is_found_and_restored(desk):
     folder = "/var/backups/etcd/2026/04/08"

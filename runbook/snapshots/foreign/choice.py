@@ -96,7 +96,7 @@ class Choice:
 
     def passed_over(self) -> str:
         """Name the skipped files with their faults."""
-        return _some([f"{one.backup.entry.name} ({one.why})" for one in self.skipped])
+        return some([f"{one.backup.entry.name} ({one.why})" for one in self.skipped])
 
     def warnings(self) -> tuple[ChoiceWarning, ...]:
         """Return the warnings about the skipped files, and about the places that were not searched."""
@@ -106,12 +106,13 @@ class Choice:
             do = "if you have a good copy of a newer backup, name that instead"
             found.append(ChoiceWarning("newer-faulty", saw, do))
         if self.unsearched:
-            saw = f"these folders or links were not searched, and may have newer backups: {_some(self.unsearched)}"
+            saw = f"these folders or links were not searched, and may have newer backups: {some(self.unsearched)}"
             found.append(ChoiceWarning(UNSEARCHED, saw, NAME_ONE))
         return tuple(found)
 
 
-def _some(words: Sequence[str]) -> str:
+def some(words: Sequence[str]) -> str:
+    """Name the first few, and count the rest."""
     more = f", and {len(words) - _NAMED} more" if len(words) > _NAMED else ""
     return ", ".join(words[:_NAMED]) + more
 

@@ -1,4 +1,12 @@
-# Argument: a directory. Print the name of each folder in it. Exit code 3: no such directory.
+# Argument: a directory. Print the name of each folder in it, and of each link to a folder outside it. Exit code 3: no
+# such directory.
 
-cd -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
+cd -P -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
 find . -maxdepth 1 -type d ! -name . -printf '%f\n'
+for link in *; do
+  [ -L "$link" ] && [ -d "$link" ] || continue
+  case $(readlink -f -- "$link")/ in
+    "$PWD"/*) ;;
+    *) printf '%s\n' "$link" ;;
+  esac
+done

@@ -80,7 +80,7 @@ class HostFiles(Store):
         return self._listed(TREE)
 
     def folders(self) -> list[str]:
-        """See :class:`Store`."""
+        """See :class:`Store`. A link to a folder elsewhere counts as one."""
         return self._ask("list", FOLDERS).out.splitlines()
 
     def unfollowed_links(self) -> list[str]:

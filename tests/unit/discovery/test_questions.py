@@ -193,6 +193,20 @@ def test_the_newest_snapshots(tmp_path: Path) -> None:
     assert found == [Backup(f"{tmp_path}/etcd {n}.db", 20_000, 1000 + n) for n in (4, 3, 2, 1, 0)]
 
 
+def test_the_search_for_snapshots_names_broken_links(tmp_path: Path) -> None:
+    usual, unmounted = tmp_path / "backup", tmp_path / "backups"
+    (usual / "etc").mkdir(parents=True)
+    (usual / "etcd-1.db").touch()
+    (usual / "latest.db").symlink_to("etcd-1.db")
+    links = [unmounted, usual / "etcd 2.db", usual / "2026-04-09", usual / "etc/mtab"]
+    for link in links:
+        link.symlink_to(tmp_path / "not mounted")
+    found = sh(tmp_path, questions.BACKUPS, str(usual), str(unmounted))
+    found = Result(found.code, found.out.replace(str(tmp_path), ""))
+    assert questions.broken_links(found) == ["/backup/2026-04-09", "/backup/etcd 2.db", "/backups"]
+    assert {one.path for one in questions.backups(found)} == {"/backup/etcd-1.db", "/backup/latest.db"}
+
+
 def test_a_database_names_its_members(tmp_path: Path) -> None:
     result = sh(tmp_path, member_database.NAMED, str(DB))
     members = [w for line in result.out.splitlines() if (w := member_database.written(line))]
