@@ -6,6 +6,7 @@ No answer is trusted: invalid values are left out and never raise an error.
 from __future__ import annotations
 
 import base64
+import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -26,7 +27,7 @@ from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK
 from runbook.snapshots.foreign import names as backup_names
 from runbook.snapshots.format import file_kind
-from runbook.snapshots.stores.base import Entry
+from runbook.snapshots.stores.base import NUMBERED, Entry
 from runbook.supervisors.mixed import in_turn, of_pods
 from runbook.supervisors.static_pods import host_config, host_paths, manifest_files, pod_manifest
 from runbook.supervisors.systemd.unit import Unit
@@ -239,11 +240,12 @@ def backups(result: Result) -> list[Backup]:
 def broken_links(result: Result) -> list[str]:
     """Return the links in the output of :data:`BACKUPS` that may lead to backups, on a disk that is not mounted."""
 
-    def may_hide_backups(path: str) -> bool:
-        return path in DIRECTORIES or backup_names.suggests_cluster(path) or backup_names.has_date(path)
+    def may_be_searched_folder(path: str) -> bool:
+        parent, name = posixpath.split(path)
+        return "." not in name and (path in DIRECTORIES or parent in DIRECTORIES or bool(NUMBERED.search(name)))
 
-    links = re.findall(r"^\d+ broken (/.*)", result.out, re.MULTILINE)
-    return sorted({path for path in links if backup_names.may_be_backup(path) and may_hide_backups(path)})
+    links = filter(backup_names.may_be_backup, re.findall(r"^broken (/.*)", result.out, re.MULTILINE))
+    return sorted({path for path in links if backup_names.suggests_cluster(path) or may_be_searched_folder(path)})
 
 
 def _files(result: Result) -> Iterator[Backup]:

@@ -102,7 +102,7 @@ def _found(seen: Sequence[HostSurvey], objection: Callable[[Content], str], desc
 def _unsearched(seen: Sequence[HostSurvey]) -> Iterator[str]:
     """Say where the search may have missed backups."""
     if links := [f"host://{s.name}{path}" for s in seen for path in s.broken_links]:
-        yield f"backups may be behind these broken links, so mount their targets: {choice.some(links)}"
+        yield f"these links lead to nothing; if backups belong there, mount their disk: {choice.some(links)}"
     if hosts := [s.name for s in seen if s.backups_unlisted]:
         yield (
             f"the search for backups on {listed(hosts)} did not finish, perhaps because a mount hangs: "

@@ -81,7 +81,7 @@ def metrics(facts: Facts) -> Iterator[Problem | NotChecked]:
 
 def _slowness(member: MemberState) -> str:
     if member.logged_sync:
-        return f"in the last half minute, several fsyncs of its log took about {duration(member.logged_sync)}"
+        return f"in the last half minute, the slow fsyncs of its log took {duration(member.logged_sync)} on average"
     if member.recent_sync >= STALLING:
         return f"an fsync of its log takes {duration(member.recent_sync)}"
     if not (seen := member.metrics):

@@ -27,6 +27,8 @@ SAMPLE = 3
 """Seconds between two readings of the metrics."""
 _LOST_IN_SYNCS = 5
 """Seconds that several syncs in the recent log must have taken together. etcd logs each that takes over a second."""
+_ONE_STALL = 15
+"""Seconds from which one sync counts alone: a second one like it would not fit into the recent log."""
 _SYNC = "etcd_disk_wal_fsync_duration_seconds"
 
 
@@ -85,7 +87,8 @@ def _logged_sync(visit: Visit) -> Collecting[float | None]:
     for took in re.findall(r'"took": ?"([^"]*)"', answers["syncs"].out):
         with contextlib.suppress(ValueError):
             seconds.append(parse_duration(took))
-    return statistics.fmean(seconds) if len(seconds) > 1 and sum(seconds) >= _LOST_IN_SYNCS else None
+    enough = _LOST_IN_SYNCS if len(seconds) > 1 else _ONE_STALL
+    return statistics.fmean(seconds) if sum(seconds) >= enough else None
 
 
 def _other_host_at_its_url(visit: Visit) -> str:

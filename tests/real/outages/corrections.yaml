@@ -5,4 +5,4 @@ disk-slow-without-metrics:
     systemd-run --collect --unit=slow strace -fqq -o /dev/null -e trace=fdatasync -e inject=fdatasync:delay_enter=2500000 -p "$(pgrep -x etcd)"; sleep 20
   until: logs etcd 'slow fdatasync'
   undo: mv /root/curl /usr/bin/curl; systemctl stop slow || true
-  names: ['disk', 'several fsyncs']
+  names: ['disk', 'slow fsyncs']

@@ -193,18 +193,21 @@ def test_the_newest_snapshots(tmp_path: Path) -> None:
     assert found == [Backup(f"{tmp_path}/etcd {n}.db", 20_000, 1000 + n) for n in (4, 3, 2, 1, 0)]
 
 
-def test_the_search_for_snapshots_names_broken_links(tmp_path: Path) -> None:
-    usual, unmounted = tmp_path / "backup", tmp_path / "backups"
-    (usual / "etc").mkdir(parents=True)
-    (usual / "etcd-1.db").touch()
-    (usual / "latest.db").symlink_to("etcd-1.db")
-    links = [unmounted, usual / "etcd 2.db", usual / "2026-04-09", usual / "etc/mtab"]
-    for link in links:
-        link.symlink_to(tmp_path / "not mounted")
-    found = sh(tmp_path, questions.BACKUPS, str(usual), str(unmounted))
-    found = Result(found.code, found.out.replace(str(tmp_path), ""))
-    assert questions.broken_links(found) == ["/backup/2026-04-09", "/backup/etcd 2.db", "/backups"]
-    assert {one.path for one in questions.backups(found)} == {"/backup/etcd-1.db", "/backup/latest.db"}
+def test_the_search_for_snapshots_names_links_that_lead_to_nothing(tmp_path: Path) -> None:
+    hiding = ["backup/2026/04", "backup/etcd 2.db", "backup/nfs", "backups"]
+    for name in (*hiding, "backup/2026-04-09/etc/mtab", "backup/mysql-2026-04-01.sql.gz"):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).symlink_to(tmp_path / "not mounted")
+        os.utime(tmp_path / name, (1, 1), follow_symlinks=False)
+    (tmp_path / "mount point").mkdir()
+    (tmp_path / "backup/weekly").symlink_to(tmp_path / "mount point")
+    (tmp_path / "backup/latest").symlink_to("2026-04-09")
+    for number in range(2001):
+        (tmp_path / f"backup/etcd-{number}.db").touch()
+    found = sh(tmp_path, questions.BACKUPS, f"{tmp_path}/backup", f"{tmp_path}/backups")
+    found = Result(found.code, found.out.replace(f"{tmp_path}/", "/"))
+    assert questions.broken_links(found) == sorted(f"/{name}" for name in (*hiding, "backup/weekly"))
+    assert len(questions.backups(found)) == 2000
 
 
 def test_a_database_names_its_members(tmp_path: Path) -> None:

@@ -69,6 +69,7 @@ LOGS = {"services": {"services": {"etcd": {"recent_log": ["crictl", "logs"]}}}}
     [
         (["2s", "3s", "2.5s"], 2.5),
         (["1m2s", "2s"], 32),
+        (["1m2.5s"], 62.5),
         (["9s"], None),
         (["1s", "2s"], None),
         (["soon"], None),
