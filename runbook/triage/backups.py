@@ -106,7 +106,7 @@ def _unsearched(seen: Sequence[HostSurvey]) -> Iterator[str]:
     if hosts := [s.name for s in seen if s.backups_unlisted]:
         yield (
             f"the search for backups on {listed(hosts)} did not finish, perhaps because a mount hangs: "
-            "name their directory with --snapshot host://NAME/DIRECTORY"
+            "if backups are there, name their directory with --snapshot host://NAME/DIRECTORY"
         )
 
 

@@ -79,6 +79,9 @@ def test_triage_says_where_it_could_not_look_for_backups(desk):
     on(desk, "m1", f"rm /opt/backup; printf '#!/bin/sh\\n%s\\n' '{hangs}' > /usr/local/bin/find")
     on(desk, "m1", "chmod +x /usr/local/bin/find; mv /opt/unmounted /opt/backup")
     assert "on m1 did not finish" in doubts()
+    advised = asked(desk, "triage", "-o", desk.home / "ways", "--snapshot", "host://m1/opt/backup")
+    desk.runbook("run", advised["ways"][0]["plan"], "--yes")
+    assert desk.get("m1", "day") == "08"
 
 
 def test_a_backup_deep_in_folders_is_found_and_restored(desk):
