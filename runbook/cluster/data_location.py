@@ -6,45 +6,21 @@ The data then looks lost or empty although it may be whole, and new data would l
 
 from __future__ import annotations
 
-import posixpath
 import re
 from dataclasses import dataclass
 
-from runbook.base.shell import load
+from runbook.base.shell import Script, load
 from runbook.base.text import printable
-from runbook.cluster import repair_files
+from runbook.cluster import mounts, repair_files
 from runbook.cluster.commands import script
 from runbook.cluster.host_config import MemberConfig
+from runbook.cluster.mounts import Mount
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result
 
-LOOK = load(__file__, "data_location", "data_location.LOOK")
+LOOK = Script("data_location.LOOK", mounts.FUNCTIONS + load(__file__, "data_location"))
 _PEER_PORT = 2380
-
-
-@dataclass(frozen=True)
-class Mount:
-    """A disk that ``file`` puts at ``point``, and that is not mounted. ``at_boot`` is False with ``noauto``."""
-
-    point: str
-    file: str
-    at_boot: bool = True
-
-    @property
-    def words(self) -> tuple[str, ...]:
-        """The command that mounts it."""
-        if self.file.endswith(".mount"):
-            return ("systemctl", "start", posixpath.basename(self.file))
-        return ("mount", self.point)
-
-    @property
-    def removal(self) -> str:
-        """How a person says that the disk is gone."""
-        return f"remove {self.file}" if self.file.endswith(".mount") else f"remove its line from {self.file}"
-
-    def __str__(self) -> str:
-        return f"{self.point} is in {self.file}, but is not mounted"
 
 
 @dataclass(frozen=True)
@@ -82,12 +58,9 @@ def answered(result: Result, member: MemberConfig | None = None) -> Location:
     """Parse the answer to :func:`question`. Only with etcd's settings is ``off_volume`` known."""
     if not result.ok:
         return Location(unknown=printable(result.tail(1)) or "no answer in time")
-    mounts: dict[str, Mount] = {}
     other, uses_it, has_database = None, False, False
     for line in result.out.splitlines():
         match [printable(word) for word in line.split("\t")]:
-            case ["unmounted", point, file, when] if point.startswith("/"):
-                mounts.setdefault(point, Mount(point, file, when != "noauto"))
             case ["open", _, _, "same"]:
                 uses_it = True
             case ["open", link, path, "other"] if re.fullmatch(r"/proc/\d+/fd/\d+", link):
@@ -95,7 +68,7 @@ def answered(result: Result, member: MemberConfig | None = None) -> Location:
             case ["database"]:
                 has_database = True
     off_volume = _off_volume(member, uses_it) if member else ""
-    return Location(tuple(mounts.values()), None if uses_it else other, off_volume, has_database)
+    return Location(mounts.unmounted(result), None if uses_it else other, off_volume, has_database)
 
 
 def _off_volume(member: MemberConfig, uses_data_directory: bool) -> str:

@@ -1,44 +1,11 @@
 # Arguments: data directory, WAL directory, etcd's peer port, and optionally another root for /etc and the mount table.
 # Read-only. Prints lines with tabs between the fields:
-#   unmounted POINT FILE auto|noauto   FILE puts a disk at POINT, which would hold the data or the log
+#   unmounted ...                      see mounts.sh; that disk would hold the data or the log
 #   database                           the data directory has a database
 #   open LINK PATH same|other          a database that the running etcd has open, and whether it is that one
 
 export LC_ALL=C
-data=$1 wal=$2 port=$3 root=${4:-} tab=$(printf '\t')
-
-# Prints POINT, FILE, SOURCE and OPTIONS. A distribution ships units that nobody has enabled, such as tmp.mount.
-configured() {
-  awk '$1 !~ /^#/ && $2 ~ /^\// { line = $2 "\t/etc/fstab\t" $1 "\t" $4; gsub(/\\040/, " ", line); print line }' \
-    "$root/etc/fstab"
-  own=$root/etc/systemd/system
-  for file in "$own"/*.mount "$own"/*.wants/*.mount "$own"/*.requires/*.mount "$root"/run/systemd/system/*.mount; do
-    [ -f "$file" ] && [ ! -c "$own/${file##*/}" ] || continue
-    FILE=${file#"$root"} awk -F '[ \t]*=[ \t]*' '{ gsub(/^[ \t]+|[ \t\r]+$/, ""); is[$1] = $2 }
-      END { if (is["Where"]) print is["Where"] "\t" ENVIRON["FILE"] "\t" is["What"] "\t" is["Options"] }' "$file"
-  done
-} 2> /dev/null
-
-is_mounted() {
-  POINT=$1 awk '{ point = $5; gsub(/\\040/, " ", point) }
-    point == ENVIRON["POINT"] && !/ - autofs / { found = 1 } END { exit !found }' "$root/proc/self/mountinfo"
-}
-
-# Arguments: a path, and whether to follow a bind mount to its source. Unrelated mount points are left alone, because
-# that would hang on a dead NFS server.
-unmounted_above() {
-  real=$(readlink -m -- "$1")
-  printf '%s\n' "$mounts" | while IFS=$tab read -r point file source options; do
-    point=${point%/}
-    case $1/$real/ in */"${point##*/}"/*) ;; *) continue ;; esac
-    [ -n "$point" ] || continue
-    point=$(readlink -m -- "$point")
-    case $real/ in "$point"/*) ;; *) continue ;; esac
-    case $2,$options, in follow*,bind,* | follow*,rbind,*) unmounted_above "$source" no ;; esac
-    case ,$options, in *,x-systemd.automount,*) when=auto ;; *,noauto,*) when=noauto ;; *) when=auto ;; esac
-    is_mounted "$point" || printf 'unmounted\t%s\t%s\t%s\n' "$point" "$file" "$when"
-  done
-}
+data=$1 wal=$2 port=$3 root=${4:-}
 
 [ ! -s "$data/member/snap/db" ] || echo database
 mounts=$(configured | sort)

@@ -24,6 +24,7 @@ from runbook.discovery import backup_writer, fresh_hosts, worker_logins
 from runbook.discovery.draft import StoredNodes, preview_command, run_command
 from runbook.discovery.duplicate_hosts import refuse_twins, twice
 from runbook.discovery.host_problems import with_problems
+from runbook.discovery.missed_backups import missed_backups
 from runbook.discovery.observations import survey
 from runbook.discovery.output_file import NO_PLAN, NOTHING
 from runbook.discovery.plan_writer import render
@@ -279,6 +280,8 @@ def _mind_snapshot(draft: Draft, found: Source, seen: Sequence[HostSurvey]) -> N
         perhaps = f"; the newest file found on the hosts is {newest}" if newest else ""
         todo = "no --snapshot was given: replace the placeholder in spec.snapshot.from"
         draft.warn("no snapshot", f"{todo}{perhaps}; `runbook triage` shows whether a disk has newer data")
+        for warning in missed_backups(seen):
+            draft.warn("no snapshot", warning)
 
 
 def _complete(draft: Draft, asked: Request) -> str:

@@ -1,14 +1,18 @@
 # Arguments: directories. Prints the newest files in them and their folders: seconds since the epoch, bytes, path.
-# Also prints "broken" and the path of each link that leads nowhere, or to an empty folder such as a mount point.
+# Also prints "broken" and the path of each link that leads nowhere, or to an empty folder such as a mount point,
+# and the disks that are not mounted there; see mounts.sh.
 
 export LC_ALL=C
-for top in "$@"; do
-  for link in "$top" "$top"/*; do
-    if [ -L "$link" ] && [ -d "$link" ] && [ -z "$(ls -A "$link/" 2> /dev/null)" ]; then printf 'broken %s\n' "$link"; fi
+search() {
+  for top in "$@"; do
+    for link in "$top" "$top"/*; do
+      if [ -L "$link" ] && [ -d "$link" ] && [ -z "$(ls -A "$link/" 2> /dev/null)" ]; then printf 'broken %s\n' "$link"; fi
+    done
+    set -- "$@" "$top"/*/*[0-9][0-9]*/*[0-9][0-9]*/ # such as etcd/2026/04/
   done
-  set -- "$@" "$top"/*/*[0-9][0-9]*/*[0-9][0-9]*/ # such as etcd/2026/04/
-done
-find -L "$@" -maxdepth 3 -name member -prune -o -type l -exec stat -c 'broken %n' {} + \
-  -o -type f ! -name '*.log' ! -name '*.json' -exec stat -L -c '%Y %s %n' {} + 2> /dev/null |
-  sort -rn | awk '$1 == "broken" ? links++ < 2000 : files++ < 2000'
-:
+  find -L "$@" -maxdepth 3 -name member -prune -o -type l -exec stat -c 'broken %n' {} + \
+    -o -type f ! -name '*.log' ! -name '*.json' -exec stat -L -c '%Y %s %n' {} + 2> /dev/null |
+    sort -rn | awk '$1 == "broken" ? links++ < 2000 : files++ < 2000'
+}
+
+search "$@" && unmounted_around "$@"

@@ -14,9 +14,10 @@ from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json, from_yaml
 from runbook.checks.preflight import etcd_tools
 from runbook.checks.preflight.members import statuses
-from runbook.cluster import api_leases, etcd, kubernetes, member_database, node_listing
+from runbook.cluster import api_leases, etcd, kubernetes, member_database, mounts, node_listing
 from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig, MemberConfig
 from runbook.cluster.member_database import Written
+from runbook.cluster.mounts import Mount
 from runbook.discovery import client_certificate
 from runbook.discovery import questions as asks
 from runbook.discovery.client_certificate import Choice
@@ -82,6 +83,8 @@ class HostSurvey:
     backups: tuple[Backup, ...] = ()
     broken_links: tuple[str, ...] = ()
     """Those in the usual directories for backups."""
+    backup_disks: tuple[Mount, ...] = ()
+    """Those that are not mounted at, above or in these directories."""
     backups_unlisted: bool = False
     """The search for backups did not finish."""
     client: Choice = field(default_factory=Choice)
@@ -426,8 +429,13 @@ def third(seen: HostSurvey, answers: Mapping[str, Result], snapshot: str = "") -
     if config := answers.get("kubeadm"):
         seen = replace(seen, kubeadm=_kubeadm(config))
     if lying := answers.get("backups"):
-        backups, links = tuple(asks.backups(lying)), tuple(asks.broken_links(lying))
-        seen = replace(seen, backups=backups, broken_links=links, backups_unlisted=not lying.ok)
+        seen = replace(
+            seen,
+            backups=tuple(asks.backups(lying)),
+            broken_links=tuple(asks.broken_links(lying)),
+            backup_disks=mounts.unmounted(lying),
+            backups_unlisted=not lying.ok,
+        )
     return seen
 
 

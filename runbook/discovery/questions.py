@@ -13,11 +13,11 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import cached_property
 
-from runbook.base.shell import load
+from runbook.base.shell import Script, load
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, Untrusted, from_yaml, whole
 from runbook.checks.preflight import host_locks
-from runbook.cluster import clients, distributions, etcd, k3s_server, kubelet_settings, node_listing, tools
+from runbook.cluster import clients, distributions, etcd, k3s_server, kubelet_settings, mounts, node_listing, tools
 from runbook.cluster.host_config import HostConfig
 from runbook.discovery import units
 from runbook.hosts.commands import script
@@ -67,7 +67,7 @@ f=$1
 {file_kind.LOOK}"""
 """Argument: path of the snapshot. Prints the kind of file."""
 
-BACKUPS = load(__file__, "newest_snapshots", "questions.BACKUPS")
+BACKUPS = Script("questions.BACKUPS", mounts.FUNCTIONS + load(__file__, "newest_snapshots"))
 
 
 def first() -> list[Command]:

@@ -16,6 +16,7 @@ from runbook.base.errors import NextStep, Refused, RunbookError, UsageError
 from runbook.base.packing import READABLE
 from runbook.cluster.member_database import Written, written
 from runbook.discovery import stored_snapshot
+from runbook.discovery.missed_backups import missed_backups
 from runbook.discovery.observations import HostSurvey
 from runbook.discovery.questions import Stat
 from runbook.hosts.commands import ssh_command
@@ -122,7 +123,7 @@ class Named:
             f"--snapshot host://{self.node}{self.path}: {_instead(stat, name, there.place.host)}",
             reference="snapshot-not-found",
             true="no host is changed, and no plan was written",
-            means=f"there is no snapshot at that path; {candidates}",
+            means="; ".join(("there is no snapshot at that path", candidates, *missed_backups(seen))),
             next=(look, *(NextStep(again(url), "if this is the right one") for url in others)),
         )
 

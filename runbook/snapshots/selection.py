@@ -99,12 +99,20 @@ def find(
     if not own_only and (backups := choice.listed(store, listed)):
         intact, chosen = newest_good(store, backups, reference.moment)
         return _of_another_tool(intact.backup.entry, chosen)
-    if not own_only and not (listed.items or listed.orphans) and (places := choice.unsearched(store, ())):
-        what = f"{store.url} has no snapshot, but these folders or links were not searched: {_listed(places)}"
-        raise NoneFits(what, choice.NAME_ONE)
+    if not own_only and not (listed.items or listed.orphans):
+        _refuse_unsearched(store)
     newest = usable(store, listed, reference.moment, now, cluster)[0]
     refuse_gap(store, listed, newest, reference.moment)
     return Found(newest.name, newest, newest.stored.size, newest.taken, listed)
+
+
+def _refuse_unsearched(store: Store) -> None:
+    """Raise NoneFits if a store that looks empty may have backups that were not seen."""
+    if disks := store.missing_disks():
+        raise NoneFits(f"{store.url} has no snapshot; {'; '.join(disks)}", "mount the disk, and try again")
+    if places := choice.unsearched(store, ()):
+        what = f"{store.url} has no snapshot, but these folders or links were not searched: {_listed(places)}"
+        raise NoneFits(what, choice.NAME_ONE)
 
 
 def newest_good(
@@ -129,10 +137,12 @@ def newest_good(
         found = choice.choose((one for one in backups if not until or names.taken(one.entry) <= until), too_new)
     except OSError as error:
         raise StoreTrouble(f"cannot read the backups in {store.url}: {error}", "no partial copy was kept") from error
+    disks = choice.missing_disks(store)
     if not found.chosen:
         what = f"{store.url} has no usable backup{f' taken up to {utc(until)}' if until else ''}"
-        raise NoneFits(f"{what}: {found.passed_over()}" if found.skipped else what, "look for backups in another place")
-    return found.chosen, replace(found, unsearched=choice.unsearched(store, backups))
+        what = f"{what}: {found.passed_over()}" if found.skipped else what
+        raise NoneFits("; ".join((what, *(one.saw for one in disks))), "look for backups in another place")
+    return found.chosen, replace(found, unsearched=choice.unsearched(store, backups), missing_disks=disks)
 
 
 def _of_another_tool(entry: Entry, chosen: Choice | None = None) -> Found:

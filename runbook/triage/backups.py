@@ -12,10 +12,10 @@ from dataclasses import replace
 from functools import partial
 
 from runbook.base.errors import Refused
-from runbook.base.text import listed
 from runbook.checks.preflight.backups_cluster import ca_question
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.discovery import stored_snapshot
+from runbook.discovery.missed_backups import missed_backups
 from runbook.discovery.observations import HostSurvey
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
@@ -43,7 +43,7 @@ def chosen(
 ) -> Source:
     """Return the newest good backup. Its ``damage`` names the skipped files."""
     source = c.snapshot
-    if not (source.unread or any(s.backups or s.broken_links or s.backups_unlisted for s in seen)):
+    if not (source.unread or any(s.backups for s in seen) or any(missed_backups(seen))):
         return source
     cas = [answer.out for (answer,) in hosts.ask({n.name: [ca_question(n)] for n in nodes}).values()]
     # Only kubeadm's ConfigMap proves that a disk does not hold an empty cluster, which has a UID of its own.
@@ -56,7 +56,7 @@ def chosen(
         bare = {m.name for m in c.members if m.bare}  # no plan has such a host
         searched = [s for s in seen if s.name and s.name not in bare]
         found = _found(searched, objection, described)
-        doubts = (source.damage, found.damage, *_unsearched(searched))
+        doubts = (source.damage, found.damage, *missed_backups(searched))
         source = replace(found, damage="; ".join(filter(None, doubts)), searched=True)
     return replace(source, store=c.snapshot.store)
 
@@ -97,17 +97,6 @@ def _found(seen: Sequence[HostSurvey], objection: Callable[[Content], str], desc
     if found.chosen:
         return described(found.chosen, found)
     return Source(damage=f"no backup on the hosts can be used: {found.passed_over()}" if found.skipped else "")
-
-
-def _unsearched(seen: Sequence[HostSurvey]) -> Iterator[str]:
-    """Say where the search may have missed backups."""
-    if links := [f"host://{s.name}{path}" for s in seen for path in s.broken_links]:
-        yield f"these links lead to nothing; if backups belong there, mount their disk: {choice.some(links)}"
-    if hosts := [s.name for s in seen if s.backups_unlisted]:
-        yield (
-            f"the search for backups on {listed(hosts)} did not finish, perhaps because a mount hangs: "
-            "if backups are there, name their directory with --snapshot host://NAME/DIRECTORY"
-        )
 
 
 def _lying(seen: Sequence[HostSurvey], held: contextlib.ExitStack) -> Iterator[Backup]:

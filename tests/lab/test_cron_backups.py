@@ -84,6 +84,26 @@ def test_triage_says_where_it_could_not_look_for_backups(desk):
     assert desk.get("m1", "day") == "08"
 
 
+def test_a_disk_with_backups_that_is_not_mounted_is_named(desk):
+    unmounted = "/opt/backup is in /etc/fstab, but is not mounted"
+    on(desk, "m1", f"{DESTROY}; systemctl start kubelet; mv /opt/backup /srv/.disk; mkdir /opt/backup")
+    on(desk, "m1", "echo '/srv/.disk /opt/backup none bind,nofail 0 0' >> /etc/fstab")
+    assert unmounted in json.dumps(asked(desk, "triage", "-o", desk.home / "ways")["warnings"])
+    assert unmounted in json.dumps(asked(desk, "init", "-o", desk.plan)["warnings"])
+    given = ("--snapshot", "host://m1/opt/backup", "-o", desk.plan, "--force")
+    assert unmounted in json.dumps(asked(desk, "init", *given))
+
+    on(desk, "m1", "cp /srv/.disk/*-07.db.gz /opt/backup")  # from the time before the disk was added
+    assert unmounted in json.dumps(asked(desk, "init", *given)["warnings"])
+    assert unmounted in desk.runbook("preview", "--check", desk.plan, "--output=json").stdout
+
+    on(desk, "m1", "mount /opt/backup")
+    found = asked(desk, "triage", "-o", desk.home / "ways")
+    assert unmounted not in json.dumps(found)
+    desk.runbook("run", found["ways"][0]["plan"], "--yes")
+    assert desk.get("m1", "day") == "08"
+
+
 def test_a_backup_deep_in_folders_is_found_and_restored(desk):
     folder = "/var/backups/etcd/2026/04/08"
     on(desk, "m1", f"mkdir -p {folder}; mv /opt/backup/*-08.db.gz '{folder}/etcd (m1).db.gz'; {DESTROY}")

@@ -17,7 +17,7 @@ from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.times import parse_time
 from runbook.snapshots import catalogue
 from runbook.snapshots.followed import segment
-from runbook.snapshots.foreign.choice import Backup
+from runbook.snapshots.foreign.choice import Backup, missing_disks
 from runbook.snapshots.foreign.names import taken
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.reader import beside
@@ -55,7 +55,7 @@ class Base:
     unread: Sequence[catalogue.Item] = ()
     faulty: Sequence[catalogue.Item] = ()
     warnings: tuple[ChoiceWarning, ...] = ()
-    """About the newer backups of another tool that were skipped."""
+    """About newer backups that were skipped, or that may not have been seen."""
 
     def end_after(self, later: Sidecar) -> segment.Header | None:
         """Return the end of the log if it reaches a later snapshot, and no restore is between.
@@ -88,7 +88,11 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
     good = usable(store, listed, None, now, cluster)
     every = [Base(store, one, listed.segments(one.name), listed.unread(one.cluster, one.taken)) for one in good]
     latest = _time(until)
-    every = [replace(base, faulty=listed.faulty(base.sidecar.cluster, base.sidecar.taken, latest)) for base in every]
+    disks = missing_disks(store)
+    every = [
+        replace(base, faulty=listed.faulty(base.sidecar.cluster, base.sidecar.taken, latest), warnings=disks)
+        for base in every
+    ]
     if followed and not (every := [base for base in every if base.segments]):
         raise Refused(f"no snapshot in {store.url} has a followed log", reference="followed-log-missing")
     early = [base for base in every if (base.sidecar.name == name if name else _is_before(base.sidecar, until))]

@@ -93,6 +93,7 @@ class Choice:
     chosen: Intact | None
     skipped: tuple[Skipped, ...] = ()
     unsearched: tuple[str, ...] = ()
+    missing_disks: tuple[ChoiceWarning, ...] = ()
 
     def passed_over(self) -> str:
         """Name the skipped files with their faults."""
@@ -108,7 +109,7 @@ class Choice:
         if self.unsearched:
             saw = f"these folders or links were not searched, and may have newer backups: {some(self.unsearched)}"
             found.append(ChoiceWarning(UNSEARCHED, saw, NAME_ONE))
-        return tuple(found)
+        return (*found, *self.missing_disks)
 
 
 def some(words: Sequence[str]) -> str:
@@ -160,6 +161,12 @@ def unsearched(store: Store, backups: Iterable[Backup]) -> tuple[str, ...]:
     known = {"lost+found", *(one.entry.name.partition("/")[0] for one in backups)}
     folders = (f"{name}/" for name in store.folders() if name not in known and not names.has_date(name))
     return tuple(sorted(filter(names.may_be_backup, (*folders, *store.unfollowed_links()))))
+
+
+def missing_disks(store: Store) -> tuple[ChoiceWarning, ...]:
+    """Return the warnings about a store's disks that are not mounted, whoever wrote it. Raises StoreTrouble."""
+    do = "note the date of the newest backup there, mount the disk, and compare"
+    return tuple(ChoiceWarning(UNSEARCHED, saw, do) for saw in store.missing_disks())
 
 
 def choose(backups: Iterable[Backup], objection: Callable[[Content], str] = lambda _: "") -> Choice:

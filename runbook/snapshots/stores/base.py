@@ -101,6 +101,10 @@ class Store(ABC):
         """Return the paths of the symbolic links behind which :meth:`tree` misses files."""
         return []
 
+    def missing_disks(self) -> list[str]:
+        """Return a warning for each disk that would hold the store or a folder of it, and is not mounted."""
+        return []
+
     @abstractmethod
     def read(self, name: str) -> Iterator[bytes]:
         """Yield the file in pieces. Raises NotThere."""

@@ -15,6 +15,7 @@ from typing import IO
 from runbook.base.shell import load
 from runbook.base.untrusted import whole
 from runbook.base.waits import WAITS
+from runbook.cluster import mounts
 from runbook.hosts import remote_command, remote_script
 from runbook.hosts.address import Address
 from runbook.hosts.commands import ssh_command
@@ -86,6 +87,11 @@ class HostFiles(Store):
     def unfollowed_links(self) -> list[str]:
         """See :class:`Store`. These are the broken ones, such as those to a disk that is not mounted."""
         return self._ask("list", BROKEN_LINKS).out.splitlines()
+
+    def missing_disks(self) -> list[str]:
+        """See :class:`Store`."""
+        found = mounts.unmounted(self._ask("list", mounts.AROUND))
+        return [mounts.hidden_backups(mount, self._link.address.name) for mount in found]
 
     def typed(self, verb: str, name: str = "", plan: str = "") -> str:
         """See :class:`Store`. `snapshot list` would need a backup plan for this very directory."""

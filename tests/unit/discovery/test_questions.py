@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.cluster import distributions, member_database, tools
+from runbook.cluster import distributions, member_database, mounts, tools
 from runbook.discovery import questions
 from runbook.discovery.questions import Backup, HostFiles, Stat
 from runbook.hosts.commands import script
@@ -208,6 +208,34 @@ def test_the_search_for_snapshots_names_links_that_lead_to_nothing(tmp_path: Pat
     found = Result(found.code, found.out.replace(f"{tmp_path}/", "/"))
     assert questions.broken_links(found) == sorted(f"/{name}" for name in (*hiding, "backup/weekly"))
     assert len(questions.backups(found)) == 2000
+
+
+@pytest.mark.parametrize(
+    ("point", "mounted", "is_named"),
+    [
+        ("/d/backup", "", True),
+        ("/d", "", True),
+        ("/d/backup/nfs", "", True),
+        ("/d/backup", "/d/backup rw - autofs", True),
+        ("/d/backup", "/d/backup rw - nfs4", False),
+        ("/d/backup/nfs", "/d/backup/nfs rw - nfs4", False),
+        ("/d/backup-of-mysql", "", False),
+        ("/e/backup", "", False),
+    ],
+)
+def test_the_search_for_snapshots_names_disks_that_are_not_mounted(host: Path, point, mounted, is_named) -> None:
+    (host / "proc/self").mkdir()
+    (host / "proc/self/mountinfo").write_text(f"1 1 8:1 / {mounted} source rw\n")
+    (host / "etc/fstab").write_text(f"nas:/etcd {point} nfs nofail 0 0\n")
+    found = sh(host, questions.BACKUPS.replace("root=''", f"root='{host}'"), "/d/backup")
+    assert found.ok
+    assert [mount.point for mount in mounts.unmounted(found)] == ([point] if is_named else [])
+
+
+def test_the_search_for_snapshots_fails_without_awk(host: Path) -> None:
+    (host / "sbin/awk").write_text("#!/bin/sh\nexit 127\n")
+    (host / "sbin/awk").chmod(0o755)
+    assert not sh(host, questions.BACKUPS, f"{host}/backup").ok
 
 
 def test_a_database_names_its_members(tmp_path: Path) -> None:

@@ -139,3 +139,15 @@ def test_a_newer_snapshot_without_a_valid_sidecar_is_named(mock, sidecar):
     for until in ("", "2026-04-09T13:30:00Z", "95", "before-delete:namespace/shop"):
         assert [item.name for item in bases(store, "prod", until)[0].faulty] == [new]
     assert not bases(store, "prod", "2026-04-09T12:30:00Z")[0].faulty
+
+
+def test_a_disk_that_is_not_mounted_is_named_beside_snapshots_of_runbook(mock, monkeypatch):
+    stored(mock, 1)
+    store = mock.open()
+    monkeypatch.setattr(store, "missing_disks", lambda: ["the disk"])
+    reference = Reference(store.url)
+    for warnings in (
+        choice_warnings.about(store, reference, find(store, reference, NOW)),
+        bases(store, "", "")[0].warnings,
+    ):
+        assert [(one.id, one.saw) for one in warnings] == [("folders-unsearched", "the disk")]

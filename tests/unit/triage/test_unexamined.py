@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from runbook.cluster.data_location import Location, Mount, OpenDatabase
+from runbook.cluster.data_location import Location, OpenDatabase
+from runbook.cluster.mounts import Mount
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Data
 from runbook.survey.facts.snapshot import Source

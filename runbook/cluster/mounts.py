@@ -1,0 +1,53 @@
+"""Disks that a host's /etc/fstab or mount units name, and that are not mounted."""
+
+from __future__ import annotations
+
+import posixpath
+from dataclasses import dataclass
+
+from runbook.base.shell import Script, load
+from runbook.base.text import printable
+from runbook.model.step import Result
+
+FUNCTIONS = load(__file__, "mounts")
+AROUND = Script("mounts.AROUND", f'{FUNCTIONS}unmounted_around "$@"\n')
+"""Arguments: directories."""
+
+
+@dataclass(frozen=True)
+class Mount:
+    """A disk that ``file`` puts at ``point``, and that is not mounted. ``at_boot`` is False with ``noauto``."""
+
+    point: str
+    file: str
+    at_boot: bool = True
+
+    @property
+    def words(self) -> tuple[str, ...]:
+        """The command that mounts it."""
+        if self.file.endswith(".mount"):
+            return ("systemctl", "start", posixpath.basename(self.file))
+        return ("mount", self.point)
+
+    @property
+    def removal(self) -> str:
+        """How a person says that the disk is gone."""
+        return f"remove {self.file}" if self.file.endswith(".mount") else f"remove its line from {self.file}"
+
+    def __str__(self) -> str:
+        return f"{self.point} is in {self.file}, but is not mounted"
+
+
+def unmounted(result: Result) -> tuple[Mount, ...]:
+    """Return the disks that the script's functions have named, in the order in which they must be mounted."""
+    found: dict[str, Mount] = {}
+    for line in result.out.splitlines():
+        match [printable(word) for word in line.split("\t")]:
+            case ["unmounted", point, file, when] if point.startswith("/"):
+                found.setdefault(point, Mount(point, file, when != "noauto"))
+    return tuple(found.values())
+
+
+def hidden_backups(mount: Mount, host: str) -> str:
+    """Warn of a disk in a place for backups."""
+    return f"on {host}, {mount}: that disk may have newer backups, and mounting it hides the files that are there now"

@@ -1,0 +1,58 @@
+# Functions that find disks that are not mounted. They need `mounts=$(configured | sort)`, and read /etc and the mount
+# table below $root. They print lines with tabs between the fields:
+#   unmounted POINT FILE auto|noauto   FILE puts a disk at POINT
+
+root='' tab=$(printf '\t')
+
+# Prints POINT, FILE, SOURCE and OPTIONS. A distribution ships units that nobody has enabled, such as tmp.mount.
+configured() {
+  awk '$1 !~ /^#/ && $2 ~ /^\// { line = $2 "\t/etc/fstab\t" $1 "\t" $4; gsub(/\\040/, " ", line); print line }' \
+    "$root/etc/fstab"
+  own=$root/etc/systemd/system
+  for file in "$own"/*.mount "$own"/*.wants/*.mount "$own"/*.requires/*.mount "$root"/run/systemd/system/*.mount; do
+    [ -f "$file" ] && [ ! -c "$own/${file##*/}" ] || continue
+    FILE=${file#"$root"} awk -F '[ \t]*=[ \t]*' '{ gsub(/^[ \t]+|[ \t\r]+$/, ""); is[$1] = $2 }
+      END { if (is["Where"]) print is["Where"] "\t" ENVIRON["FILE"] "\t" is["What"] "\t" is["Options"] }' "$file"
+  done
+} 2> /dev/null
+
+is_mounted() {
+  POINT=$1 awk '{ point = $5; gsub(/\\040/, " ", point) }
+    point == ENVIRON["POINT"] && !/ - autofs / { found = 1 } END { exit !found }' "$root/proc/self/mountinfo"
+}
+
+# Arguments: POINT, FILE and OPTIONS.
+name_if_unmounted() {
+  case ,$3, in *,x-systemd.automount,*) when=auto ;; *,noauto,*) when=noauto ;; *) when=auto ;; esac
+  is_mounted "$1" || printf 'unmounted\t%s\t%s\t%s\n' "$1" "$2" "$when"
+}
+
+# Arguments: a path, and whether to follow a bind mount to its source. Unrelated mount points are left alone, because
+# that would hang on a dead NFS server.
+unmounted_above() {
+  real=$(readlink -m -- "$1")
+  printf '%s\n' "$mounts" | while IFS=$tab read -r point file source options; do
+    point=${point%/}
+    case $1/$real/ in */"${point##*/}"/*) ;; *) continue ;; esac
+    [ -n "$point" ] || continue
+    point=$(readlink -m -- "$point")
+    case $real/ in "$point"/*) ;; *) continue ;; esac
+    case $2,$options, in follow*,bind,* | follow*,rbind,*) unmounted_above "$source" no ;; esac
+    name_if_unmounted "$point" "$file" "$options"
+  done
+}
+
+# Arguments: directories. Names the disks that would hold one of them, or a folder in it. Call it after reading the
+# directories, because that mounts an automounted disk.
+unmounted_around() {
+  mounts=$(configured | sort)
+  for directory in "$@"; do
+    unmounted_above "$directory" follow
+    real=$(readlink -m -- "$directory")
+    printf '%s\n' "$mounts" | while IFS=$tab read -r point file source options; do
+      case ${point%/} in
+        "$directory"/* | "$real"/*) name_if_unmounted "$(readlink -m -- "$point")" "$file" "$options" ;;
+      esac
+    done
+  done
+}
