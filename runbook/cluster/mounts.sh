@@ -35,6 +35,7 @@ unmounted_above() {
     point=${point%/}
     case $1/$real/ in */"${point##*/}"/*) ;; *) continue ;; esac
     [ -n "$point" ] || continue
+    case ,$options, in *,bind,* | *,rbind,*) ;; *) ! is_mounted "$point" || continue ;; esac
     point=$(readlink -m -- "$point")
     case $real/ in "$point"/*) ;; *) continue ;; esac
     case $2,$options, in follow*,bind,* | follow*,rbind,*) unmounted_above "$source" no ;; esac
@@ -43,10 +44,11 @@ unmounted_above() {
 }
 
 # Arguments: directories. Names the disks that would hold one of them, or a folder in it. Call it after reading the
-# directories, because that mounts an automounted disk.
+# directories, because that mounts an automounted disk. cloud-init lists a scratch disk at /mnt, even if there is none.
 unmounted_around() {
-  mounts=$(configured | sort)
+  mounts=$(configured | sort | grep -v "^/mnt$tab.*comment=cloudconfig")
   for directory in "$@"; do
+    [ -n "$directory" ] || continue
     unmounted_above "$directory" follow
     real=$(readlink -m -- "$directory")
     printf '%s\n' "$mounts" | while IFS=$tab read -r point file source options; do

@@ -70,7 +70,8 @@ def _of_store(url: str, store: Store, reference: Reference) -> Source:
     if backups := choice.listed(store, listed):
         newest = max((names.taken(one.entry) for one in backups if one.entry.size), default=None)
         failed = "" if backups[0].entry.size else f"{backups[0].entry.name} (the file is empty)"
-        return Source(snapshot_part(url), unread=True, store=StoreState(store.url, newest, failed=failed))
+        unread = Source(snapshot_part(url), unread=True, store=StoreState(store.url, newest, failed=failed))
+        return _with_missing_disks(unread, store)
     good = [item.sidecar for item in listed.items if item.good and item.sidecar]
     times = [*(one.taken for one in good), *(entry.at for one in good for entry in listed.logs.get(one.name, ())[-1:])]
     state = StoreState(store.url, max(times, default=None), failed=_failed(listed))
@@ -78,7 +79,11 @@ def _of_store(url: str, store: Store, reference: Reference) -> Source:
         found = Source(url) if good and parse_recovery(url) else _of_file(url, store, reference, listed)
     except StoreTrouble as error:
         found = Source(url, damage=f"{url} was not checked: {error}", absent=not good)
-    return replace(found, store=state)
+    return replace(_with_missing_disks(found, store) if good else found, store=state)
+
+
+def _with_missing_disks(source: Source, store: Store) -> Source:
+    return replace(source, damage="; ".join(filter(None, (source.damage, *store.missing_disks()))))
 
 
 def _failed(listed: catalogue.Catalogue) -> str:

@@ -92,6 +92,8 @@ def test_a_disk_with_backups_that_is_not_mounted_is_named(desk):
     assert unmounted in json.dumps(asked(desk, "init", "-o", desk.plan)["warnings"])
     given = ("--snapshot", "host://m1/opt/backup", "-o", desk.plan, "--force")
     assert unmounted in json.dumps(asked(desk, "init", *given))
+    below = ("--snapshot", "host://m1/opt/backup/etcd?latest=verified", "-o", desk.home / "ways")
+    assert f"no directory /opt/backup/etcd; {unmounted}" in json.dumps(asked(desk, "triage", *below)["warnings"])
 
     on(desk, "m1", "cp /srv/.disk/*-07.db.gz /opt/backup")  # from the time before the disk was added
     assert unmounted in json.dumps(asked(desk, "init", *given)["warnings"])
@@ -102,6 +104,14 @@ def test_a_disk_with_backups_that_is_not_mounted_is_named(desk):
     assert unmounted not in json.dumps(found)
     desk.runbook("run", found["ways"][0]["plan"], "--yes")
     assert desk.get("m1", "day") == "08"
+
+
+def test_a_missing_disk_is_named_beside_snapshots_of_runbook(desk):
+    on(desk, "m1", "mkdir -m 700 /opt/own; echo '/srv/.disk /opt/own none bind,nofail 0 0' >> /etc/fstab")
+    asked(desk, "init", "--kind", "backup", "--store", "host://m1/opt/own", "-o", desk.plan)
+    desk.runbook("snapshot", "save", desk.plan)
+    found = asked(desk, "triage", "--snapshot", "host://m1/opt/own?latest=verified")
+    assert "/opt/own is in /etc/fstab, but is not mounted" in json.dumps(found["warnings"])
 
 
 def test_a_backup_deep_in_folders_is_found_and_restored(desk):

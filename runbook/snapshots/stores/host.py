@@ -33,6 +33,8 @@ from runbook.snapshots.stores.base import NO_DIRECTORY, AlreadyThere, Entry, Not
 
 SECONDS = 60.0
 """Timeout for a command, including the one that gives a file its name."""
+MOUNTS_SECONDS = 5.0
+"""Timeout for the question which disks are not mounted."""
 SLOWEST = 20e6
 """The minimum speed of a host's disk, in bytes per second, for writing a file and for reading it to hash it."""
 CHUNK = 1 << 20
@@ -90,8 +92,8 @@ class HostFiles(Store):
 
     def missing_disks(self) -> list[str]:
         """See :class:`Store`."""
-        found = mounts.unmounted(self._ask("list", mounts.AROUND))
-        return [mounts.hidden_backups(mount, self._link.address.name) for mount in found]
+        with self._mutex:
+            return [mounts.hidden_backups(mount, self._link.address.name) for mount in self._unmounted()]
 
     def typed(self, verb: str, name: str = "", plan: str = "") -> str:
         """See :class:`Store`. `snapshot list` would need a backup plan for this very directory."""
@@ -100,6 +102,10 @@ class HostFiles(Store):
     def close(self) -> None:
         """End the connection."""
         self._link.drop()
+
+    def _unmounted(self) -> tuple[mounts.Mount, ...]:
+        """Return the disks that the host names in time. Another mount that hangs must not stop a restore."""
+        return mounts.unmounted(self._one(mounts.AROUND, seconds=MOUNTS_SECONDS))
 
     def _listed(self, script: str) -> list[Entry]:
         result = self._ask("list", script)
@@ -153,11 +159,11 @@ class HostFiles(Store):
                 self._link.drop()
                 raise self._trouble(f"write {name} into", str(error)) from error
             result = self._one(NAME, name, word, sha256, "over" if over else "", seconds=SECONDS + sent / SLOWEST)
-        if result.code == TAKEN:
-            do = "nothing was overwritten; remove that file, or try again in a second"
-            raise AlreadyThere(f"{self.url} already has {name}", do)
-        if not result.ok:
-            raise self._trouble(f"write {name} into", result.tail(1), gone=result.code == GONE)
+            if result.code == TAKEN:
+                do = "nothing was overwritten; remove that file, or try again in a second"
+                raise AlreadyThere(f"{self.url} already has {name}", do)
+            if not result.ok:
+                raise self._trouble(f"write {name} into", result.tail(1), gone=result.code == GONE)
 
     def remove(self, name: str) -> None:
         """Remove a file and sync the directory, so that the file does not reappear."""
@@ -192,8 +198,8 @@ class HostFiles(Store):
     def _ask(self, what: str, text: str, *words: str) -> Result:
         with self._mutex:
             result = self._one(text, *words)
-        if not result.ok:
-            raise self._trouble(what, result.tail(1), gone=result.code == GONE)
+            if not result.ok:
+                raise self._trouble(what, result.tail(1), gone=result.code == GONE)
         return result
 
     def _one(self, text: str, *words: str, seconds: float = SECONDS) -> Result:
@@ -201,7 +207,14 @@ class HostFiles(Store):
         return remote_command.ask(self._link, [command])[0]
 
     def _trouble(self, what: str, said: str, *, gone: bool = False) -> StoreTrouble:
+        """Return the error with its advice. The caller holds the mutex, because the host may be asked."""
         node = self._link.address
+        if gone and (disks := self._unmounted()):
+            return StoreTrouble(
+                f"cannot {what} {self.url}: {said}; {'; '.join(map(str, disks))}",
+                f"on {node.host}, mount the disk",
+                NO_DIRECTORY,
+            )
         if gone:
             return StoreTrouble(
                 f"cannot {what} {self.url}: {said}",

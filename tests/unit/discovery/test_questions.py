@@ -224,12 +224,30 @@ def test_the_search_for_snapshots_names_links_that_lead_to_nothing(tmp_path: Pat
     ],
 )
 def test_the_search_for_snapshots_names_disks_that_are_not_mounted(host: Path, point, mounted, is_named) -> None:
-    (host / "proc/self").mkdir()
+    found = missing_disks(host, f"nas:/etcd {point} nfs nofail 0 0", mounted, "/d/backup")
+    assert found == ([point] if is_named else [])
+
+
+def missing_disks(host: Path, fstab: str, mounted: str, directory: str) -> list[str]:
+    (host / "proc/self").mkdir(exist_ok=True)
     (host / "proc/self/mountinfo").write_text(f"1 1 8:1 / {mounted} source rw\n")
-    (host / "etc/fstab").write_text(f"nas:/etcd {point} nfs nofail 0 0\n")
-    found = sh(host, questions.BACKUPS.replace("root=''", f"root='{host}'"), "/d/backup")
+    (host / "etc/fstab").write_text(fstab)
+    found = sh(host, questions.BACKUPS.replace("root=''", f"root='{host}'"), directory)
     assert found.ok
-    assert [mount.point for mount in mounts.unmounted(found)] == ([point] if is_named else [])
+    return [mount.point for mount in mounts.unmounted(found)]
+
+
+def test_the_scratch_disk_of_a_cloud_machine_is_not_missed(host: Path) -> None:
+    assert not missing_disks(host, "/dev/sdb1 /mnt auto defaults,nofail,comment=cloudconfig 0 2", "", "/mnt/backup")
+    assert missing_disks(host, "/dev/sdb1 /d auto defaults,nofail,comment=cloudconfig 0 2", "", "/d/backup") == ["/d"]
+
+
+def test_a_mounted_disk_of_the_same_name_is_not_touched(host: Path) -> None:
+    """Its server may be dead."""
+    (host / "sbin/readlink").write_text(f'#!/bin/sh\necho "$3" >> {host}/touched; echo "$3"\n')
+    (host / "sbin/readlink").chmod(0o755)
+    assert not missing_disks(host, "nas:/ /e/backup nfs hard", "/e/backup rw - nfs4", "/d/backup")
+    assert set((host / "touched").read_text().split()) == {"/d/backup"}
 
 
 def test_the_search_for_snapshots_fails_without_awk(host: Path) -> None:
