@@ -3,6 +3,7 @@
 #   unmounted ...                      see mounts.sh; that disk would hold the data or the log
 #   database                           the data directory has a database
 #   open LINK PATH same|other          a database that the running etcd has open, and whether it is that one
+# shellcheck disable=SC2034 # mounts.sh reads `root` and `mounts`
 
 export LC_ALL=C
 data=$1 wal=$2 port=$3 root=${4:-}
