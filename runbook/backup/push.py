@@ -42,6 +42,7 @@ def push(
     name = backup.name if backup else cluster
     with translate_errors([at.typed("list")]):
         at.store.trial()
+        warnings = at.store.covering_disks()
         listed = catalogue.read(at.store, datetime.now(UTC))
     baseline = Baseline() if new_cluster else Baseline.of(listed, name)
     with _proven(file, tell) as (path, proof):
@@ -66,7 +67,7 @@ def push(
             made = upload.ship(
                 at.store, _pieces(path, proof), facts, keys, compress=backup.compress if backup else True, sign=key
             )
-    warnings = [baseline.warning(made)] if made.suspect else []
+    warnings += [baseline.warning(made)] if made.suspect else []
     warnings += ["a pushed snapshot has no bundle: `snapshot save` stores one"] * bool(backup and backup.bundle)
     # An old snapshot that is good says nothing about the cluster as it is now, so it does not end the alert.
     if backup and (made.suspect or new_cluster or not listed.suspects(name, made.taken)):

@@ -67,6 +67,7 @@ def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
         store = open_store(backup.store, backup.hosts, tell)
         wrong = clock(store, backup.name, at)
         store.trial()
+        warnings += store.covering_disks()
         baseline = Baseline() if new_cluster else Baseline.read(store, backup.name)
         warnings += [wrong] if wrong else []
         enter_lab(backup.hosts)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import posixpath
+import shlex
+import subprocess
 from dataclasses import dataclass
 
 from runbook.base.shell import Script, load
@@ -12,6 +14,10 @@ from runbook.model.step import Result
 FUNCTIONS = load(__file__, "mounts")
 AROUND = Script("mounts.AROUND", f'{FUNCTIONS}unmounted_around "$@"\n')
 """Arguments: directories."""
+ABOVE = Script("mounts.ABOVE", f'{FUNCTIONS}mounts=$(configured_for_backups)\nunmounted_above "$1" follow\n')
+"""Argument: a directory."""
+SECONDS = 5.0
+"""Timeout for both. Another mount that hangs must stop neither a restore nor a backup."""
 
 
 @dataclass(frozen=True)
@@ -48,6 +54,25 @@ def unmounted(result: Result) -> tuple[Mount, ...]:
     return tuple(found.values())
 
 
+def unmounted_here(script: str, directory: str) -> tuple[Mount, ...]:
+    """Run ``AROUND`` or ``ABOVE`` on this machine. Return no disk if the script does not end in time."""
+    words = ("/bin/sh", "-c", script, "runbook", directory)
+    try:
+        ended = subprocess.run(words, input="", capture_output=True, errors="replace", timeout=SECONDS, check=False)
+    except (OSError, subprocess.TimeoutExpired):
+        return ()
+    return unmounted(Result(ended.returncode, ended.stdout))
+
+
 def hidden_backups(mount: Mount, host: str) -> str:
     """Warn of a disk in a place for backups."""
     return f"on {host}, {mount}: that disk may have newer backups, and mounting it hides the files that are there now"
+
+
+def hidden_later(mount: Mount, host: str) -> str:
+    """Warn of a disk that would cover the directory that is being written to."""
+    return (
+        f"on {host}, {mount}: what is stored now does not reach that disk, and will be hidden once it is mounted. "
+        f"Run `{shlex.join(mount.words)}` there, and store a new snapshot. "
+        f"If the disk is gone for good, {mount.removal}"
+    )

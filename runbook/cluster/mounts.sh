@@ -43,10 +43,16 @@ unmounted_above() {
   done
 }
 
+# Prints the disks that may hold backups. cloud-init lists a scratch disk at /mnt, even if there is none. Without a
+# mount table, as on a system other than Linux, every disk would look as if it were not mounted.
+configured_for_backups() {
+  [ ! -r "$root/proc/self/mountinfo" ] || configured | sort | grep -v "^/mnt$tab.*comment=cloudconfig"
+}
+
 # Arguments: directories. Names the disks that would hold one of them, or a folder in it. Call it after reading the
-# directories, because that mounts an automounted disk. cloud-init lists a scratch disk at /mnt, even if there is none.
+# directories, because that mounts an automounted disk.
 unmounted_around() {
-  mounts=$(configured | sort | grep -v "^/mnt$tab.*comment=cloudconfig")
+  mounts=$(configured_for_backups)
   for directory in "$@"; do
     [ -n "$directory" ] || continue
     unmounted_above "$directory" follow

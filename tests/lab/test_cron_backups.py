@@ -109,9 +109,22 @@ def test_a_disk_with_backups_that_is_not_mounted_is_named(desk):
 def test_a_missing_disk_is_named_beside_snapshots_of_runbook(desk):
     on(desk, "m1", "mkdir -m 700 /opt/own; echo '/srv/.disk /opt/own none bind,nofail 0 0' >> /etc/fstab")
     asked(desk, "init", "--kind", "backup", "--store", "host://m1/opt/own", "-o", desk.plan)
-    desk.runbook("snapshot", "save", desk.plan)
+    write(desk.home, {"etcd.db.gz": base64.b64decode(on(desk, "m1", "base64 /opt/backup/*-08.db.gz"))})
+    unmounted = "/opt/own is in /etc/fstab, but is not mounted"
+
+    def stored(*words):
+        return json.loads(desk.runbook("snapshot", *words, desk.plan, "--output=json").stdout)
+
+    for made in (stored("push", desk.home / "etcd.db.gz"), stored("save")):
+        assert [text for text in made["warnings"] if unmounted in text and "mount /opt/own" in text]
     found = asked(desk, "triage", "--snapshot", "host://m1/opt/own?latest=verified")
-    assert "/opt/own is in /etc/fstab, but is not mounted" in json.dumps(found["warnings"])
+    assert unmounted in json.dumps(found["warnings"])
+
+    on(desk, "m1", "mkdir -m 700 /srv/.disk; mount /opt/own")
+    on(desk, "m1", "echo '/srv/.other /opt/own/mysql none bind,nofail 0 0' >> /etc/fstab")  # hides no snapshot
+    made = stored("save")
+    assert "not mounted" not in json.dumps(made["warnings"])
+    assert made["name"] in on(desk, "m1", "ls /srv/.disk").split()
 
 
 def test_a_backup_deep_in_folders_is_found_and_restored(desk):

@@ -93,7 +93,7 @@ def begin(
     described: tuple[str, dict[str, str]],
     admit: Admit,
 ) -> tuple[Chain, list[str]]:
-    """Store a new base, without a file on the host. Return it, and warnings about its bundle.
+    """Store a new base, without a file on the host. Return it, and warnings about its disk and its bundle.
 
     ``described`` is from :meth:`Member.describe`.
     Raises the errors of the member, of the store and of ``admit``, and Refused for an empty database.
@@ -116,7 +116,7 @@ def begin(
         file.seek(0)
         pieces = iter(lambda: file.read(PIECE), b"")
         files = member.bundle() if backup.bundle else bundling.Read()
-        warnings = [files.why, *files.warnings]
+        warnings = [*store.covering_disks(), files.why, *files.warnings]
         base = upload.ship(
             *(store, pieces, facts, backup.recipients),
             compress=backup.compress,

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import IO, ClassVar
 
+from runbook.cluster import mounts
 from runbook.model.plan import StoreLocation
 from runbook.model.snapshot_url import about
 
@@ -75,6 +76,8 @@ class Store(ABC):
     """The plan file without which no command reaches this store; "" if its URL is enough."""
     endpoint = region = ""
     """Used together with the URL to reach an object store."""
+    machine = ""
+    """Where the store's directory is, as a message names it; "" for an object store."""
     at_once: ClassVar[int] = 1
     """How many small files may be read in parallel."""
 
@@ -103,7 +106,15 @@ class Store(ABC):
 
     def missing_disks(self) -> list[str]:
         """Return a warning for each disk that would hold the store or a folder of it, and is not mounted."""
-        return []
+        return [mounts.hidden_backups(mount, self.machine) for mount in self._unmounted(mounts.AROUND)]
+
+    def covering_disks(self) -> list[str]:
+        """Return a warning for each disk that is not mounted, and would hide the files that are written now."""
+        return [mounts.hidden_later(mount, self.machine) for mount in self._unmounted(mounts.ABOVE)]
+
+    def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
+        """Return the disks that a script of :mod:`mounts` names for the store's directory."""
+        return ()
 
     @abstractmethod
     def read(self, name: str) -> Iterator[bytes]:

@@ -18,6 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import quote
 
+from runbook.cluster import mounts
 from runbook.snapshots.stores.base import (
     NO_DIRECTORY,
     NUMBERED,
@@ -36,6 +37,8 @@ _PART = re.compile(r"\.(?P<name>.+)\.[0-9a-f]{8}\.part")
 
 class Files(Store):
     """The files in one directory."""
+
+    machine = "this machine"
 
     def __init__(self, path: Path) -> None:
         """``path`` is absolute."""
@@ -131,6 +134,9 @@ class Files(Store):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(self._place(name))
             self._sync()
+
+    def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
+        return mounts.unmounted_here(script, str(self.path))
 
     def _begun(self, name: str) -> tuple[Path, int]:
         """Create a temporary file and lock it. Start again if another writer removed the file before it was locked."""

@@ -33,8 +33,6 @@ from runbook.snapshots.stores.base import NO_DIRECTORY, AlreadyThere, Entry, Not
 
 SECONDS = 60.0
 """Timeout for a command, including the one that gives a file its name."""
-MOUNTS_SECONDS = 5.0
-"""Timeout for the question which disks are not mounted."""
 SLOWEST = 20e6
 """The minimum speed of a host's disk, in bytes per second, for writing a file and for reading it to hash it."""
 CHUNK = 1 << 20
@@ -65,7 +63,7 @@ class HostFiles(Store):
         enter_lab(plan)
         place = plan.node(node)
         self.url, self._dir = f"host://{node}{directory}", directory.rstrip("/")
-        self.plan = str(plan.file)
+        self.plan, self.machine = str(plan.file), place.name
         self._listing = ssh_command(place, "ls", "-l", directory)
         self._link = Link(Address.to(place.name, place.host, place.ssh))
         self._mutex = threading.Lock()
@@ -90,11 +88,6 @@ class HostFiles(Store):
         """See :class:`Store`. These are the broken ones, such as those to a disk that is not mounted."""
         return self._ask("list", BROKEN_LINKS).out.splitlines()
 
-    def missing_disks(self) -> list[str]:
-        """See :class:`Store`."""
-        with self._mutex:
-            return [mounts.hidden_backups(mount, self._link.address.name) for mount in self._unmounted()]
-
     def typed(self, verb: str, name: str = "", plan: str = "") -> str:
         """See :class:`Store`. `snapshot list` would need a backup plan for this very directory."""
         return self._listing if verb == "list" else super().typed(verb, name, plan)
@@ -103,9 +96,12 @@ class HostFiles(Store):
         """End the connection."""
         self._link.drop()
 
-    def _unmounted(self) -> tuple[mounts.Mount, ...]:
-        """Return the disks that the host names in time. Another mount that hangs must not stop a restore."""
-        return mounts.unmounted(self._one(mounts.AROUND, seconds=MOUNTS_SECONDS))
+    def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
+        with self._mutex:
+            return self._named_disks(script)
+
+    def _named_disks(self, script: str) -> tuple[mounts.Mount, ...]:
+        return mounts.unmounted(self._one(script, seconds=mounts.SECONDS))
 
     def _listed(self, script: str) -> list[Entry]:
         result = self._ask("list", script)
@@ -209,7 +205,7 @@ class HostFiles(Store):
     def _trouble(self, what: str, said: str, *, gone: bool = False) -> StoreTrouble:
         """Return the error with its advice. The caller holds the mutex, because the host may be asked."""
         node = self._link.address
-        if gone and (disks := self._unmounted()):
+        if gone and (disks := self._named_disks(mounts.AROUND)):
             return StoreTrouble(
                 f"cannot {what} {self.url}: {said}; {'; '.join(map(str, disks))}",
                 f"on {node.host}, mount the disk",

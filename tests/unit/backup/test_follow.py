@@ -28,6 +28,7 @@ from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID, namesp
 from tests.support.drills import Drills
 from tests.support.following import Site
 from tests.support.members import Member, cluster
+from tests.support.mounts import unmounted_here
 from tests.support.store import PUBLIC
 from tests.support.workload import Workload
 
@@ -104,6 +105,14 @@ def test_a_faulty_snapshot_after_the_end_of_the_log_is_named_where_it_may_have_t
     for until in (deleted + 10, "before-delete:configmap/shop/b"):
         with pytest.raises(RunbookError, match=faulty):
             site.build(f"until={until}")
+
+
+def test_a_follower_warns_if_the_disk_of_its_store_is_not_mounted(site: Site, monkeypatch, capsys) -> None:
+    unmounted_here(monkeypatch, site.home, site.shelf.path)
+    site.follow()
+    assert f"warning: on this machine, {site.shelf.path} is in /etc/fstab" in capsys.readouterr().out
+    with local_snapshot(site.plan("latest"), "again", None) as built:
+        assert [one.id for one in built.snapshot.warnings] == ["folders-unsearched"]
 
 
 def test_an_archived_log_is_replaced_by_a_new_one(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,16 @@
+"""Another /etc/fstab and mount table for the directories of this machine."""
+
+from __future__ import annotations
+
+from runbook.cluster import mounts
+
+
+def unmounted_here(monkeypatch, scratch, point):
+    """Put a disk at ``point`` that is not mounted. Return the file that stands for the mount table."""
+    root = scratch / "root"
+    for name, text in (("etc/fstab", f"nas:/etcd {point} nfs nofail 0 0\n"), ("proc/self/mountinfo", "")):
+        (root / name).parent.mkdir(parents=True)
+        (root / name).write_text(text)
+    for script in ("AROUND", "ABOVE"):
+        monkeypatch.setattr(mounts, script, getattr(mounts, script).replace("root=''", f"root='{root}'"))
+    return root / "proc/self/mountinfo"
