@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import posixpath
 import shlex
+import signal
 import subprocess
 from dataclasses import dataclass
+from subprocess import DEVNULL, PIPE
 
 from runbook.base.shell import Script, load
 from runbook.base.text import printable
@@ -55,13 +58,21 @@ def unmounted(result: Result) -> tuple[Mount, ...]:
 
 
 def unmounted_here(script: str, directory: str) -> tuple[Mount, ...]:
-    """Run ``AROUND`` or ``ABOVE`` on this machine. Return no disk if the script does not end in time."""
+    """Run ``AROUND`` or ``ABOVE`` on this machine, and return the disks that it names in time."""
     words = ("/bin/sh", "-c", script, "runbook", directory)
     try:
-        ended = subprocess.run(words, input="", capture_output=True, errors="replace", timeout=SECONDS, check=False)
-    except (OSError, subprocess.TimeoutExpired):
+        shell = subprocess.Popen(words, stdin=DEVNULL, stdout=PIPE, stderr=DEVNULL, start_new_session=True)
+    except OSError:
         return ()
-    return unmounted(Result(ended.returncode, ended.stdout))
+    with shell:
+        try:
+            printed = shell.communicate(timeout=SECONDS)[0]
+        except subprocess.TimeoutExpired as late:
+            printed = late.output or b""
+        finally:
+            if shell.returncode is None:
+                os.killpg(shell.pid, signal.SIGKILL)
+    return unmounted(Result(shell.returncode, printed.decode(errors="replace")))
 
 
 def hidden_backups(mount: Mount, host: str) -> str:
@@ -73,6 +84,6 @@ def hidden_later(mount: Mount, host: str) -> str:
     """Warn of a disk that would cover the directory that is being written to."""
     return (
         f"on {host}, {mount}: what is stored now does not reach that disk, and will be hidden once it is mounted. "
-        f"Run `{shlex.join(mount.words)}` there, and store a new snapshot. "
+        f"Run `{shlex.join(mount.words)}` there, renew any bind mount from that disk, and store a new snapshot. "
         f"If the disk is gone for good, {mount.removal}"
     )

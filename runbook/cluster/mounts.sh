@@ -16,15 +16,26 @@ configured() {
   done
 } 2> /dev/null
 
+# Arguments: POINT and OPTIONS. The sandbox of a service binds a directory onto itself, which only looks like a disk.
 is_mounted() {
-  POINT=$1 awk '{ point = $5; gsub(/\\040/, " ", point) }
-    point == ENVIRON["POINT"] && !/ - autofs / { found = 1 } END { exit !found }' "$root/proc/self/mountinfo"
+  POINT=$1 OPTIONS=,$2, awk '{ device[$1] = $3; top[$1] = $4; at[$1] = point = $5; gsub(/\\040/, " ", point) }
+    point == ENVIRON["POINT"] && !/ - autofs / { parent[$1] = $2 }
+    END {
+      for (id in parent) {
+        below = parent[id]
+        itself = top[below] "/" substr(at[id], length(at[below]) + 1)
+        gsub(/\/+/, "/", itself)
+        if (id == below || device[id] != device[below] || top[id] != itself) exit 0
+        if (ENVIRON["OPTIONS"] ~ /,r?bind,|,subvol/) exit 0
+      }
+      exit 1
+    }' "$root/proc/self/mountinfo"
 }
 
 # Arguments: POINT, FILE and OPTIONS.
 name_if_unmounted() {
   case ,$3, in *,x-systemd.automount,*) when=auto ;; *,noauto,*) when=noauto ;; *) when=auto ;; esac
-  is_mounted "$1" || printf 'unmounted\t%s\t%s\t%s\n' "$1" "$2" "$when"
+  is_mounted "$1" "$3" || printf 'unmounted\t%s\t%s\t%s\n' "$1" "$2" "$when"
 }
 
 # Arguments: a path, and whether to follow a bind mount to its source. Unrelated mount points are left alone, because
@@ -35,7 +46,7 @@ unmounted_above() {
     point=${point%/}
     case $1/$real/ in */"${point##*/}"/*) ;; *) continue ;; esac
     [ -n "$point" ] || continue
-    case ,$options, in *,bind,* | *,rbind,*) ;; *) ! is_mounted "$point" || continue ;; esac
+    case ,$options, in *,bind,* | *,rbind,*) ;; *) ! is_mounted "$point" "$options" || continue ;; esac
     point=$(readlink -m -- "$point")
     case $real/ in "$point"/*) ;; *) continue ;; esac
     case $2,$options, in follow*,bind,* | follow*,rbind,*) unmounted_above "$source" no ;; esac

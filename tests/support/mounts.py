@@ -5,10 +5,10 @@ from __future__ import annotations
 from runbook.cluster import mounts
 
 
-def unmounted_here(monkeypatch, scratch, point):
+def unmounted_here(monkeypatch, scratch, point, options="nofail"):
     """Put a disk at ``point`` that is not mounted. Return the file that stands for the mount table."""
     root = scratch / "root"
-    for name, text in (("etc/fstab", f"nas:/etcd {point} nfs nofail 0 0\n"), ("proc/self/mountinfo", "")):
+    for name, text in (("etc/fstab", f"nas:/etcd {point} nfs {options} 0 0\n"), ("proc/self/mountinfo", "")):
         (root / name).parent.mkdir(parents=True)
         (root / name).write_text(text)
     for script in ("AROUND", "ABOVE"):

@@ -100,6 +100,7 @@ def begin(
     """
     kubernetes, fingerprints = described
     store.trial()
+    warnings = store.covering_disks()
     at = datetime.now(UTC)
     with scratch.held(0, runs.state_dir) as (file, path):
         member.copy_database(file)
@@ -116,7 +117,7 @@ def begin(
         file.seek(0)
         pieces = iter(lambda: file.read(PIECE), b"")
         files = member.bundle() if backup.bundle else bundling.Read()
-        warnings = [*store.covering_disks(), files.why, *files.warnings]
+        warnings += [files.why, *files.warnings]
         base = upload.ship(
             *(store, pieces, facts, backup.recipients),
             compress=backup.compress,

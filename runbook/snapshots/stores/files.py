@@ -210,9 +210,10 @@ class Files(Store):
             yield
         except OSError as error:
             reason = {PermissionError: "denied", FileNotFoundError: NO_DIRECTORY}.get(type(error), "")
-            raise StoreTrouble(
-                f"cannot {what} {self.url}: {error.strerror or error}", self._do(error), reason
-            ) from error
+            said = f"cannot {what} {self.url}: {error.strerror or error}"
+            if reason == NO_DIRECTORY and (disks := self._unmounted(mounts.ABOVE)):
+                raise StoreTrouble("; ".join((said, *map(str, disks))), "mount the disk", reason) from error
+            raise StoreTrouble(said, self._do(error), reason) from error
 
     def _do(self, error: OSError) -> str:
         match error.errno:

@@ -5,7 +5,10 @@ from __future__ import annotations
 import pytest
 
 from runbook.cluster import mounts
+from runbook.lab.guest.kernel import started_at
+from runbook.snapshots.stores.base import NO_DIRECTORY, StoreTrouble
 from runbook.snapshots.stores.files import Files
+from tests.lab.conftest import eventually
 from tests.support.mounts import unmounted_here
 
 
@@ -37,7 +40,34 @@ def test_a_machine_without_a_mount_table_names_no_disk(tmp_path, monkeypatch):
     assert (Files(tmp_path).missing_disks(), Files(tmp_path).covering_disks()) == ([], [])
 
 
-def test_a_question_that_hangs_is_given_up(tmp_path, monkeypatch):
-    monkeypatch.setattr(mounts, "SECONDS", 0.1)
-    monkeypatch.setattr(mounts, "AROUND", "exec sleep 3600")
-    assert Files(tmp_path).missing_disks() == []
+@pytest.mark.parametrize(
+    ("table", "options", "is_named"),
+    [
+        ("2 1 8:1 {0} {0} rw - ext4", "nofail", True),
+        ("2 1 8:1 {0} {0} rw - ext4", "bind,noexec", False),
+        ("2 1 8:1 {0} {0} rw - btrfs", "subvol=backup", False),
+        ("2 1 8:1 /srv/disk {0} rw - ext4", "nofail", False),
+        ("3 2 0:50 / {0} rw - nfs4\n2 1 0:50 / {0} rw - nfs4", "nofail", False),
+    ],
+)
+def test_the_sandbox_of_a_service_is_not_taken_for_the_disk(tmp_path, monkeypatch, table, options, is_named):
+    """For ReadWritePaths, systemd binds the directory onto itself."""
+    file = unmounted_here(monkeypatch, tmp_path, tmp_path, options)
+    file.write_text(f"{table.format(tmp_path)}\n1 0 8:1 / / ro - ext4\n")
+    assert bool(Files(tmp_path).covering_disks()) == is_named
+
+
+def test_a_directory_that_is_missing_with_its_disk_is_not_to_be_created(tmp_path, monkeypatch):
+    unmounted_here(monkeypatch, tmp_path, tmp_path / "nas")
+    store = Files(tmp_path / "nas/etcd")
+    for work in (store.trial, store.entries):
+        with pytest.raises(StoreTrouble, match="nas is in /etc/fstab, but is not mounted") as raised:
+            work()
+        assert (raised.value.reason, raised.value.do) == (NO_DIRECTORY, "mount the disk")
+
+
+def test_a_question_that_hangs_is_ended_and_keeps_what_it_has_found(tmp_path, monkeypatch):
+    monkeypatch.setattr(mounts, "SECONDS", 3)
+    script = r"sleep 3600 & printf 'unmounted\t/%s\t/etc/fstab\tauto\n' $!; wait"
+    (found,) = mounts.unmounted_here(script, str(tmp_path))
+    eventually("the shell's child has ended", lambda: not started_at(int(found.point.removeprefix("/"))))
