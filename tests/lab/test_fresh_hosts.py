@@ -59,6 +59,8 @@ def save_an_incomplete_bundle(desk: Keeper) -> None:
 def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(desk: Keeper) -> None:
     key = on(desk, "cat /etc/kubernetes/pki/ca.key")[0]
     assert init(desk, 3)["reference"] == "host-not-fresh"
+    binding = "/registry/clusterrolebindings/kubeadm:apiserver-kubelet-client"  # which a later kubeadm relies on
+    assert not desk.get("m1", binding)
     save_an_incomplete_bundle(desk)
     on(desk, f"kubeadm reset --force; echo other > {POLICY}")
     empty = on(desk, FILES)
@@ -69,6 +71,7 @@ def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(desk: Keeper) -> 
     desk.lab.wait_healthy(60)
     assert on(desk, f"cat /etc/kubernetes/pki/ca.key {POLICY}") == [f"{key}kind: Policy\n"] * 3
     assert on(desk, f"ls {FIFTH}") == [f"{FIFTH}\n"] * 3
+    assert "system:kubelet-api-admin" in desk.get("m1", binding)
     own = on(desk, f"grep -e --advertise-address {MANIFESTS}/kube-apiserver.yaml")
     assert [line.strip().rpartition("=")[2] for line in own] == [host.ip for host in desk.lab.nodes]
     parts = (key.splitlines()[1], base64.b64encode(key.encode()).decode()[48:100])

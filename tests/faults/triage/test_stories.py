@@ -64,6 +64,15 @@ def test_most_hosts_are_gone_for_good(up: Up) -> None:
     assert (found["recommended"], [w["id"] for w in found["warnings"]]) == ("nothing", ["host-ignored"] * 2)
 
 
+def test_a_kubernetes_that_is_newer_than_the_tested_ones_is_only_a_warning(up: Up) -> None:
+    desk = up(nodes=1)
+    newer = "s|/kube-apiserver:v[0-9.]*|/kube-apiserver:v1.99.0|"
+    desk.lab.exec("m1", ["sed", "-i", newer, "/etc/kubernetes/manifests/kube-apiserver.yaml"], check=True)
+    eventually("triage finds no fault", lambda: desk.triage(hosts="m1")["recommended"] == "nothing", every=1)
+    warned = [one for one in desk.triage(hosts="m1")["warnings"] if one["id"] == "newer-versions"]
+    assert ["1.99" in json.dumps(one) for one in warned] == [True]
+
+
 def test_the_hosts_with_the_data_are_silent_and_the_first_node_is_empty(up: Up) -> None:
     desk = up()
     do(desk, "crash m2 m3", "stop m1", "wipe m1", "start_empty m1")
