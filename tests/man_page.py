@@ -22,7 +22,7 @@ runbook \\- restore etcd on self\\-managed Kubernetes control planes
 .SH DESCRIPTION"""
 FILES = {
     "~/.local/state/runbook/runs/": "The runs: journal, plan and debug log of each. RUNBOOK_STATE_DIR moves them.",
-    "~/.local/state/runbook/crash-*.log": "Reports about bugs of runbook, without secrets.",
+    "~/.local/state/runbook/crash-*.log": "Reports about bugs of runbook, with secrets masked.",
     "/var/lib/etcd-runbook/": "On the hosts: what a run needs, until `runbook finish`.",
 }
 
