@@ -22,6 +22,7 @@ def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
     with translate_errors([NextStep(at.typed("list"), "once the problem is fixed")]):
         found = catalogue.read(at.store, now)
         others = other_backups.readings(choice.listed(at.store, found))
+        disks = at.store.missing_disks()
     document = {
         "store": at.store.url,
         "newest": newest.name if (newest := found.newest(at.cluster)) else None,
@@ -32,8 +33,8 @@ def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
     }
     if others:
         verify = at.store.typed("verify", "NAME", at.word if at.backup else "")
-        return document, other_backups.table(others, now, verify), []
-    return document, _table(found, at, now), _warnings(found, at, now)
+        return document, other_backups.table(others, now, verify), disks
+    return document, _table(found, at, now), [*disks, *_warnings(found, at, now)]
 
 
 def _document(item: catalogue.Item, now: datetime) -> dict[str, Any]:

@@ -21,6 +21,7 @@ from runbook.snapshots.format.content import Content
 from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, cluster_of, is_name
 from runbook.snapshots.stores.base import Entry, NotThere, Store, StoreTrouble
 
+_MOUNT = "mount the disk, and try again"
 _TOLD = 3
 """How many snapshots the message lists if none fits."""
 
@@ -109,7 +110,7 @@ def find(
 def _refuse_unsearched(store: Store) -> None:
     """Raise NoneFits if a store that looks empty may have backups that were not seen."""
     if disks := store.missing_disks():
-        raise NoneFits(f"{store.url} has no snapshot; {'; '.join(disks)}", "mount the disk, and try again")
+        raise NoneFits(f"{store.url} has no snapshot; {'; '.join(disks)}", _MOUNT)
     if places := choice.unsearched(store, ()):
         what = f"{store.url} has no snapshot, but these folders or links were not searched: {_listed(places)}"
         raise NoneFits(what, choice.NAME_ONE)
@@ -160,6 +161,8 @@ def usable(
     if not good:
         before = f" taken up to {utc(until)}" if until else ""
         what = f"{store.url} has no verified snapshot{before}; {_there(seen, now)}"
+        if disks := store.missing_disks():
+            raise NoneFits("; ".join((what, *disks)), _MOUNT)
         do = f"choose a snapshot by name, or verify one: {store.typed('verify', 'NAME')}"
         raise NoneFits(what, formats.UPGRADE if listed.unread(cluster, None, until) else do)
     ahead = [i.name for i in seen if i.ahead]

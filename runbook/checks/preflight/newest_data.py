@@ -29,8 +29,9 @@ class SnapshotChoice(Check, id="SnapshotChoice"):
     severity = Severity.WARNS
 
     def applies(self, plan: Plan) -> bool:
-        """Only for a snapshot from a store."""
-        return plan.restore.snapshot.store is not None or bool(plan.restore.snapshot.by_date)
+        """Only for a snapshot from a store, or one that was built on such a snapshot and has something to report."""
+        snapshot = plan.restore.snapshot
+        return snapshot.store is not None or bool(snapshot.by_date or snapshot.warnings)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Report what was found when the snapshot was selected, so that it stands before the question."""

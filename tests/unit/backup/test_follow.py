@@ -15,6 +15,7 @@ import pytest
 
 from runbook.backup.follow import service
 from runbook.base.errors import RunbookError
+from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.cluster.identity import Identity
 from runbook.restore.recovered_snapshot import pinned
 from runbook.restore.snapshot_supply import local_snapshot, located
@@ -112,7 +113,8 @@ def test_a_follower_warns_if_the_disk_of_its_store_is_not_mounted(site: Site, mo
     site.follow()
     assert f"warning: on this machine, {site.shelf.path} is in /etc/fstab" in capsys.readouterr().out
     with local_snapshot(site.plan("latest"), "again", None) as built:
-        assert [one.id for one in built.snapshot.warnings] == ["folders-unsearched"]
+        assert SnapshotChoice().applies(built)
+        assert ["is not mounted" in one.saw for one in SnapshotChoice().judge(built, None, {})] == [True]
 
 
 def test_an_archived_log_is_replaced_by_a_new_one(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:

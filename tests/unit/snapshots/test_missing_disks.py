@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
+
 import pytest
 
+from runbook.backup.arguments import where
+from runbook.backup.listing import listed
 from runbook.cluster import mounts
 from runbook.lab.guest.kernel import started_at
+from runbook.snapshots.followed.restoring import bases
 from runbook.snapshots.stores.base import NO_DIRECTORY, StoreTrouble
 from runbook.snapshots.stores.files import Files
 from tests.lab.conftest import eventually
 from tests.support.mounts import unmounted_here
+from tests.support.store import SAMPLE
 
 
 @pytest.mark.parametrize(
@@ -64,6 +70,23 @@ def test_a_directory_that_is_missing_with_its_disk_is_not_to_be_created(tmp_path
         with pytest.raises(StoreTrouble, match="nas is in /etc/fstab, but is not mounted") as raised:
             work()
         assert (raised.value.reason, raised.value.do) == (NO_DIRECTORY, "mount the disk")
+
+
+def test_an_empty_store_names_the_disk_to_a_restore_from_its_log(tmp_path, monkeypatch):
+    unmounted_here(monkeypatch, tmp_path, tmp_path)
+    with pytest.raises(StoreTrouble, match="is not mounted") as raised:
+        bases(Files(tmp_path), "", "")
+    assert raised.value.do == "mount the disk, and try again"
+
+
+@pytest.mark.parametrize("files", [(), ("etcd-2026-04-09.db",)])
+def test_the_list_names_the_disk(tmp_path, monkeypatch, files):
+    unmounted_here(monkeypatch, tmp_path, tmp_path)
+    for name in files:
+        (tmp_path / name).write_bytes(SAMPLE.read_bytes())
+    document, _, warnings = listed(where(str(tmp_path), print), datetime.now(UTC))
+    assert len(document["backups"]) == len(files)
+    assert ["is not mounted" in text for text in warnings] == [True]
 
 
 def test_a_question_that_hangs_is_ended_and_keeps_what_it_has_found(tmp_path, monkeypatch):
