@@ -103,3 +103,21 @@ def test_the_writes_to_a_wiped_nodes_empty_cluster_are_counted(fresh_lab: Callab
     assert "secrets/default/precious" in Path(desk.status()["lost"]["list"]).read_text()
     assert "bumpRevision" not in said.stderr
     assert desk.get("m1", "era") == "kept"
+
+
+def test_an_empty_cluster_that_has_overtaken_the_snapshot_does_not_count_as_the_old_one(
+    fresh_lab: Callable[..., Lab], tmp_path: Path
+) -> None:
+    desk = Desk(lab := fresh_lab(nodes=1), tmp_path)
+    desk.put(PRECIOUS, "{}")
+    revision = desk.take_snapshot()
+    kill_etcd(lab, "m1", "rm -rf /var/lib/etcd/member")
+    lab.exec("m1", ["systemctl", "start", "kubelet"], check=True)
+    lab.wait_healthy(60)
+    while desk.revision("m1") <= revision:
+        desk.put("/registry/configmaps/default/noise", "{}")
+    said = desk.runbook("run", desk.write_plan(), "--yes")
+    lost = desk.status()["lost"]
+    assert ([one["hosts"] for one in lost["beside"]], lost["deleted"], lost["access"]["names"]) == ([["m1"]], None, [])
+    assert "all changes since" in " ".join(said.stdout.split())
+    assert desk.get("m1", PRECIOUS) == "{}"

@@ -40,8 +40,10 @@ def lost(lines: Sequence[Line], past: RunState) -> dict[str, Any]:
     data = [_mapping(line.get("data")) for line in newest]
     checked = next(filter(None, data), {})
     what = _what(past)
-    # If the old data is gone, an etcd that the checks could still ask knows more.
-    final = "created" in past.loss or (bool(past.loss) and not past.loss.get("failed") and "created" not in checked)
+    # If the old data is gone, an etcd that the checks could still ask knows more, unless it had started empty.
+    asked_empty = bool(past.loss.get("beside") and checked.get("at_least")) and RECOVERED not in past.header
+    knows_more = "created" in checked and not asked_empty
+    final = "created" in past.loss or (bool(past.loss) and not past.loss.get("failed") and not knows_more)
     figures = past.loss if final else checked
     counts = {name: count if isinstance(count := figures.get(name), int) else None for name in VERBS}
     named = _mapping(figures.get("named")) if final else {one.get("about"): one for one in data}
