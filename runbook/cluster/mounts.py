@@ -60,8 +60,9 @@ def unmounted(result: Result) -> tuple[Mount, ...]:
 def unmounted_here(script: str, directory: str) -> tuple[Mount, ...]:
     """Run ``AROUND`` or ``ABOVE`` on this machine, and return the disks that it names in time."""
     words = ("/bin/sh", "-c", script, "runbook", directory)
+    env = {**os.environ, "MAY_BE_SANDBOXED": "yes"}
     try:
-        shell = subprocess.Popen(words, stdin=DEVNULL, stdout=PIPE, stderr=DEVNULL, start_new_session=True)
+        shell = subprocess.Popen(words, stdin=DEVNULL, stdout=PIPE, stderr=DEVNULL, env=env, start_new_session=True)
     except OSError:
         return ()
     with shell:

@@ -17,16 +17,20 @@ configured() {
 } 2> /dev/null
 
 # Arguments: POINT and OPTIONS. The sandbox of a service binds a directory onto itself, which only looks like a disk.
+# That is a guess, so it needs MAY_BE_SANDBOXED, which is never set where a missing disk would stop a restore.
 is_mounted() {
   POINT=$1 OPTIONS=,$2, awk '{ device[$1] = $3; top[$1] = $4; at[$1] = point = $5; gsub(/\\040/, " ", point) }
-    point == ENVIRON["POINT"] && !/ - autofs / { parent[$1] = $2 }
+    point == ENVIRON["POINT"] && !/ - autofs / { parent[$1] = $2; is_btrfs[$1] = / - btrfs / }
     END {
       for (id in parent) {
+        if (!ENVIRON["MAY_BE_SANDBOXED"] || ENVIRON["OPTIONS"] ~ /,r?bind,/) exit 0
+        if (is_btrfs[id] && ENVIRON["OPTIONS"] ~ /,subvol/) exit 0
         below = parent[id]
-        itself = top[below] "/" substr(at[id], length(at[below]) + 1)
+        itself = top[below] "/" substr(at[id], length(at[below]) + 1) "/"
+        own = top[id] "/"
         gsub(/\/+/, "/", itself)
-        if (id == below || device[id] != device[below] || top[id] != itself) exit 0
-        if (ENVIRON["OPTIONS"] ~ /,r?bind,|,subvol/) exit 0
+        gsub(/\/+/, "/", own)
+        if (id == below || device[id] != device[below] || own != itself) exit 0
       }
       exit 1
     }' "$root/proc/self/mountinfo"

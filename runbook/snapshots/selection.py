@@ -161,10 +161,12 @@ def usable(
     if not good:
         before = f" taken up to {utc(until)}" if until else ""
         what = f"{store.url} has no verified snapshot{before}; {_there(seen, now)}"
-        if disks := store.missing_disks():
-            raise NoneFits("; ".join((what, *disks)), _MOUNT)
         do = f"choose a snapshot by name, or verify one: {store.typed('verify', 'NAME')}"
-        raise NoneFits(what, formats.UPGRADE if listed.unread(cluster, None, until) else do)
+        if listed.unread(cluster, None, until):
+            do = formats.UPGRADE
+        if disks := store.missing_disks():
+            what, do = "; ".join((what, *disks)), f"{_MOUNT}; or {do}"
+        raise NoneFits(what, do)
     ahead = [i.name for i in seen if i.ahead]
     if ahead and until is None:  # if the clock here is behind, an old snapshot would look like the newest
         what = f"{store.url} has {ahead[0]}, which is from the future according to this machine's clock ({utc(now)})"

@@ -105,15 +105,20 @@ def written(now: Living, since: int) -> Changes:
 
 @dataclass(frozen=True)
 class _Source:
-    """The restored data and its time, in seconds since 1970; 0 if unknown. ``dated``: that is only the file's date."""
+    """The restored data and its time, in seconds since 1970; 0 if unknown. ``dated``: that is only the file's date.
+
+    ``compared_with`` is the node whose running etcd gave the changes since, if that may have another history.
+    """
 
     says: str
     at: float
     dated: bool = False
+    compared_with: str = ""
 
     def data(self) -> dict[str, Any]:
         stamp = datetime.fromtimestamp(self.at, UTC).isoformat(timespec="seconds") if self.at else ""
-        return {"taken": stamp, **({"dated": True} if self.dated else {})}
+        optional = {"dated": self.dated, "compared_with": self.compared_with}
+        return {"taken": stamp, **{key: value for key, value in optional.items() if value}}
 
 
 class WhatIsLost(OfContent, id="WhatIsLost"):
@@ -252,6 +257,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
                 f"changes that etcd on {node.name} does not have: it was restored or started empty, or is another "
                 "cluster"
             )
+            source = replace(source, compared_with=node.name)
         yield from self._counted(
             source, changes.compare(restored, now.keys, unfinished.__contains__).summary(), why, elsewhere
         )

@@ -41,7 +41,8 @@ def lost(lines: Sequence[Line], past: RunState) -> dict[str, Any]:
     checked = next(filter(None, data), {})
     what = _what(past)
     # If the old data is gone, an etcd that the checks could still ask knows more, unless it had started empty.
-    asked_empty = bool(past.loss.get("beside") and checked.get("at_least")) and RECOVERED not in past.header
+    beside = [_beside(_mapping(one)) for one in _list(past.loss.get("beside"))]
+    asked_empty = any(checked.get("compared_with") in one["hosts"] for one in beside)
     knows_more = "created" in checked and not asked_empty
     final = "created" in past.loss or (bool(past.loss) and not past.loss.get("failed") and not knows_more)
     figures = past.loss if final else checked
@@ -59,7 +60,7 @@ def lost(lines: Sequence[Line], past: RunState) -> dict[str, Any]:
         "final": final,
         "at_least": bool(why) and counts["created"] is not None,
         "why": why,
-        "beside": [_beside(_mapping(one)) for one in _list(past.loss.get("beside"))],
+        "beside": beside,
         "access": _merged([_mapping(named.get(about)) for about in ("access-back", "access-changed")]),
         "list": str(past.loss.get("list", "")),
         **({"revision": past.header[RECOVERED].get("revision")} if RECOVERED in past.header else {}),

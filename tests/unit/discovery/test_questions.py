@@ -228,6 +228,12 @@ def test_the_search_for_snapshots_names_disks_that_are_not_mounted(host: Path, p
     assert found == ([point] if is_named else [])
 
 
+def test_on_a_node_every_mount_counts(host: Path) -> None:
+    """Two shares of one server can look like a directory that is bound onto itself."""
+    mounted = "/d rw - cifs\n2 1 8:1 /backup /d/backup rw - cifs"
+    assert not missing_disks(host, "//nas/d/backup /d/backup cifs nofail 0 0", mounted, "/d/backup")
+
+
 def missing_disks(host: Path, fstab: str, mounted: str, directory: str) -> list[str]:
     (host / "proc/self").mkdir(exist_ok=True)
     (host / "proc/self/mountinfo").write_text(f"1 1 8:1 / {mounted} source rw\n")

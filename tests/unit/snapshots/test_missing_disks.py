@@ -52,6 +52,8 @@ def test_a_machine_without_a_mount_table_names_no_disk(tmp_path, monkeypatch):
         ("2 1 8:1 {0} {0} rw - ext4", "nofail", True),
         ("2 1 8:1 {0} {0} rw - ext4", "bind,noexec", False),
         ("2 1 8:1 {0} {0} rw - btrfs", "subvol=backup", False),
+        ("2 1 8:1 {0} {0} rw - ext4", "subvol=backup", True),
+        ("2 1 8:1 {0} {0} rw - ext4\n3 2 8:1 {0} {0} rw - ext4", "nofail", True),
         ("2 1 8:1 /srv/disk {0} rw - ext4", "nofail", False),
         ("3 2 0:50 / {0} rw - nfs4\n2 1 0:50 / {0} rw - nfs4", "nofail", False),
     ],
@@ -59,7 +61,7 @@ def test_a_machine_without_a_mount_table_names_no_disk(tmp_path, monkeypatch):
 def test_the_sandbox_of_a_service_is_not_taken_for_the_disk(tmp_path, monkeypatch, table, options, is_named):
     """For ReadWritePaths, systemd binds the directory onto itself."""
     file = unmounted_here(monkeypatch, tmp_path, tmp_path, options)
-    file.write_text(f"{table.format(tmp_path)}\n1 0 8:1 / / ro - ext4\n")
+    file.write_text(f"{table.format(tmp_path)} source rw\n1 0 8:1 / / ro - ext4 source rw\n")
     assert bool(Files(tmp_path).covering_disks()) == is_named
 
 
@@ -76,7 +78,7 @@ def test_an_empty_store_names_the_disk_to_a_restore_from_its_log(tmp_path, monke
     unmounted_here(monkeypatch, tmp_path, tmp_path)
     with pytest.raises(StoreTrouble, match="is not mounted") as raised:
         bases(Files(tmp_path), "", "")
-    assert raised.value.do == "mount the disk, and try again"
+    assert raised.value.do.startswith("mount the disk, and try again; or choose")
 
 
 @pytest.mark.parametrize("files", [(), ("etcd-2026-04-09.db",)])
