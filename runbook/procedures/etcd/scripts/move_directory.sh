@@ -5,6 +5,7 @@
 # - ``retire`` / ``unretire``: rename the directory in use to ``.TAG.old``, and block the plan's path with a file. The
 #   host decides which directory is in use, because an absent node may have missed a generation. If that was the new
 #   one, the undo writes the blocker again, because a crash in ``retire`` may have left it empty or missing.
+#   ``from-new`` is written first: with ``moving`` alone, the undo would remove the blocker.
 # - ``enter`` / ``leave``: move the restored data to the directory that etcd is to use.
 #
 # A mount point or a symbolic link stays where it is. Its ``member`` is renamed and blocked instead. The hidden
@@ -31,8 +32,8 @@ real_staging=$staging
 if [ "$target" = "$fixed" ]; then real_staging=$fixed/.$tag.new; fi
 if [ "$action" = retire ]; then
   [ ! -e "$dir/retired" ] || exit 0
-  touch -- "$dir/moving"
   if [ -d "$new" ]; then touch -- "$dir/from-new"; fi
+  touch -- "$dir/moving"
 fi
 from=$planned
 if [ -e "$dir/from-new" ]; then from=$new; fi
