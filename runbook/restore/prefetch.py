@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from concurrent.futures import Future
 from dataclasses import replace
-from threading import Thread
 from typing import TYPE_CHECKING
 
 from runbook.base import debug_log
+from runbook.base.background import Beside
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.checks.preflight.snapshot_integrity import summed_up
 from runbook.hosts.connecting import dial_ahead
@@ -31,15 +30,7 @@ def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[RunInputs, str
     """
     if not isinstance(plan, RestorePlan):
         return preview_binding(plan)
-    bound: Future[tuple[RunInputs, str]] = Future()
-
-    def bind() -> None:
-        try:
-            bound.set_result(preview_binding(plan))
-        except BaseException as error:  # raised in the caller's thread
-            bound.set_exception(error)
-
-    Thread(target=bind, daemon=True).start()  # a daemon thread, so that Ctrl-C does not wait for a slow disk
+    bound = Beside(lambda: preview_binding(plan))
     if agreed:
         dial_ahead(plan)
     debug_log.load()

@@ -248,7 +248,9 @@ def slow():
     for _ in range(int(sys.argv[3])):
         yield os.urandom(1 << 20)
     print("begun", flush=True)
-    time.sleep(float(sys.argv[4]))
+    until = time.monotonic() + float(sys.argv[4])
+    while time.monotonic() < until:  # Python handles a signal that arrives just before a sleep only after that sleep
+        time.sleep(0.05)
     yield os.urandom(1 << 20)
 try:
     Objects(StoreLocation(sys.argv[1], endpoint=sys.argv[2])).write("a.db", slow())
