@@ -4,8 +4,8 @@
 # - ``stage`` / ``unstage``: create ``.TAG.new``, in which ``RESTORE`` and ``SWAP`` work.
 # - ``retire`` / ``unretire``: rename the directory in use to ``.TAG.old``, and block the plan's path with a file. The
 #   host decides which directory is in use, because an absent node may have missed a generation. If that was the new
-#   one, the undo writes the blocker again, because a crash in ``retire`` may have left it empty or missing.
-#   ``from-new`` is written first: with ``moving`` alone, the undo would remove the blocker.
+#   one, the undo writes the blocker again, because a crash in ``retire`` may have left it empty or missing. It asks
+#   the disk for that, not ``from-new``, which an earlier release writes only after ``moving``.
 # - ``enter`` / ``leave``: move the restored data to the directory that etcd is to use.
 #
 # A mount point or a symbolic link stays where it is. Its ``member`` is renamed and blocked instead. The hidden
@@ -84,7 +84,7 @@ case $action in
       echo "the old data that was at $aside/member is missing: there is no data to put back" >&2
       exit 1
     fi
-    if [ "$from" = "$new" ] && [ ! -d "$blocker" ]; then block=yes; fi ;;
+    if [ -d "$new" ] && [ ! -d "$blocker" ]; then block=yes; fi ;;
   enter)
     touch -- "$dir/entering"
     sync -d -- "$dir"

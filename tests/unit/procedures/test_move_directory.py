@@ -1,0 +1,25 @@
+"""The script of ``strategy: new-directory``, with a real shell, on states that only an earlier release leaves."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import pytest
+
+from runbook.procedures.etcd import scripts
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the script needs the programs of a Linux host")
+
+
+def test_the_old_path_stays_blocked_if_a_rollback_stopped_at_its_first_marker(tmp_path):
+    """Those releases write ``moving`` before ``from-new``."""
+    planned, new, generation = tmp_path / "etcd", tmp_path / "etcd-run", tmp_path / "generation"
+    (new / "member").mkdir(parents=True)
+    planned.write_text("the blocker")
+    generation.mkdir()
+    (generation / "moving").touch()
+    words = ("unretire", planned, new, planned, "run.2", generation)
+    subprocess.run(["sh", "-c", scripts.MOVE_DIRECTORY, "runbook", *words], check=True)
+    assert str(new) in planned.read_text()
+    assert (new / "member").is_dir()
