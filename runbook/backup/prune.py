@@ -24,6 +24,8 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
         [at.typed("list")], "snapshots that were reported as removed are gone; all others are unchanged"
     ):
         listed = catalogue.read(at.store, now)
+        for warning in at.store.missing_disks():
+            tell(f"warning: {warning}")
         for item in listed.unread(backup.name):
             tell(f"warning: {item.name} is kept and not counted: it is {item.why}")
         judged = pruning.judge(listed, backup.name, backup.keep, now)

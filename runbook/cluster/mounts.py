@@ -81,10 +81,10 @@ def hidden_backups(mount: Mount, host: str) -> str:
     return f"on {host}, {mount}: that disk may have newer backups, and mounting it hides the files that are there now"
 
 
-def hidden_later(mount: Mount, host: str) -> str:
-    """Warn of a disk that would cover the directory that is being written to."""
+def hidden_later(mount: Mount, host: str, then: str) -> str:
+    """Warn of a disk that would cover the directory that is being written to. ``then`` is the last step."""
     return (
         f"on {host}, {mount}: what is stored now does not reach that disk, and will be hidden once it is mounted. "
-        f"Run `{shlex.join(mount.words)}` there, renew any bind mount from that disk, and store a new snapshot. "
+        f"Run `{shlex.join(mount.words)}` there, renew any bind mount from that disk, and {then}. "
         f"If the disk is gone for good, {mount.removal}"
     )

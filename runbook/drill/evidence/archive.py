@@ -34,7 +34,11 @@ def keep(drill: Drill, made: Mapping[str, bytes], tell: Callable[[str], None]) -
     """Write the files to the store, or else to this machine. Return the statement's URL, and what went wrong."""
     place = drill.evidence_store or replace(drill.store, url=drill.evidence or drill.store.url)
     try:
-        return _write(open_store(place, None, tell), made), ""
+        store = open_store(place, None, tell)
+        url = _write(store, made)
+        for warning in store.covering_disks("repeat the drill"):
+            tell(f"warning: {warning}")
+        return url, ""
     except StoreTrouble as error:
         trouble = f"the evidence is not in the store: {error}"
     try:

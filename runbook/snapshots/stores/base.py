@@ -108,9 +108,9 @@ class Store(ABC):
         """Return a warning for each disk that would hold the store or a folder of it, and is not mounted."""
         return [mounts.hidden_backups(mount, self.machine) for mount in self._unmounted(mounts.AROUND)]
 
-    def covering_disks(self) -> list[str]:
+    def covering_disks(self, then: str = "store a new snapshot") -> list[str]:
         """Return a warning for each disk that is not mounted, and would hide the files that are written now."""
-        return [mounts.hidden_later(mount, self.machine) for mount in self._unmounted(mounts.ABOVE)]
+        return [mounts.hidden_later(mount, self.machine, then) for mount in self._unmounted(mounts.ABOVE)]
 
     def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
         """Return the disks that a script of :mod:`mounts` names for the store's directory."""

@@ -17,7 +17,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from click.testing import CliRunner
 
+from runbook.cli.main import cli
 from runbook.drill import level_data, programs
 from runbook.drill.metrics import METRICS
 from runbook.drill.sandbox import PREFIX, sandbox
@@ -25,6 +27,7 @@ from runbook.lab.guest.jsonhttp import Client
 from tests.lab.conftest import eventually
 from tests.support import cron_backups, k3s
 from tests.support.drills import DATA, Drills, source
+from tests.support.mounts import unmounted_here
 from tests.support.series import EVERY
 from tests.support.snapshot_file import snapshot
 from tests.support.store import IDENTITY, PUBLIC, SAMPLE
@@ -213,6 +216,17 @@ def test_without_a_store_the_evidence_stays_on_this_machine(drills: Drills, key:
     ended = drills.run(code=8, **spec)
     assert ended["reference"] == reference
     assert (drills.home / "state/evidence" / ended["drill"]["file"]).exists()
+
+
+def test_evidence_that_a_disk_will_hide_gets_a_warning(drills: Drills, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Once the disk is mounted, a report would show an older drill in place of this failed one."""
+    drills.put(b"")
+    (disk := drills.home / "disk").mkdir()
+    unmounted_here(monkeypatch, drills.home, disk)
+    done = CliRunner().invoke(cli, ["drill", str(drills.plan(evidence={"url": disk.as_uri()}))])
+    assert (done.exit_code, len(list(disk.glob("*.drill.json")))) == (3, 1)
+    assert f"{disk} is in /etc/fstab, but is not mounted" in done.stderr
+    assert "and repeat the drill" in done.stderr
 
 
 def test_a_drill_takes_nothing_that_names_a_host(drills: Drills) -> None:

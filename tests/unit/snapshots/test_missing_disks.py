@@ -5,9 +5,11 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 import pytest
+import yaml
 
 from runbook.backup.arguments import where
 from runbook.backup.listing import listed
+from runbook.backup.prune import prune
 from runbook.cluster import mounts
 from runbook.lab.guest.kernel import started_at
 from runbook.snapshots.followed.restoring import bases
@@ -89,6 +91,17 @@ def test_the_list_names_the_disk(tmp_path, monkeypatch, files):
     document, _, warnings = listed(where(str(tmp_path), print), datetime.now(UTC))
     assert len(document["backups"]) == len(files)
     assert ["is not mounted" in text for text in warnings] == [True]
+
+
+def test_prune_names_the_disk(tmp_path, monkeypatch):
+    unmounted_here(monkeypatch, tmp_path, tmp_path)
+    node = {"name": "m1", "host": "192.0.2.1", "peerURLs": ["https://192.0.2.1:2380"]}
+    spec = {"store": {"url": tmp_path.as_uri()}, "nodes": [node]}
+    plan, told = tmp_path / "plan.yaml", []
+    document = {"apiVersion": "runbook/v1", "kind": "EtcdBackup", "metadata": {"name": "prod"}, "spec": spec}
+    plan.write_text(yaml.safe_dump(document))
+    prune(where(str(plan), print), dry_run=True, confirm=print, tell=told.append)
+    assert ["is not mounted" in text for text in told] == [True]
 
 
 def test_a_question_that_hangs_is_ended_and_keeps_what_it_has_found(tmp_path, monkeypatch):
