@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from runbook.base.text import plural
 from runbook.model.repairs import Restart
 from runbook.model.services import CLIENTS, ETCD
 from runbook.survey.cause import TO_RUN_API, TO_RUN_ETCD, Cure, Need, Problem
@@ -27,7 +28,7 @@ class RestartStopped(WayOut):
             why = f"a restore is needed, but {names(unread)} could not be read, and may have the newest data"
             return self.opened(Rank.REPAIR, why, outage="until the restore")
         if not c.viable:
-            return self.closed(f"a quorum needs {c.majority} members with their data, and fewer are left")
+            return self.closed(f"a quorum needs {plural(c.majority, 'member')} with data, and fewer are left")
         if not (helped := [m for m in s.hosts if _reasons(s, m)]):
             return self.closed("nothing shows that a restart would help")
         failing = (m for m in c.voting if any(one.is_fault and _stays(one) for one in s.on(m)))
