@@ -84,7 +84,7 @@ case $action in
       echo "the old data that was at $aside/member is missing: there is no data to put back" >&2
       exit 1
     fi
-    if [ -d "$new" ] && [ ! -d "$blocker" ]; then block=yes; fi ;;
+    if [ -d "$new" ] && [ -d "${blocker%/*}/" ] && [ ! -d "$blocker" ]; then block=yes; fi ;;
   enter)
     touch -- "$dir/entering"
     sync -d -- "$dir"
