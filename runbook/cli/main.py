@@ -5,16 +5,28 @@ Standard output carries the result, standard error the progress and the errors.
 
 from __future__ import annotations
 
+import contextlib
 import shlex
+import sys
+from collections.abc import Iterator
 from typing import Any, ClassVar, NoReturn
 
 import click
 
 from runbook import __version__
 from runbook.base import invocation, process
-from runbook.base.errors import Again, NextStep, RunbookError
+from runbook.base.errors import Again, Interrupted, NextStep, RunbookError
 from runbook.cli.errors import fail, interrupted, misused, unexpected, unwritable
 from runbook.cli.verbs import Verbs
+
+
+@contextlib.contextmanager
+def _ends_at_ctrl_c() -> Iterator[None]:
+    """Exit with 130 if Ctrl-C arrives while help or an error is printed. click would exit with 1, the code of a bug."""
+    try:
+        yield
+    except KeyboardInterrupt:
+        sys.exit(Interrupted.code)
 
 
 class _Verbs(Verbs):
@@ -38,6 +50,7 @@ class _Verbs(Verbs):
         "undo": "rollback",
     }
 
+    @_ends_at_ctrl_c()
     def make_context(
         self, info_name: str | None, args: list[str], parent: click.Context | None = None, **extra: Any
     ) -> click.Context:
@@ -51,6 +64,7 @@ class _Verbs(Verbs):
         ctx.meta["words"] = words
         return ctx
 
+    @_ends_at_ctrl_c()
     def invoke(self, ctx: click.Context) -> Any:
         words = ctx.meta["words"]
         try:

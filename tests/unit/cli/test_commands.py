@@ -13,8 +13,10 @@ from collections.abc import Callable, Generator
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from runbook.base.errors import LABELS
+from runbook.cli.main import cli
 from runbook.guidance import explanation, foreign_lock, host_facts, next_steps, preconditions, run_commands
 from runbook.hosts import connecting
 from runbook.model.finding import Finding, Severity
@@ -504,6 +506,15 @@ def test_ctrl_c_before_a_run_says_that_nothing_was_changed(desk: Desk) -> None:
     everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", interrupt)
     typed = desk.type("run", str(desk.plan_path), "--yes", code=130)
     golden(error_of(typed))
+
+
+def test_a_second_ctrl_c_during_the_message_is_no_bug(desk: Desk) -> None:
+    def interrupt(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", interrupt)
+    desk.patch.setattr("runbook.cli.errors.coloured", interrupt)
+    assert CliRunner().invoke(cli, ["run", str(desk.plan_path), "--yes"]).exit_code == 130
 
 
 # Part-way.
