@@ -133,7 +133,7 @@ def test_on_a_terminal(drills: Drills, killed: bool) -> None:
         press(b"", b"desk:~#")
         lab = Lab(next(drills.scratch.iterdir()).name)
         namespaces = {os.readlink(f"/proc/{pid}/ns/net") for pid in (lab.holder(), lab.host_pid("desk"))}
-        press(b"setsid -f sleep 900; echo $((7 * 111)); cat\r", b"777")
+        press(b"setsid -f sleep 900; sh -c 'echo $((7 * 111)); exec cat'\r", b"777")
         press(b"\x03", b"desk:~#")
         press(b"ssh m1\r", b"m1:~#")
         press(b"logout\r", b"desk:~#")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import signal
@@ -315,16 +316,23 @@ def taking(desk: Keeper) -> bool:
     return any(any(n.endswith(".taking") for n in names) for names in desk.left_on_hosts().values())
 
 
-def test_two_at_once(slow: Keeper) -> None:
+@contextlib.contextmanager
+def held(slow: Keeper) -> Iterator[None]:
+    """No snapshot is completed while the block lasts."""
     for host in slow.lab.nodes:
         slow.lab.exec(host.name, ["touch", "/var/lib/slow-etcdctl.held"], check=True)
     try:
-        first = slow.popen("snapshot", "save", slow.backup)
-        eventually("it is taken", lambda: taking(slow))
-        second = slow.save(code=6)
+        yield
     finally:
         for host in slow.lab.nodes:
             slow.lab.exec(host.name, ["rm", "-f", "/var/lib/slow-etcdctl.held"], check=True)
+
+
+def test_two_at_once(slow: Keeper) -> None:
+    with held(slow):
+        first = slow.popen("snapshot", "save", slow.backup)
+        eventually("it is taken", lambda: taking(slow))
+        second = slow.save(code=6)
     assert "another snapshot is being taken on this host" in second.stderr
     _, err = first.communicate(timeout=60)
     assert first.returncode == 0, err
@@ -333,10 +341,11 @@ def test_two_at_once(slow: Keeper) -> None:
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM, signal.SIGINT])
 def test_whoever_is_killed_leaves_nothing_on_the_host(slow: Keeper, how: signal.Signals) -> None:
-    process = slow.popen("snapshot", "save", slow.backup)
-    eventually("it is taken", lambda: taking(slow))
-    process.send_signal(how)
-    process.communicate(timeout=30)
+    with held(slow):
+        process = slow.popen("snapshot", "save", slow.backup)
+        eventually("it is taken", lambda: taking(slow))
+        process.send_signal(how)
+        process.communicate(timeout=30)
     assert process.returncode in (-how, 130)
     eventually("it is gone from the hosts", lambda: not any(slow.left_on_hosts().values()), within=15)
     assert [n for n in slow.stored() if not n.endswith(".part")] == []
