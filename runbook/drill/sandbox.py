@@ -36,6 +36,8 @@ RUNBOOK = (sys.executable, "-P", "-m", "runbook")
 JANITOR = load(__file__, "janitor", "drill.JANITOR")
 START = 300.0
 """Seconds for a server to become ready. etcd first reads the whole database."""
+KILLED = 30.0
+"""Seconds for a killed program to end. After a Ctrl-C inside ``Popen.wait``, an unlimited wait may never return."""
 _INHERITED = ("PATH", "PYTHONPATH", "PYTHONPYCACHEPREFIX", "LD_LIBRARY_PATH")
 """No credential, proxy, KUBECONFIG or ETCD_* variable reaches a program of the drill."""
 Argv = Sequence[str | Path]
@@ -99,7 +101,7 @@ class Sandbox:
         """Kill all programs. Their data is a throwaway copy."""
         for process in reversed(self.processes):
             process.kill()
-            process.wait()
+            self.wait(process, KILLED)
 
     def log(self, name: str) -> Path:
         """Return the path of a program's output."""

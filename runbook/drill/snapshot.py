@@ -67,6 +67,8 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
         return _followed(drill, store, keys, directory, record)
     with record.phase("select"):
         found, newest = _chosen(drill, store, record)
+        if not found.chosen:  # the choice among other tools' backups has these warnings already
+            _note_missing_disks(store, record)
     path = directory / "snapshot.db"
     with record.phase("fetch"):
         with _new(path, found.plain_size) as file:
@@ -93,6 +95,11 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
     return verified
 
 
+def _note_missing_disks(store: Store, record: Record) -> None:
+    for saw in store.missing_disks():
+        record.note("newer", "warned", saw)
+
+
 def _new(path: Path, octets: int) -> IO[bytes]:
     """Create a private file for a snapshot, if there is also room for its data directory and WAL. Raises OSError."""
     scratch.require_room(str(path.parents[1]), 2 * octets + scratch.RESERVE)
@@ -115,6 +122,7 @@ def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, reco
             bases = restoring.bases(store, drill.name, drill.until, followed=True)
         except NoneFits as error:
             raise Refused(str(error), reference="drill-no-snapshot") from error
+        _note_missing_disks(store, record)
     path = directory / "snapshot.db"
     with record.phase("fetch"), open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600), "w+b") as out:
         for base in bases:

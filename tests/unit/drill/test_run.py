@@ -229,6 +229,22 @@ def test_evidence_that_a_disk_will_hide_gets_a_warning(drills: Drills, monkeypat
     assert "and repeat the drill" in done.stderr
 
 
+def test_a_disk_that_may_have_newer_snapshots_gets_a_warning(drills: Drills, monkeypatch: pytest.MonkeyPatch) -> None:
+    drills.put()
+    unmounted_here(monkeypatch, drills.home, drills.shelf.path)
+    assert drills.run()["drill"]["warnedTests"] == ["newer"]
+
+
+def test_a_killed_program_is_not_waited_for_forever(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A Ctrl-C inside Popen.wait can leave this lock taken."""
+    monkeypatch.setattr("runbook.drill.sandbox.KILLED", 0.1)
+    with sandbox() as box:
+        process = box.start("sleep", ["sleep", "200"])
+        process._waitpid_lock.acquire()
+    process._waitpid_lock.release()
+    assert (process.wait(), box.directory.exists()) == (-signal.SIGKILL, False)
+
+
 def test_a_drill_takes_nothing_that_names_a_host(drills: Drills) -> None:
     assert drills.run("host://m1/backup/etcd.db", code=2)["reference"] == "store-url-invalid"
     assert drills.run(code=2, store={"url": "host://m1/backup"})["reference"] == "plan-invalid"
