@@ -24,6 +24,7 @@ from runbook.model.plan import Plan
 from runbook.model.snapshot_url import about
 from runbook.planfile import load as planfile
 from runbook.planfile.locations import store_url
+from runbook.planfile.sources import through_store
 from runbook.snapshots.format.trailer import NotASnapshot
 from runbook.snapshots.sealing import Locked, Unsealable
 from runbook.snapshots.stores.base import Store, StoreTrouble
@@ -64,7 +65,7 @@ def translate_errors(next_: Sequence[str], means: str = "the stored snapshots ar
     except NotASnapshot as error:
         raise Refused(str(error), reference="snapshot-invalid", true=true, means=means, next=next_) from error
     except Locked as error:
-        key = NextStep(f"export {IDENTITY}=FILE", "FILE has an age identity or an SSH private key")
+        key = NextStep(f"export {IDENTITY}=FILE", "or --identity-file FILE, which wins: an age identity or an SSH key")
         raise Refused(str(error), reference="snapshot-locked", true=true, means=means, next=(key, *next_)) from error
     except Unsealable as error:
         raise Refused(str(error), reference="snapshot-altered", true=true, means=means, next=next_) from error
@@ -125,7 +126,8 @@ class Source:
         if os.path.isdir(directory := self.word.partition("?")[0]):
             url = Path(directory).resolve().as_uri()
         if "://" in self.word:
-            url = self.word.partition("?")[0] if "?" in self.word else self.word.rpartition("/")[0]
+            word = through_store(self.word, Path.cwd())
+            url = word.partition("?")[0] if "?" in word else word.rpartition("/")[0]
         return about("list", replace(self.place, url=url))
 
     def store(self, url: str) -> Store:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import IO
 
 from runbook.backup.arguments import Source, Tell
-from runbook.backup.verify import Proof, naming, prove, reference_of, select
+from runbook.backup.verify import Proof, marked_if_damaged, naming, prove, reference_of, select
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.text import size
 from runbook.model.snapshot_url import PACKED
@@ -30,7 +30,7 @@ def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:
         file = into or _plain_name(found.name)
         require_free(file)
         tell(f"fetching {found.name} from {store.url} ({size(found.size)}) to {file}")
-        with _unnamed(file.parent) as (out, path):
+        with marked_if_damaged(store, found, tell), _writing(file), _unnamed(file.parent) as (out, path):
             bring(store, found, source.identities, out, str(file.parent), Coming(found.name, found.size))
             os.fsync(out.fileno())
             proof = prove(path, found.name, found.sidecar)
@@ -50,12 +50,18 @@ def _plain_name(name: str) -> Path:
 
 def write_private(file: Path, content: Iterable[bytes]) -> None:
     """Write a new file with mode 0600, which gets its name only when it is complete. Raises UsageError."""
+    with _writing(file), _unnamed(file.parent) as (out, path):
+        out.writelines(content)
+        out.flush()
+        os.fsync(out.fileno())
+        _name(path, file)
+
+
+@contextlib.contextmanager
+def _writing(file: Path) -> Iterator[None]:
+    """Report an error of this machine's disk as one of the output file."""
     try:
-        with _unnamed(file.parent) as (out, path):
-            out.writelines(content)
-            out.flush()
-            os.fsync(out.fileno())
-            _name(path, file)
+        yield
     except OSError as error:
         raise UsageError(f"cannot write {file}: {error.strerror}", reference="file-unwritable") from error
 

@@ -13,7 +13,8 @@ from datetime import datetime, timedelta
 from runbook.base.text import plural
 from runbook.model.retention import Keep, Taken, reasons
 from runbook.snapshots.catalogue import Catalogue
-from runbook.snapshots.sidecar import BUNDLE, SUFFIX, base_of, cluster_of
+from runbook.snapshots.sealing import Counted
+from runbook.snapshots.sidecar import BUNDLE, SUFFIX, Sidecar, base_of, cluster_of
 from runbook.snapshots.stores.base import Store, StoreTrouble
 
 ACTIVE = timedelta(days=1)
@@ -42,6 +43,8 @@ class Pruning:
     """Snapshots that stay without a verdict, because the store did not deliver their sidecars."""
     bundled: frozenset[str] = frozenset()
     """The snapshots and orphans that have a bundle in the store."""
+    last_good: Sidecar | None = None
+    """Set if good snapshots are removed, and only this one stays."""
 
 
 def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
@@ -71,15 +74,21 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
     baseless = (name for name in found.logs if cluster_of(name) == cluster and name not in stay)
     segments = tuple(segment for name in baseless for segment in found.segments(name))
     unreadable = tuple(item.name for item in found.unreadable(cluster))
-    return Pruning(tuple(v for v in verdicts if v.why), goes, orphans, segments, unreadable, found.bundled)
+    good = [sidecar for item, sidecar in judged if item.good]
+    left = [sidecar for sidecar in good if sidecar.name in stay]
+    last_good = left[0] if len(left) == 1 and len(good) > 1 else None
+    return Pruning(tuple(v for v in verdicts if v.why), goes, orphans, segments, unreadable, found.bundled, last_good)
 
 
 def carry_out(store: Store, pruning: Pruning, locked: list[str] | None = None) -> Iterator[str]:
     """Remove snapshots, oldest first, and yield the name of each removed one.
 
     A file that the store's retention protects is added to ``locked``, and left for a later prune. Raises StoreTrouble:
-    at once if the store does not answer, and at the end if it has refused for another reason.
+    at once if the store does not answer or the last good snapshot is damaged, and at the end if the store has refused
+    for another reason.
     """
+    if pruning.last_good:
+        _require_unchanged(store, pruning.last_good)
     refused: list[StoreTrouble] = []
 
     def removed(name: str) -> bool:
@@ -113,6 +122,18 @@ def carry_out(store: Store, pruning: Pruning, locked: list[str] | None = None) -
             staying.add(base_of(name))
     if refused:
         raise refused[0]
+
+
+def _require_unchanged(store: Store, sidecar: Sidecar) -> None:
+    """Read the stored file, which needs no key. Its verified mark says nothing about damage since then."""
+    stored = Counted(store.read(sidecar.name))
+    for _ in stored:
+        pass
+    if (stored.size, stored.sha256) != (sidecar.stored.size, sidecar.stored.sha256):
+        raise StoreTrouble(
+            f"nothing was pruned: only {sidecar.name} would be left, and it does not match its sidecar file",
+            f"mark it as damaged: {store.typed('verify', sidecar.name)}",
+        )
 
 
 def locked_note(locked: Sequence[str]) -> str:

@@ -132,11 +132,7 @@ def _agrees(name: str, facts: SnapshotFacts, content: Content, sidecar: Sidecar)
 
 
 def verify(source: Source, tell: Tell, token: Token | None = None) -> Proof:
-    """Verify a local file or a stored snapshot, and that a token fits it. A stored one's sidecar gets the result.
-
-    A damaged snapshot loses its verified mark. Then ``?latest=verified`` does not select it, and ``prune`` does not
-    keep it in place of a good one.
-    """
+    """Verify a local file or a stored snapshot, and that a token fits it. A stored one's sidecar gets the result."""
     word = source.word
     if is_local_file(word):
         with naming(word, source.listing()):
@@ -145,17 +141,30 @@ def verify(source: Source, tell: Tell, token: Token | None = None) -> Proof:
     with naming(word, source.listing()):
         store = source.store(reference.place_url)
         found = select(store, reference, source.cluster, tell)
-        try:
-            with _remembered(store, found.entry) as note, opened(store, found, source.identities, tell) as path:
-                proof = _with_token(prove(path, found.name, found.sidecar), path, token)
-                proof = _with_bundle(proof, store, found, source.identities, path)
-                note(proof.content)
-        except (NotASnapshot, Unsealable, SnapshotDamaged) as error:
-            if not isinstance(error, Locked) and getattr(error, "reason", "trailer") in _DAMAGE:
-                _noted(store, found, "", f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}: {error}".splitlines()[0], tell)
-            raise
+        with (
+            marked_if_damaged(store, found, tell),
+            _remembered(store, found.entry) as note,
+            opened(store, found, source.identities, tell) as path,
+        ):
+            proof = _with_token(prove(path, found.name, found.sidecar), path, token)
+            proof = _with_bundle(proof, store, found, source.identities, path)
+            note(proof.content)
     _noted(store, found, upload.rfc3339(datetime.now(UTC)), "", tell, proof.bundle)
     return proof
+
+
+@contextlib.contextmanager
+def marked_if_damaged(store: Store, found: selection.Found, tell: Tell) -> Iterator[None]:
+    """Take the verified mark from a snapshot that the block finds damaged.
+
+    Then ``?latest=verified`` does not select it, and ``prune`` does not keep it in place of a good one.
+    """
+    try:
+        yield
+    except (NotASnapshot, Unsealable, SnapshotDamaged) as error:
+        if not isinstance(error, Locked) and getattr(error, "reason", "trailer") in _DAMAGE:
+            _noted(store, found, "", f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}: {error}".splitlines()[0], tell)
+        raise
 
 
 def _with_bundle(proof: Proof, store: Store, found: selection.Found, keys: Sequence[Any], path: Path) -> Proof:

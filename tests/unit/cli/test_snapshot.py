@@ -86,11 +86,12 @@ def damage(path: Path) -> None:
     path.write_bytes(data)
 
 
-def test_what_verify_finds_damaged_is_no_longer_the_newest_nor_kept_in_a_good_ones_place(desk: Desk) -> None:
+@pytest.mark.parametrize("command", ["verify", "fetch"])
+def test_what_is_found_damaged_is_no_longer_the_newest_nor_kept_in_a_good_ones_place(desk: Desk, command: str) -> None:
     old, new = desk.put(days=2), desk.put()
     damage(desk.store.path / new.name)
     assert desk.json("list", desk.plan)["newest"] == new.name
-    desk.type("verify", f"{desk.store.url}/{new.name}", code=3)
+    desk.type(command, f"{desk.store.url}/{new.name}", code=3)
     listed = desk.json("list", desk.plan)
     assert listed["newest"] == old.name
     assert [s["good"] for s in listed["snapshots"]] == [True, False]
@@ -98,6 +99,33 @@ def test_what_verify_finds_damaged_is_no_longer_the_newest_nor_kept_in_a_good_on
     pruned = desk.json("prune", desk.plan, "--dry-run")
     assert old.name in [v["name"] for v in pruned["kept"]]
     assert desk.json("verify", f"{desk.store.url}?latest=verified")["name"] == old.name
+
+
+def test_prune_reads_the_only_snapshot_that_it_would_leave(desk: Desk) -> None:
+    old, new = desk.put(days=2), desk.put()
+    damage(desk.store.path / new.name)
+    desk.write(keep={"last": 1, "daily": 0, "weekly": 0, "monthly": 0})
+    refused = desk.type("prune", desk.plan, "--yes", code=3).stderr
+    assert (desk.store.path / old.name).exists()
+    assert f"runbook snapshot verify {desk.store.url}/{new.name}" in " ".join(refused.split())
+    desk.type("verify", f"{desk.store.url}/{new.name}", code=3)
+    assert desk.json("prune", desk.plan, "--yes")["removed"] == []
+    desk.put()
+    assert desk.json("prune", desk.plan, "--yes")["removed"] == [old.name]
+
+
+def test_a_bad_destination_is_not_blamed_on_the_snapshot(desk: Desk) -> None:
+    told = desk.put()
+    done = desk.type("fetch", desk.store.url, "-o", "missing/etcd.db", "--output=json", code=2)
+    assert json.loads(done.stdout)["reference"] == "file-unwritable"
+    assert "cannot write missing/etcd.db" in done.stderr
+    assert desk.json("list", desk.plan)["newest"] == told.name
+
+
+def test_the_advice_for_a_stores_url_lists_that_store(desk: Desk) -> None:
+    damage(desk.store.path / desk.put().name)
+    done = desk.type("verify", desk.store.url, "--output=json", code=3)
+    assert json.loads(done.stdout)["next"] == [f"runbook snapshot list {desk.store.url}"]
 
 
 def test_a_wrong_key_says_nothing_of_the_snapshot(desk: Desk) -> None:
