@@ -65,7 +65,7 @@ def translate_errors(next_: Sequence[str], means: str = "the stored snapshots ar
     except NotASnapshot as error:
         raise Refused(str(error), reference="snapshot-invalid", true=true, means=means, next=next_) from error
     except Locked as error:
-        key = NextStep(f"export {IDENTITY}=FILE", "or --identity-file FILE, which wins: an age identity or an SSH key")
+        key = NextStep(f"export {IDENTITY}=FILE", "FILE has an age identity or SSH key; --identity-file overrides it")
         raise Refused(str(error), reference="snapshot-locked", true=true, means=means, next=(key, *next_)) from error
     except Unsealable as error:
         raise Refused(str(error), reference="snapshot-altered", true=true, means=means, next=next_) from error

@@ -30,14 +30,17 @@ def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:
         file = into or _plain_name(found.name)
         require_free(file)
         tell(f"fetching {found.name} from {store.url} ({size(found.size)}) to {file}")
-        with marked_if_damaged(store, found, tell), _writing(file), _unnamed(file.parent) as (out, path):
-            bring(store, found, source.identities, out, str(file.parent), Coming(found.name, found.size))
-            os.fsync(out.fileno())
+        with marked_if_damaged(store, found, tell), contextlib.ExitStack() as held:
+            with _writing(file):
+                out, path = held.enter_context(_unnamed(file.parent))
+                bring(store, found, source.identities, out, str(file.parent), Coming(found.name, found.size))
+                os.fsync(out.fileno())
             proof = prove(path, found.name, found.sidecar)
-            try:
-                _name(path, file)
-            except FileExistsError:
-                require_free(file)
+            with _writing(file):
+                try:
+                    _name(path, file)
+                except FileExistsError:
+                    require_free(file)
     return file, proof
 
 
@@ -63,7 +66,7 @@ def _writing(file: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        raise UsageError(f"cannot write {file}: {error.strerror}", reference="file-unwritable") from error
+        raise UsageError(f"cannot write {file}: {error.strerror or error}", reference="file-unwritable") from error
 
 
 def _name(path: Path, file: Path) -> None:

@@ -7,8 +7,8 @@ prune removes it.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
-from datetime import datetime, timedelta
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta
 
 from runbook.base.text import plural
 from runbook.model.retention import Keep, Taken, reasons
@@ -16,9 +16,12 @@ from runbook.snapshots.catalogue import Catalogue
 from runbook.snapshots.sealing import Counted
 from runbook.snapshots.sidecar import BUNDLE, SUFFIX, Sidecar, base_of, cluster_of
 from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.snapshots.upload import rfc3339
 
 ACTIVE = timedelta(days=1)
 """A log that has grown within this time may have newer data than any snapshot, so its base is kept."""
+TRUSTED = timedelta(hours=1)
+"""A snapshot that was stored or verified within this time is not read again, or each backup would travel twice."""
 
 
 @dataclass(frozen=True)
@@ -43,8 +46,8 @@ class Pruning:
     """Snapshots that stay without a verdict, because the store did not deliver their sidecars."""
     bundled: frozenset[str] = frozenset()
     """The snapshots and orphans that have a bundle in the store."""
-    last_good: Sidecar | None = None
-    """Set if good snapshots are removed, and only this one stays."""
+    to_read: Sidecar | None = None
+    """The snapshot that must prove to be unchanged before any other is removed."""
 
 
 def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
@@ -74,21 +77,30 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
     baseless = (name for name in found.logs if cluster_of(name) == cluster and name not in stay)
     segments = tuple(segment for name in baseless for segment in found.segments(name))
     unreadable = tuple(item.name for item in found.unreadable(cluster))
-    good = [sidecar for item, sidecar in judged if item.good]
+    to_read = _to_read([sidecar for item, sidecar in judged if item.good], stay, now)
+    return Pruning(tuple(v for v in verdicts if v.why), goes, orphans, segments, unreadable, found.bundled, to_read)
+
+
+def _to_read(good: Sequence[Sidecar], stay: set[str], now: datetime) -> Sidecar | None:
+    """Return the newest snapshot that stays, if good ones go and it is the only one left or its mark is old."""
     left = [sidecar for sidecar in good if sidecar.name in stay]
-    last_good = left[0] if len(left) == 1 and len(good) > 1 else None
-    return Pruning(tuple(v for v in verdicts if v.why), goes, orphans, segments, unreadable, found.bundled, last_good)
+    if not left or len(left) == len(good):
+        return None
+    newest = max(left, key=lambda sidecar: sidecar.order)
+    if len(left) == 1 or now - datetime.fromisoformat(newest.verified) > TRUSTED:
+        return newest
+    return None
 
 
 def carry_out(store: Store, pruning: Pruning, locked: list[str] | None = None) -> Iterator[str]:
     """Remove snapshots, oldest first, and yield the name of each removed one.
 
     A file that the store's retention protects is added to ``locked``, and left for a later prune. Raises StoreTrouble:
-    at once if the store does not answer or the last good snapshot is damaged, and at the end if the store has refused
-    for another reason.
+    at once if the store does not answer or ``to_read`` is damaged, and at the end if the store has refused for another
+    reason.
     """
-    if pruning.last_good:
-        _require_unchanged(store, pruning.last_good)
+    if pruning.to_read:
+        _require_unchanged(store, pruning.to_read)
     refused: list[StoreTrouble] = []
 
     def removed(name: str) -> bool:
@@ -125,15 +137,20 @@ def carry_out(store: Store, pruning: Pruning, locked: list[str] | None = None) -
 
 
 def _require_unchanged(store: Store, sidecar: Sidecar) -> None:
-    """Read the stored file, which needs no key. Its verified mark says nothing about damage since then."""
+    """Read the stored file, which needs no key. If it has changed, mark it as damaged and raise StoreTrouble."""
     stored = Counted(store.read(sidecar.name))
     for _ in stored:
         pass
-    if (stored.size, stored.sha256) != (sidecar.stored.size, sidecar.stored.sha256):
-        raise StoreTrouble(
-            f"nothing was pruned: only {sidecar.name} would be left, and it does not match its sidecar file",
-            f"mark it as damaged: {store.typed('verify', sidecar.name)}",
-        )
+    if (stored.size, stored.sha256) == (sidecar.stored.size, sidecar.stored.sha256):
+        return
+    fault = "does not have the SHA-256 in its sidecar file"
+    what = f"nothing was pruned, because {sidecar.name} {fault}"
+    damaged = replace(sidecar, verified="", damaged=f"{rfc3339(datetime.now(UTC))}: the stored file {fault}")
+    try:
+        store.write(sidecar.name + SUFFIX, [damaged.json().encode()], over=True)
+    except StoreTrouble as error:
+        raise StoreTrouble(f"{what}, and cannot be marked as damaged: {error.what}", error.do) from error
+    raise StoreTrouble(f"{what}, and is now marked as damaged", "check the store, and take a new snapshot")
 
 
 def locked_note(locked: Sequence[str]) -> str:

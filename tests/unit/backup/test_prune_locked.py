@@ -42,6 +42,13 @@ def pruned(mock):
     return list(pruning.carry_out(store, pruning.judge(catalogue.read(store, NOW), "prod", Keep(1, 0, 0, 0, 0), NOW)))
 
 
+def test_a_fresh_snapshot_is_not_read_again_if_others_stay(mock, names):
+    mock.refuse(lambda request: request.method == "GET" and request.name in names, RETAINED)
+    store, now = mock.open(), datetime.now(UTC)
+    judged = pruning.judge(catalogue.read(store, now), "prod", Keep(last=2), now)
+    assert list(pruning.carry_out(store, judged)) == names[:1]
+
+
 @pytest.mark.parametrize(
     ("scheme", "refusal"),
     [

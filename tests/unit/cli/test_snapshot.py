@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import time
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -19,7 +20,7 @@ import yaml
 
 from runbook.snapshots.sidecar import SUFFIX, Sidecar
 from runbook.snapshots.stores.files import Files
-from runbook.snapshots.upload import Facts, ship
+from runbook.snapshots.upload import Facts, rfc3339, ship
 from tests.support.golden import golden
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.steady import lines_with
@@ -101,17 +102,20 @@ def test_what_is_found_damaged_is_no_longer_the_newest_nor_kept_in_a_good_ones_p
     assert desk.json("verify", f"{desk.store.url}?latest=verified")["name"] == old.name
 
 
-def test_prune_reads_the_only_snapshot_that_it_would_leave(desk: Desk) -> None:
-    old, new = desk.put(days=2), desk.put()
-    damage(desk.store.path / new.name)
-    desk.write(keep={"last": 1, "daily": 0, "weekly": 0, "monthly": 0})
-    refused = desk.type("prune", desk.plan, "--yes", code=3).stderr
-    assert (desk.store.path / old.name).exists()
-    assert f"runbook snapshot verify {desk.store.url}/{new.name}" in " ".join(refused.split())
-    desk.type("verify", f"{desk.store.url}/{new.name}", code=3)
+@pytest.mark.parametrize(("last", "hours"), [(1, 0), (2, 2)], ids=["the only one", "an old mark"])
+def test_prune_does_not_leave_only_damaged_snapshots(desk: Desk, last: int, hours: int) -> None:
+    old, newer = desk.put(days=5), [desk.put(days=days) for days in range(last)]
+    for sidecar in newer:
+        damage(desk.store.path / sidecar.name)
+        aged = replace(sidecar, verified=rfc3339(datetime.now(UTC) - timedelta(hours=hours)))
+        desk.store.write(sidecar.name + SUFFIX, [aged.json().encode()], over=True)
+    desk.write(keep={"last": last, "daily": 0, "weekly": 0, "monthly": 0})
+    assert newer[0].name in desk.type("prune", desk.plan, "--yes", code=3).stderr
+    assert desk.json("list", desk.plan)["newest"] != newer[0].name
     assert desk.json("prune", desk.plan, "--yes")["removed"] == []
-    desk.put()
-    assert desk.json("prune", desk.plan, "--yes")["removed"] == [old.name]
+    for _ in range(last):
+        desk.put()
+    assert old.name in desk.json("prune", desk.plan, "--yes")["removed"]
 
 
 def test_a_bad_destination_is_not_blamed_on_the_snapshot(desk: Desk) -> None:
