@@ -30,6 +30,8 @@ PREPARES = (
     ("start the kubelet on {}", "start-kubelet"),
     (UNPLANNED_NODE, "delete_node"),
 )
+STOP_FIRST = "stop etcd on {}: with new certificates"
+START_THEN = "the unit is stopped, so start it once that is corrected"
 SECOND_LOOK = 12.0
 """Seconds before triage is asked again about something that may only be starting: longer than the first back-off."""
 
@@ -105,7 +107,12 @@ class Loop:
             return False
         names = {host.ip: host.name for host in self.desk.lab.hosts}  # triage uses addresses if two hosts claim a name
         problems = [one | {"host": names.get(one["host"], one["host"])} for one in found.get("problems", ())]
-        return self._end([one for one in self.mistakes if is_named(one, problems)])
+        named = [one for one in self.mistakes if is_named(one, problems)]
+        if not self._end(named):
+            return False
+        stopped = {one["host"] for one in problems if one["service"] == "etcd" and START_THEN in one["remedy"]}
+        self._do([f"start {host}" for one in named for host in one.hosts if host in stopped])
+        return True
 
     def _type_remedy(self, found: Json, ways: list[Json]) -> bool:
         """Type the printed commands of a remedy that has no plan."""
@@ -119,15 +126,20 @@ class Loop:
         return True
 
     def _prepare(self, found: Json, ways: list[Json]) -> bool:
-        """Do what a restore asks of a person before triage writes its plan."""
+        """Do what a way asks of a person before triage writes its plan."""
         histories = [one for one in found.get("histories", ()) if self.restored.isdisjoint(one["hosts"])]
         chosen = histories if len(histories) == 1 else ways[:1]
         asked = {step["note"] for way in chosen if way["id"] in RESTORES for step in way["steps"]}
         hosts = [host.name for host in self.desk.lab.hosts]
         lines = [f"{action} {host}" for host in hosts for work, action in PREPARES if work.format(host) in asked]
+        notes = " ".join(step["note"] for way in chosen for step in way["steps"])
+        lines += [f"stop {host}" for host in hosts if STOP_FIRST.format(host) in notes]
+        self._do(lines)
+        return bool(lines)
+
+    def _do(self, lines: list[str]) -> None:
         self.story += lines
         do(self.desk, *lines)
-        return bool(lines)
 
     def _replace_hardware(self) -> bool:
         """A new machine is delivered only when nothing else is left to do."""
