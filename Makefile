@@ -20,7 +20,7 @@ demo: setup ## an accident and its repair on a lab; without root, the commands t
 	@$(BIN)/python -m tests.demo
 
 test: setup ## lint, types, the fast tests and the main stories on the lab (under 10 minutes)
-	@sh tests/packages.sh ssh:openssh-client
+	@sh tools/packages.sh ssh:openssh-client
 	@if [ "$$(uname) $$(id -u)" = "Linux 0" ]; then $(MAKE) --no-print-directory tools; fi
 	@sh tests/run.sh test
 
@@ -31,12 +31,12 @@ test-slice: more-tools ## only the slice of the long tests that test-more has; S
 	@RUNBOOK_SLICE=$(SLICE) sh tests/run.sh test-slice
 
 more-tools: setup tools ## install the programs that test-more needs
-	@sh tests/packages.sh $(PACKAGES)
+	@sh tools/packages.sh $(PACKAGES)
 	$(BIN)/python -m tests.stores.building s3
 	@$(MAKE) --no-print-directory etcd-3.7 kube-apiserver
 
 test-long: setup tools stores etcd-3.6 etcd-3.7 kube-apiserver ## all other tests, stalest first; resumable; MINUTES=20, ONLY=PATH
-	@sh tests/packages.sh $(PACKAGES) chromium:chromium chromedriver:chromium-driver \
+	@sh tools/packages.sh $(PACKAGES) chromium:chromium chromedriver:chromium-driver \
 		strace:strace zsh:zsh fish:fish ksh:ksh tcsh:tcsh csh:csh
 	$(BIN)/python -m tests.real build --kubernetes $$($(BIN)/python -c 'import tests.real.releases as r; print(r.DEFAULT)')
 	$(BIN)/python -m tests.long $(if $(MINUTES),--minutes $(MINUTES)) $(if $(MISSING),--missing) $(ONLY)
@@ -51,7 +51,7 @@ lint: setup ## formatting, types, and the layers between packages
 	$(BIN)/lint-imports --no-cache > $(VENV)/imports.txt || { cat $(VENV)/imports.txt; exit 1; }
 
 shellcheck: ## check the shell scripts
-	shellcheck .ci/run $$(find runbook tests -name '*.sh')
+	shellcheck .ci/run $$(find runbook tests tools -name '*.sh')
 
 test-unit: setup ## the fast unit tests (under a minute); the same as pytest -n auto
 	$(BIN)/pytest -q -n auto
@@ -80,15 +80,15 @@ compat: setup tools ## compare with the released commits, and end their killed r
 
 coverage: setup ## branch coverage of the unit tests, the slow ones included, by package
 	RUNBOOK_EXAMPLES=ci $(BIN)/python -m pytest -q -n auto -m "not sweep" --cov --cov-report=json:.cache/coverage.json tests/unit
-	$(BIN)/python -m tests.coverage_table .cache/coverage.json
+	$(BIN)/python -m tools.coverage_table .cache/coverage.json
 
 # mutmut has an environment of its own: pip cannot install its dependencies by their hashes.
 MUTMUT = $(BIN)/uv tool run --from "mutmut>=3.10" --with-requirements requirements-dev.txt --with-editable . mutmut
 mutation: setup ## change the code in small ways, and count the changes that no unit test notices (10 minutes)
-	nice -n 19 $(BIN)/python -m tests.guard_removal
+	nice -n 19 $(BIN)/python -m tools.guard_removal
 	nice -n 19 $(MUTMUT) run --max-children 1
 	$(MUTMUT) results
-	$(BIN)/python -m tests.mutation_table .cache/mutants
+	$(BIN)/python -m tools.mutation_table .cache/mutants
 
 sweep: setup tools ## the whole crash sweep on the fake hosts, and all examples of the property tests (hours)
 	$(BIN)/pytest -v -s --timeout 7200 -m "sweep" --durations 30 tests
@@ -145,18 +145,18 @@ real-down: setup ## remove the real cluster
 	$(BIN)/python -m tests.real down
 
 dist: setup ## build a release in dist/: wheel, source, one-file programs, SBOM, checksums (2 minutes)
-	$(BIN)/python -m tests.dist
+	$(BIN)/python -m tools.dist
 
 docs: setup ## write the generated pages of docs/
-	$(BIN)/python -m tests.docs
+	$(BIN)/python -m tools.docs
 
 kubernetes-types: setup ## generate the table that decodes Kubernetes objects (needs Go)
-	$(BIN)/python -m tests.kubernetes_types
+	$(BIN)/python -m tools.kubernetes_types
 
 setup: $(READY) ## create the virtual environment in .venv
 
-$(READY): pyproject.toml requirements-dev.txt tests/setup.sh
-	PYTHON=$(PYTHON) sh tests/setup.sh $(VENV)
+$(READY): pyproject.toml requirements-dev.txt tools/setup.sh
+	PYTHON=$(PYTHON) sh tools/setup.sh $(VENV)
 	touch $(READY)
 
 tools: setup ## download the programs that the lab runs
@@ -169,10 +169,10 @@ kube-apiserver: setup ## install the kube-apiserver that drills and their tests 
 	$(BIN)/python -m tests.real apiserver $(KUBERNETES_OPTION)
 
 etcd-3.6: setup ## build etcd 3.6 from its Go modules (needs Go or micromamba)
-	$(BIN)/python -m tests.etcd_series 3.6
+	$(BIN)/python -m tools.etcd_series 3.6
 
 etcd-3.7: setup ## the same for etcd 3.7; tests skip that series until it is built
-	$(BIN)/python -m tests.etcd_series 3.7
+	$(BIN)/python -m tools.etcd_series 3.7
 
 # Of each release the hashes of all files, for every Python and machine that pyproject.toml allows.
 LOCK = $(BIN)/uv pip compile --quiet --universal --python-version 3.11 --generate-hashes --no-annotate \

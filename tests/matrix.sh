@@ -9,7 +9,7 @@ for python in "python$version" "${PYENV_ROOT:-$HOME/.pyenv}/versions/$version".*
 done
 "$python" -c '' 2> /dev/null ||
   micromamba create --yes --quiet --override-channels -c conda-forge --prefix "$own" "python=$version"
-PYTHON=$python sh tests/setup.sh "$venv"
+PYTHON=$python sh tools/setup.sh "$venv"
 export PATH="$venv/bin:$PATH"
 pytest -q -n auto
 python -m tests.demo

@@ -21,13 +21,13 @@ from runbook.cluster import add_ons
 from runbook.drill import level_api, programs
 from runbook.lab.guest.jsonhttp import Client
 from runbook.snapshots.objects.decoding import Json, decode, table
-from tests import kubernetes_types
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
 from tests.real.building import program
 from tests.real.releases import DEFAULT
 from tests.support.members import Member, cluster
 from tests.support.objects import answer, leaves, typed
+from tools import kubernetes_types
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
 needs_go = pytest.mark.skipif(not shutil.which("go"), reason="needs Go")

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests import dist, standalone
 from tests.lab import console
 from tests.lab.conftest import eventually
 from tests.lab.console import BACKUPS, PASSWORD, SUDO, USER, next_command, sh, type_in
 from tests.lab.kit import Desk
+from tools import dist, standalone
 
 pytestmark = pytest.mark.lab
 TRUST, VISIT = "(yes/no", "[y/N]"

@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.docs import FOLDER
 from tests.lab.conftest import eventually
 from tests.lab.questions import KUBECTL
 from tests.tutorial import page, picture, wording
 from tests.tutorial.shell import Shell
+from tools.docs import FOLDER
 
 pytestmark = pytest.mark.lab
 PAGE, PICTURE = FOLDER / "tutorial.md", FOLDER / "live-view.svg"

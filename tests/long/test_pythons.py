@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
-from tests.dist import PYTHONS
 from tests.product import ROOT
+from tools.dist import PYTHONS
 
 
 @pytest.mark.long

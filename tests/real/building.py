@@ -17,9 +17,9 @@ from runbook.drill.programs import cached_apiserver
 from runbook.lab import etcdbuild, toolchain
 from runbook.lab.errors import Missing
 from runbook.lab.programs import cache_dir, locked
-from tests import condaforge
 from tests.real import gobuild, releases
 from tests.real.images import PLACE, write_image
+from tools import condaforge
 
 NEWEST = gobuild.KUBERNETES.version()
 NEWEST_ETCD = "3.7"

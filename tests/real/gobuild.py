@@ -14,8 +14,8 @@ from pathlib import Path
 from runbook.lab import etcdbuild
 from runbook.lab.errors import Missing
 from runbook.lab.programs import cache_dir, on_path
-from tests import condaforge
 from tests.real.releases import PACKAGE_OF
+from tools import condaforge
 
 LONGEST = 3 * 3600
 """Seconds for one program; the first one takes by far the longest, and others may use the machine too."""

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests import condaforge
+from tools import condaforge
 
 PACKAGE_OF = {
     "kubeadm": "kubernetes-node",

@@ -16,12 +16,12 @@ from pathlib import Path
 from runbook.lab import toolchain
 from runbook.lab.errors import LabError
 from runbook.lab.programs import cache_dir, locked
-from tests import condaforge
 from tests.real.cluster import said
 from tests.real.lab import TOP
+from tools import condaforge
 
 IMAGE = "localhost/runbook:test"
-SOURCES = ("Containerfile", "pyproject.toml", "requirements.txt", "runbook", "schemas", "tests/standalone")
+SOURCES = ("Containerfile", "pyproject.toml", "requirements.txt", "runbook", "schemas", "tools/standalone")
 SERIES = ("3.5", "3.6", "3.7")
 
 
@@ -31,7 +31,7 @@ def program(name: str = "runbook.pyz") -> Path:
     with locked(made.parent):
         if not made.exists():
             with said("make dist"):
-                _run(sys.executable, "-m", "tests.dist")
+                _run(sys.executable, "-m", "tools.dist")
             shutil.copy(TOP / "dist" / name, made.with_suffix(".new"))
             made.with_suffix(".new").rename(made)
     return made

@@ -21,7 +21,7 @@ from pathlib import Path
 from runbook.lab.errors import Missing
 from runbook.lab.programs import cache_dir, locked, on_path
 from runbook.lab.toolchain import Apt
-from tests import condaforge
+from tools import condaforge
 
 HERE = Path(__file__).parent
 GO = {

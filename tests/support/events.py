@@ -10,7 +10,7 @@ from typing import Any
 from jsonschema import Draft202012Validator
 
 from runbook.cli.errors import STREAMS
-from tests.event_reference import fields, kinds, schema
+from tools.event_reference import fields, kinds, schema
 
 
 @cache

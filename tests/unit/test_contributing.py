@@ -91,7 +91,7 @@ def hello():
 '''
 TYPED = """
 import json, pathlib, pytest
-from tests import docs
+from tools import docs
 from tests.fake.desk import Desk
 from tests.fake.hosts import EngineKilled, Fuse
 
@@ -171,6 +171,7 @@ def test_a_step_is_one_class_in_its_phase(copy: Copy) -> None:
     assert json.loads(copy.type("preview", "--output", "json", str(PLAN)))["steps"][-1]["id"] == "ToyStep"
     assert "Say that all is done" in copy.type("preview", str(PLAN))
     (copy.home / "tests").symlink_to(Path(__file__).parents[1])
+    (copy.home / "tools").symlink_to(Path(__file__).parents[2] / "tools")
     assert copy.python("-c", LIFE).splitlines() == [
         "killed None",
         "resumed complete SKIPPED",
@@ -212,6 +213,7 @@ def add_after_stage_snapshot(copy: Copy, step: str) -> None:
     text = text.replace("PREPARE: tuple", f"{IMPORTS}{step}\n\nPREPARE: tuple")
     phase.write_text(text)
     (copy.home / "tests").symlink_to(Path(__file__).parents[1])
+    (copy.home / "tools").symlink_to(Path(__file__).parents[2] / "tools")
 
 
 def test_a_store_is_one_file(copy: Copy) -> None:

@@ -10,7 +10,7 @@ import tarfile
 
 import pytest
 
-from tests import dist, standalone
+from tools import dist, standalone
 
 
 def test_the_source_archive_is_repacked_with_any_supported_python(tmp_path):

@@ -94,5 +94,5 @@ def test_the_wheel_has_the_program_its_schemas_the_plans_and_the_manual(wheel: z
 def test_the_source_archive_has_all_that_a_clone_has(built: Path) -> None:
     with tarfile.open(next(built.glob("etcd_runbook-*.tar.gz"))) as archive:
         names = {name.partition("/")[2] for name in archive.getnames()}
-    wanted = files("docs", "plans", "runbook", "schemas", "tests")
+    wanted = files("docs", "plans", "runbook", "schemas", "tests", "tools")
     assert wanted | {path.name for path in ROOT.glob("[!.]*") if path.is_file()} <= names

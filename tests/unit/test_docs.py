@@ -15,7 +15,7 @@ import pytest
 
 from runbook.cli.main import cli
 from runbook.planfile import load as planfile
-from tests import docs
+from tools import docs
 
 ROOT = Path(__file__).parents[2]
 DOCUMENTS = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])

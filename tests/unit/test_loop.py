@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.coverage_table import by_package, lines
+from tools.coverage_table import by_package, lines
 
 ROOT = Path(__file__).parents[2]
 MAKEFILE = (ROOT / "Makefile").read_text()

@@ -6,8 +6,8 @@ import sys
 import pytest
 
 from runbook.lab.errors import Missing
-from tests import condaforge
 from tests.real import releases
+from tools import condaforge
 
 RELEASE = releases.RELEASES[releases.DEFAULT]
 MICROMAMBA = """#!/bin/sh

@@ -1,6 +1,6 @@
 """Decode a stored value into the JSON that an API server gives, without the fields that are null.
 
-Built-in kinds are protobuf. ``tests/kubernetes_types.py`` generates their table: ``kinds`` maps APIVERSION/KIND to a
+Built-in kinds are protobuf. ``tools/kubernetes_types.py`` generates their table: ``kinds`` maps APIVERSION/KIND to a
 message, and ``messages`` maps field numbers to [name, type, label]. A field without a name is inlined. The labels are
 optional, omitempty, repeated and map.
 """

@@ -9,8 +9,8 @@ from runbook.base.references import references as errors
 from runbook.guidance import findings
 from runbook.model.check import Check
 from runbook.model.finding import Finding, Severity
-from tests import docs
 from tests.support.check_lists import all_checks
+from tools import docs
 
 
 def test_the_table_has_what_the_program_raises_and_nothing_else() -> None:

@@ -18,7 +18,6 @@ from runbook.model.plan import Cluster, Paths, Plan
 from runbook.model.step import Result, Target
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey import peers
-from tests import docs
 from tests.support.broken_clusters import (
     THERE,
     certs,
@@ -42,6 +41,7 @@ from tests.support.healthy_cluster import (
     status_json,
     where,
 )
+from tools import docs
 
 BLOCKS, WARNS = Severity.BLOCKS, Severity.WARNS
 

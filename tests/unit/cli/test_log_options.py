@@ -20,8 +20,8 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.step import Command, Result, Upload
 from runbook.view.progress import factory
 from runbook.view.progress.plain import Plain
-from tests import docs
 from tests.fake.desk import Desk
+from tools import docs
 
 TALK = {"run", "resume", "rollback", "finish", "preview", "adopt", "init", "diagnose"}
 TALK |= {f"snapshot {verb}" for verb in ("save", "verify", "push", "fetch", "list", "prune")}

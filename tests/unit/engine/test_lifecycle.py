@@ -14,7 +14,7 @@ from runbook.model.reason import NOT_DONE, Reason
 from runbook.model.states import READY, RUN_STATES, STEP_STATES, YES, Verdict, View, Views
 from runbook.model.step import Step
 from runbook.procedures.etcd.steps.outage import StopEtcd
-from tests import docs
+from tools import docs
 
 NO, UNKNOWN = View(Verdict.NO, (Reason(NOT_DONE, "it runs"),)), View(Verdict.UNKNOWN)
 

@@ -13,7 +13,7 @@ import yaml
 from runbook.model import repairs
 from runbook.planfile.load import load, load_backup, load_drill, load_fleet
 from runbook.planfile.schema import BACKUP, DRILL, FLEET, KINDS, REPAIR, RESTORE, resolved, schema
-from tests.plan_reference import Key, keys, page
+from tools.plan_reference import Key, keys, page
 
 ROOT = Path(__file__).parents[3]
 NODES = [{"name": "m1", "host": "cp1", "peerURLs": ["https://10.0.1.10:2380"]}]

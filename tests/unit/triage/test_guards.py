@@ -1,4 +1,4 @@
-"""For each guard of the decision, a cluster that only this guard protects. See ``tests/guard_removal.py``."""
+"""For each guard of the decision, a cluster that only this guard protects. See ``tools/guard_removal.py``."""
 
 from dataclasses import replace
 

@@ -13,9 +13,9 @@ from runbook.base.formats import EVENTS
 from runbook.model.events import Event
 from runbook.model.states import RUN_STATES, STEP_STATES
 from runbook.runs import journal_schema
-from tests.event_reference import fields, kinds, part, schema, signatures
 from tests.fake.desk import Desk
 from tests.support.events import faults
+from tools.event_reference import fields, kinds, part, schema, signatures
 
 ROOT = Path(__file__).parents[3]
 BEFORE = {"run", "adopted", "local"}

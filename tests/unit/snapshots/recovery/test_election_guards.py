@@ -1,4 +1,4 @@
-"""For each guard of the election, two fields that differ only in what it looks at. See ``tests/guard_removal.py``."""
+"""For each guard of the election, two fields that differ only in what it looks at. See ``tools/guard_removal.py``."""
 
 from dataclasses import replace
 from types import SimpleNamespace

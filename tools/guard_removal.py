@@ -1,6 +1,6 @@
 """Remove each guard of the decision and the election in turn, and list the removals that no fast test notices.
 
-``python -m tests.guard_removal [PART OF A PATH]``. A guard is an ``if`` that ends its function, or one alternative of
+``python -m tools.guard_removal [PART OF A PATH]``. A guard is an ``if`` that ends its function, or one alternative of
 its condition. The tests are collected once. Each removal runs in a fork, and only the tests that call its function.
 """
 

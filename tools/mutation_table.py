@@ -1,4 +1,4 @@
-"""Print the results of mutmut by module: ``python -m tests.mutation_table DIRECTORY``. Exits with 1 below the goal.
+"""Print the results of mutmut by module: ``python -m tools.mutation_table DIRECTORY``. Exits with 1 below the goal.
 
 A timeout does not count as killed, and equivalent mutants count as survivors. ``pyproject.toml`` has the exclusions.
 """

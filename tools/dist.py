@@ -25,7 +25,7 @@ from pathlib import Path
 
 from packaging.tags import compatible_tags, cpython_tags
 
-from tests import standalone
+from tools import standalone
 
 ROOT = Path(__file__).resolve().parents[1]
 DIST = ROOT / "dist"

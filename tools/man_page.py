@@ -1,4 +1,4 @@
-"""The manual page, ``man runbook``, from the help texts; ``tests/docs.py`` writes it."""
+"""The manual page, ``man runbook``, from the help texts; ``tools/docs.py`` writes it."""
 
 from __future__ import annotations
 

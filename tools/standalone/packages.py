@@ -1,6 +1,6 @@
 """conda-forge's Python, with the libraries that runbook needs of it."""
 
-from tests.condaforge import Package
+from tools.condaforge import Package
 
 PYTHON = "python3.13"
 PACKAGES = (

@@ -1,4 +1,4 @@
-"""``python -m tests.etcd_series SERIES``: build that etcd, with conda-forge's Go on a machine without one."""
+"""``python -m tools.etcd_series SERIES``: build that etcd, with conda-forge's Go on a machine without one."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import sys
 
 from runbook.lab import etcdbuild
 from runbook.lab.errors import Missing
-from tests import condaforge
+from tools import condaforge
 
 if __name__ == "__main__":
     try:

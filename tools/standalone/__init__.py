@@ -20,8 +20,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from runbook.base.one_file import MARKER
-from tests import condaforge
-from tests.standalone.packages import PACKAGES, PYTHON
+from tools import condaforge
+from tools.standalone.packages import PACKAGES, PYTHON
 
 HERE = Path(__file__).parent
 NEWEST_GLIBC = (2, 28)

@@ -1,4 +1,4 @@
-"""The generated pages of ``docs/``: ``python -m tests.docs`` writes them, and tests compare them with the program.
+"""The generated pages of ``docs/``: ``python -m tools.docs`` writes them, and tests compare them with the program.
 
 The checks and the errors have a page each. The commands, the steps and the states are parts of a page, between markers.
 """
@@ -30,8 +30,8 @@ from runbook.restore.adopt.journal_choice import Contradiction
 from runbook.runs.journal import JournalDamaged
 from runbook.snapshots.foreign.unpacking import BadArchive, NoSnapshot
 from runbook.supervisors.kubeadm.reverting import rules as reverting
-from tests import event_reference, man_page, plan_reference, symptoms_page
 from tests.support.check_lists import all_checks
+from tools import event_reference, man_page, plan_reference, symptoms_page
 
 HEAD = """\
 # The checks

@@ -1,5 +1,5 @@
 #!/bin/sh
-# sh tests/packages.sh PROGRAM:PACKAGE...: as root on Debian, install the package of each program that is missing.
+# sh tools/packages.sh PROGRAM:PACKAGE...: as root on Debian, install the package of each program that is missing.
 # Elsewhere it names them, and the tests that need them are skipped.
 set -eu
 missing=

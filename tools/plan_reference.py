@@ -1,4 +1,4 @@
-"""The page with all keys of a plan, from the schemas; ``tests/docs.py`` writes it."""
+"""The page with all keys of a plan, from the schemas; ``tools/docs.py`` writes it."""
 
 from __future__ import annotations
 

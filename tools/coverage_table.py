@@ -1,4 +1,4 @@
-"""Print the coverage by package: ``python -m tests.coverage_table FILE``, where FILE is coverage's report as JSON."""
+"""Print the coverage by package: ``python -m tools.coverage_table FILE``, where FILE is coverage's report as JSON."""
 
 from __future__ import annotations
 

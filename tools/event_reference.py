@@ -1,4 +1,4 @@
-"""The page with all events, from their schema; ``tests/docs.py`` writes it."""
+"""The page with all events, from their schema; ``tools/docs.py`` writes it."""
 
 from __future__ import annotations
 
