@@ -36,7 +36,7 @@ from tools import event_reference, man_page, plan_reference, symptoms_page
 HEAD = """\
 # The checks
 
-Generated from the classes in [`runbook/checks/`](../runbook/checks/) by `make docs`; a test keeps it in step.
+Generated from the classes in [`runbook/checks/`](../../runbook/checks/) by `make docs`; a test keeps it in step.
 
 All checks are read-only. They query all hosts at once, and appear in the order of `runbook preview --check`.
 The result of a check, for each host or for the whole plan:
@@ -266,16 +266,16 @@ def put_between(text: str, name: str, part: str) -> str:
 
 FOLDER = Path(__file__).parents[1] / "docs"
 PAGES: dict[str, Callable[[], str]] = {
-    "checks.md": page,
-    "errors.md": errors_page,
-    "events.md": event_reference.page,
-    "plan-reference.md": plan_reference.page,
-    "symptoms.md": symptoms_page.page,
+    "reference/checks.md": page,
+    "reference/errors.md": errors_page,
+    "reference/events.md": event_reference.page,
+    "reference/plan-reference.md": plan_reference.page,
+    "reference/symptoms.md": symptoms_page.page,
     "runbook.1": lambda: man_page.page(ordered(), summary),
 }
 PARTS = {
     "dev/architecture.md": ("lifecycle", drawing),
-    "commands.md": ("commands", commands),
+    "reference/commands.md": ("commands", commands),
     "triage.md": ("ways", symptoms_page.ways),
     "restore.md": ("steps", steps),
 }

@@ -13,8 +13,8 @@ from runbook.planfile.schema import KINDS, resolved, schema
 HEAD = """\
 # All keys of a plan
 
-Generated from [`schemas/`](../schemas/) by `make docs`; a test keeps it in step. Begin with
-[the plan](restore.md#write-the-plan).
+Generated from [`schemas/`](../../schemas/) by `make docs`; a test keeps it in step. Begin with
+[the plan](../restore.md#write-the-plan).
 
 {legend}"""
 LONG = {"duration-go": "duration", "host-path": "path on the hosts", "local-path": "path on your machine"}

@@ -7,10 +7,10 @@ from runbook.triage.decision import WAYS
 HEAD = """\
 # Symptoms and causes
 
-Generated from [the catalogue](../runbook/survey/causes/) by `make docs`; a test keeps it in step.
+Generated from [the catalogue](../../runbook/survey/causes/) by `make docs`; a test keeps it in step.
 
 Search this page for the message that you see. One message can have several causes:
-[`runbook triage`](triage.md) finds out which one it is, and quotes the evidence. It names a cause by its ID.
+[`runbook triage`](../triage.md) finds out which one it is, and quotes the evidence. It names a cause by its ID.
 A restore cures only the causes that list `survivor`, `point-in-time` or `snapshot`.
 
 ## By message

@@ -91,7 +91,7 @@ def last_screen(
 class RunbookError(Exception):
     """Base class. ``code`` is the exit code; ``true``, ``means`` and ``next`` are the three closing sentences.
 
-    ``reference`` identifies the kind of error for programs and for ``docs/errors.md``. It never changes; messages may.
+    ``reference`` identifies the kind of error for programs and in the manual. It never changes; messages may.
     """
 
     code = 1

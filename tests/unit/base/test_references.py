@@ -1,4 +1,4 @@
-"""Every error has a reference id, and each id a cause and a cure in ``docs/errors.md``."""
+"""Every error has a reference id, and each id a cause and a cure in ``docs/reference/errors.md``."""
 
 from __future__ import annotations
 
@@ -50,5 +50,5 @@ def test_the_table_of_checks_fits_into_100_columns() -> None:
 
 
 def test_the_page_is_in_step() -> None:
-    page = Path(__file__).parents[3] / "docs" / "errors.md"
+    page = Path(__file__).parents[3] / "docs/reference/errors.md"
     assert page.read_text() == docs.errors_page(), "run: make docs"

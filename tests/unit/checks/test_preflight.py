@@ -130,7 +130,7 @@ def test_a_port_that_is_refused_though_an_etcd_lives_behind_it(changes: list[Cha
 
 
 def test_the_page_about_the_checks_is_in_step() -> None:
-    page = (Path(__file__).parents[3] / "docs" / "checks.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/reference/checks.md").read_text()
     assert page == docs.page(), "run: make docs"
 
 

@@ -47,7 +47,7 @@ DESCRIBED = {"spec.nodes[].clientURLs": ["https://10.0.1.10:2379"], "spec.follow
 
 
 def test_the_page_is_in_step() -> None:
-    assert (ROOT / "docs" / "plan-reference.md").read_text() == page(), "run `make docs`"
+    assert (ROOT / "docs/reference/plan-reference.md").read_text() == page(), "run `make docs`"
 
 
 @pytest.mark.parametrize("kind", KINDS)
