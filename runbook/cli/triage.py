@@ -1,4 +1,4 @@
-"""Recommend the way out of an incident."""
+"""Find the cause, and recommend a recovery."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ import click
 from runbook.base.errors import Refused
 from runbook.base.layout import Screen
 from runbook.base.text import as_json
+from runbook.cli import explained
 from runbook.cli.confirm import offers
-from runbook.cli.explained import explain
 from runbook.cli.log_options import logged
 from runbook.cli.login_options import names_hosts, or_this_machine
 from runbook.cli.options import OUTPUT
@@ -63,8 +63,9 @@ def _digest(plan: Path) -> str:
     "out",
     type=click.Path(path_type=Path, file_okay=False, writable=True),
     metavar="DIR",
-    help="Write the plan of each possible way here. Default: the state directory, but restores only with --local.",
+    help="Write the plan of each recovery option here. Default: the state directory, but restores only with --local.",
 )
+@click.option("--explain", is_flag=True, help="Also show all evidence, the other options, and what was ruled out.")
 @click.option("--deep", is_flag=True, help="Read every member's whole disk, also if the decision does not need it.")
 @click.option("--exit-code", is_flag=True, help="For monitoring: exit with 9 for a fault, and with 10 for only risks.")
 @click.option(
@@ -83,6 +84,7 @@ def triage(
     tools: Path | None,
     login_options: LoginOptions,
     out: Path | None,
+    explain: bool,
     deep: bool,
     exit_code: bool,
     facts: Path | None,
@@ -101,7 +103,9 @@ def triage(
         finder = Finder(discover=discover, agrees=None if exit_code else offers())
         report = _of_hosts(asked, finder, Options(since, deep, exit_code), out)
     code = report.monitoring_code if exit_code else 0
-    click.echo(as_json(report.document(code), 2) if output == "json" else report.text(Screen.current()))
+    click.echo(
+        as_json(report.document(code), 2) if output == "json" else report.text(Screen.current(), explain=explain)
+    )
     if code:
         sys.exit(code)
 
@@ -123,6 +127,6 @@ def _of_hosts(asked: Request, finder: Finder, options: Options, out: Path | None
                 copies.discard()
     except Refused as error:
         if not error.true:
-            explain(error, "runbook init --help", "writes a plan for a source that you choose")
+            explained.explain(error, "runbook init --help", "writes a plan for a source that you choose")
         raise
     return report

@@ -70,6 +70,10 @@ class Cure(StrEnum):
     SALVAGE = "salvage"
 
 
+class Look(NextStep):
+    """A command that only shows more of a problem, such as a log."""
+
+
 class Log(Enum):
     """The logs in which the catalogue's patterns are searched."""
 

@@ -13,6 +13,7 @@ from runbook.hosts.commands import ssh_command
 from runbook.model.services import ETCD
 from runbook.model.step import SECOND_CHANCE, Command, Result, Target
 from runbook.model.timeouts import TIMED_OUT
+from runbook.survey.cause import Look
 from runbook.survey.collecting import Visit
 from runbook.survey.facts import HostFacts
 
@@ -80,4 +81,4 @@ def log_of(host: HostFacts, service: str) -> tuple[NextStep, ...]:
     found = host.services and host.services.of(service)
     if not (found and found.show_log):
         return ()
-    return (NextStep(ssh_command(host.place, *found.show_log), f"shows the log of {service}"),)
+    return (Look(ssh_command(host.place, *found.show_log), f"shows the log of {service}"),)

@@ -10,7 +10,7 @@ from runbook.hosts.commands import ssh_command
 from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors.observation import Service
 from runbook.supervisors.systemd.state import show_log
-from runbook.survey.cause import Cause, Need, Problem, Severity
+from runbook.survey.cause import Cause, Look, Need, Problem, Severity
 from runbook.survey.causes.consequences import OF_SERVICE
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.kubelet import KUBELET
@@ -22,7 +22,7 @@ _NEEDS = {ETCD: frozenset(Need) - {Need.START_API}, API_SERVER: frozenset({Need.
 
 def log_of_unit(host: HostFacts, unit: str) -> NextStep:
     """Return the command that shows the log of the kubelet or the runtime."""
-    return NextStep(ssh_command(host.place, *show_log(unit)), f"shows the log of {unit} on {host.name}")
+    return Look(ssh_command(host.place, *show_log(unit)), f"shows the log of {unit} on {host.name}")
 
 
 @dataclass(frozen=True)
@@ -69,7 +69,7 @@ class ServiceView:
     def fault(self, cause: Cause, evidence: str, remedy: str = "", *, in_kubelet_log: bool = False) -> Problem:
         """Return a problem that keeps the service down. It explains and prevents only what depends on this service."""
         own, host = self.service, self.host
-        log = NextStep(ssh_command(host.place, *own.show_log), f"shows the log of {own.name} on {host.name}")
+        log = Look(ssh_command(host.place, *own.show_log), f"shows the log of {own.name} on {host.name}")
         settings = self.all.config_file if own.name == ETCD and self.all.config_file else own.origin
         return cause.seen(
             host.name,

@@ -2,29 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 from typing import Any
 
 from runbook.base import invocation
 from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.redaction import redact
-from runbook.base.text import columns, listed, printable, visible
+from runbook.base.text import visible
 from runbook.model.services import ETCD
 from runbook.survey.analyzing import Analysis
 from runbook.survey.cause import Cure, Problem
 from runbook.survey.causes.services import NO_CONTAINER
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import COPIED, EMPTIED, Cluster, History, Member
+from runbook.survey.facts.etcd import Cluster, History, Member
 from runbook.survey.facts.services import Services
 from runbook.survey.service_settings import lost_addresses
 from runbook.survey.service_view import ServiceView
 from runbook.triage import history_text
 from runbook.triage.choices import Choice
-from runbook.triage.decision import WAYS, restore_is_no_cure
+from runbook.triage.decision import restore_is_no_cure
 from runbook.triage.situation import Situation
 from runbook.triage.unnamed_hosts import to_name
-from runbook.triage.verdict import LABEL, commands, evidence_of, grouped, verdict
+from runbook.triage.verdict import Answer
 from runbook.triage.warnings import of_problems
 from runbook.triage.way import Way
 
@@ -74,26 +73,10 @@ class Report:
             "exit_code": exit_code,
         }
 
-    def text(self, screen: Screen = UNLIMITED) -> str:
-        """Return the report for people. What matters most comes last, where it stays on the screen."""
-        first, *others = self.ways
-        s = self.situation
-        lines = [*_evidence(s, screen), *_problems(s.analysis, screen)]
-        if self.facts_file:
-            lines += ["", *screen.wrapped(f"The facts are in {printable(self.facts_file)}")]
-        lines += ["", "Ruled out:"]
-        for why in dict.fromkeys(way.why for way in others if not way.open):
-            titles = listed(WAYS[way.id].title for way in others if way.why == why and not way.open)
-            lines += screen.wrapped(f"{titles}: {printable(why)}", "  ", "    ")
-        for way in reversed([way for way in others if way.open]):
-            lines += _way("Also possible", way, screen)
-        for one in self.histories:
-            lines += _history(s.cluster, one, screen)
-        lines += _way("Recommended", first, screen)
-        lines += [""] * bool(self.warnings)
-        for _, text in self.warnings:
-            lines += screen.wrapped(printable(text), "warning: ", "  ")
-        return visible("\n".join([*lines, "", *verdict(s, self.ways, screen, self.histories)]))
+    def text(self, screen: Screen = UNLIMITED, *, explain: bool = False) -> str:
+        """Return the report for people: one screen, or with ``explain`` everything."""
+        answer = Answer(self.situation, self.ways, self.histories, self.warnings, screen)
+        return visible("\n".join(answer.explained(self.facts_file) if explain else answer.fitted()))
 
 
 def _problem_document(analysis: Analysis, one: Problem) -> dict[str, Any]:
@@ -110,7 +93,7 @@ def _way_document(way: Way) -> dict[str, Any]:
     if way.digest:
         at = next(at for at, step in enumerate(way.steps) if step.verb == "run")
         steps[at] = steps[at] | {"command": f"{steps[at]['command']} --approve {way.digest}"}
-    public = {key: value for key, value in vars(way).items() if key != "rank"}
+    public = {key: value for key, value in vars(way).items() if key not in ("rank", "remark")}
     return public | {"steps": steps, "losses": [asdict(loss) for loss in way.losses]}
 
 
@@ -146,71 +129,3 @@ def _document(s: Situation, m: Member) -> dict[str, Any]:
 def _of_client(s: Situation, m: Member) -> dict[str, Any]:
     keys = ("name", "host", "why", "api_ready", "stopped", "expired", "clock", "no_manifest", "exits")
     return {key: value for key, value in _document(s, m).items() if key in keys}
-
-
-def _evidence(s: Situation, screen: Screen) -> Iterator[str]:
-    c = s.cluster
-    rows = [_row(s, m) for m in s.hosts]
-    rows += [("-", printable(one.name), "-", "-", "-", "-") for one in s.facts.hosts if s.facts.is_worker(one.name)]
-    yield from columns([("MEMBER", "HOST", "ETCD", "API", "DATA", "REVISION"), *rows])
-    details = [f"{m.name}: {m.why}" for m in s.hosts if m.why]
-    for data in c.set_aside:
-        state = f"verified, revision {data.revision}" if data.revision else data.why
-        details.append(f"{data.member}: data was set aside in {data.directory}{state and f' ({state})'}")
-    if hashed := [m for m in c.members if m.hash is not None]:
-        same = len({m.hash for m in hashed}) == 1
-        said = f"equal on {listed(m.name for m in hashed)}" if same else listed(f"{m.name} {m.hash}" for m in hashed)
-        details.append(f"hashes at revision {c.compared}: {said}")
-    for detail in details:
-        yield from screen.wrapped(printable(detail), "", "  ")
-
-
-def _row(s: Situation, m: Member) -> tuple[str, ...]:
-    host = s.facts.host(m.name) or HostFacts(m.node)
-    etcd = "serves" if m.serves else "?" if m.silent else "outside quorum" if m.answers else "no answer"
-    etcd = "in another cluster" if m.answers and m.has_own_cluster else etcd
-    etcd = "under another ID" if m.answers and m.fault == COPIED else etcd
-    etcd = "never started" if not m.started else "learner" if m.learner and m.serves else etcd
-    etcd = "fenced" if s.process(m).is_fenced and not m.answers else etcd
-    api = "?" if not host.api else "ready" if host.api.ready else "not ready"
-    api = api if m.node.is_api_host else "-"
-    if not m.node.is_member:
-        return printable(m.name), printable(m.node.host), "-", api, "-", "-"
-    data = {EMPTIED: "empty", COPIED: "copied"}.get(m.fault, m.data)
-    return printable(m.name), printable(m.node.host), etcd, api, data, str(m.revision or "-")
-
-
-def _problems(analysis: Analysis, screen: Screen) -> Iterator[str]:
-    """Yield each root cause and risk in full, with what follows from it, and then what was not checked."""
-    for group in grouped(analysis.roots):
-        first = group[0]
-        yield from ("", *screen.wrapped(f"{first.severity.title()}: {first.cause.title} [{first.id}]", "", "  "))
-        yield from screen.labelled("  Seen:", evidence_of(group), LABEL + 2)
-        for effects in grouped(dict.fromkeys(one for root in group for one in analysis.below(root))):
-            yield from screen.labelled("  Effect:", evidence_of(effects, 400), LABEL + 2)
-        yield from screen.labelled("  Remedy:", printable(first.remedy), LABEL + 2)
-        if not first.is_fault:  # no way has these commands
-            yield from commands([step for one in group for step in one.steps], screen, "    ")
-    if analysis.not_checked:
-        yield from ("", "Not checked:")
-    for gap in analysis.not_checked:
-        yield from screen.wrapped(printable(gap.why), "  ", "    ")
-
-
-def _history(c: Cluster, choice: Choice, screen: Screen) -> Iterator[str]:
-    title = "restore it" if choice.way.source else "fence and replace the others" if choice.way.open else "no plan"
-    yield from ("", *screen.wrapped(f"If the data of {printable(listed(choice.history.hosts))} is right: {title}"))
-    for label, text in history_text.details(c, choice.history).items():
-        yield from screen.labelled(f"  {label}", printable(text), LABEL + 2)
-    yield from _of_way(choice.way, screen)
-
-
-def _way(label: str, way: Way, screen: Screen) -> Iterator[str]:
-    yield from ("", f"{label}: {WAYS[way.id].title}", *_of_way(way, screen))
-
-
-def _of_way(way: Way, screen: Screen) -> Iterator[str]:
-    facts = {"Why:": way.why, "Why not:": way.why_not, "Lost:": way.loses, "Outage:": way.outage, "Plan:": way.plan}
-    for name, text in facts.items():
-        yield from screen.labelled(f"  {name}", printable(text), LABEL + 2)
-    yield from commands(way.steps, screen, "    ")

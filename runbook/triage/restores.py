@@ -25,9 +25,9 @@ from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Data, names
 from runbook.triage.deletions import to_undo
 from runbook.triage.repair_plans import Writer, own_directory
+from runbook.triage.situation import Situation
 from runbook.triage.way import Way, Work, by_hand
 from runbook.triage.ways import restoring
-from runbook.triage.ways.fence import real_data, serving_empty
 
 
 def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey], stem: str = "") -> Way:
@@ -86,23 +86,25 @@ def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey
     def again(other: Path) -> str:
         return replace(init, out=other).typed().removesuffix(" --force")
 
-    steps = [by_hand(f"make sure that {names(silent)} can never start with the old data")] if left_out else []
+    steps = (
+        [by_hand(f"keep {names(silent)} powered off, or wipe etcd's data there: it must never start again")]
+        if left_out
+        else []
+    )
     if (left_out or gone) and not cluster.stacked:
         steps.append(by_hand("remove the members that the plan leaves out from --etcd-servers of each API server"))
     if awaited:
-        steps.append(by_hand(f"bring {names(silent)} back if you can, and ask again; the run below goes on without it"))
+        steps.append(
+            by_hand(f"bring {names(silent)} back if you can, and run triage again; the run below goes on without it")
+        )
     room = list(restoring.room_to_make(situation, source.size))
     steps += map(by_hand, room)
     steps += [by_hand(note) for note in made.draft.notes("upload") if note in made.warnings]
     is_written = bool(out) and not room and restoring.preparation(situation, starts_kubelets=starts) == Work()
     if is_written:
         write(file, made.text, False, again)
-    may_serve = (m for m in cluster.members if not situation.process(m).is_fenced and m.node.host not in gone)
-    if wiped := [m for m in may_serve if m.data in (Data.MISSING, Data.EMPTY)]:
-        danger = "a host without data may serve an empty cluster"
-        danger += "; a fence stops it at once" if serving_empty(situation) and real_data(situation) else ""
-        api = f"the API on {names(wiped)}" if cluster.stacked else "the API"
-        steps.append(by_hand(f"keep the workers away from {api} until the run stops it: {danger}"))
+    if made.draft.workers or situation.facts.nodes.workers:
+        steps += _shield_workers(situation)
     way = replace(way, plan=str(file) if is_written else "", steps=tuple(steps))
     if extracts:
         lost = to_undo(cluster.deletions)[-1].namespace
@@ -131,6 +133,17 @@ def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey
     if left_out or gone:
         steps.append(by_hand("to grow the cluster again, run the repair plan that the result names, or else triage"))
     return replace(way, steps=tuple(steps))
+
+
+def _shield_workers(s: Situation) -> Iterator[NextStep]:
+    """Yield the work that keeps kubelets from an empty cluster which may start. One that runs has its own warning."""
+    may_start = (m for m in restoring.hosts_of(s) if m.data is Data.MISSING and not s.process(m).is_fenced)
+    if wiped := names(list(may_start)):
+        hosts = wiped if s.cluster.stacked else "all API servers"
+        yield by_hand(
+            f"if the run must wait, take {hosts} out of the load balancer, or stop the workers' kubelets, until it "
+            "begins: an empty etcd may start, and kubelets would delete their pods"
+        )
 
 
 def _upgrade(seen: Sequence[HostSurvey]) -> Iterator[NextStep]:

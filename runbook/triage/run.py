@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from runbook.base.errors import HostLocked, NextStep, Refused, RunbookError
+from runbook.base.errors import Again, HostLocked, NextStep, Refused, RunbookError
 from runbook.cluster.tested_versions import untested
 from runbook.discovery import api_hosts
 from runbook.discovery.draft import Draft
@@ -169,4 +169,6 @@ def _again(asked: Request, cluster: Cluster, user: str) -> NextStep:
     """Return the next triage, which also names the hosts that this one has learnt of."""
     more = [f"{user}@[{host}]" if ":" in host else f"{user}@{host}" for host in unnamed_hosts.to_name(cluster)]
     typed = asked.to([*asked.hosts, *more])
+    if not more:
+        return Again(typed, "shows what is left to do")
     return NextStep(typed, "reads all hosts" if cluster.runs_elsewhere else "shows what is left to do")

@@ -1,112 +1,286 @@
-"""The end of triage's text: every root cause with its evidence and its remedy, on one screen. Pure."""
+"""Triage's answer on one screen: each fact once, and what concerns the data last. Pure."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from enum import IntEnum, auto
 
-from runbook.base.errors import NextStep
+from runbook.base.errors import Again, NextStep
 from runbook.base.layout import Screen
 from runbook.base.text import listed, printable
 from runbook.model.services import COMPONENTS
 from runbook.survey.analyzers.api import REFUSED_WRITE
-from runbook.survey.cause import Cure, Problem
-from runbook.survey.facts.etcd import Cluster
+from runbook.survey.cause import Cure, Layer, Look, Problem
+from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Data
+from runbook.triage import evidence, history_text
 from runbook.triage.choices import Choice
 from runbook.triage.decision import WAYS, restore_is_no_cure
 from runbook.triage.deletions import described, to_undo
-from runbook.triage.history_text import summary
+from runbook.triage.evidence import LABEL, commands
+from runbook.triage.grouping import Finding, evidence_of, findings, grouped, merged
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way
+from runbook.triage.ways.salvage import is_all_that_is_left
 
-LABEL = 9
-Group = Sequence[Problem]
 _NARROW = 80
-_LENGTHS = (700, 480, 340, 260, 190, 125, 60)
-"""To how many characters each text is cut, until all fit."""
+_ROWS_IF_HEALTHY = 12
+_NOTES = ("hosts-not-visited", "host-ignored", "nodes-unread", "newer-versions", "facts-not-saved")
+"""The warnings that do not concern the data. They stand above the verdict, and all others end the screen."""
+_IN_THE_TABLE = "hosts-discovered"
+_USUAL_GAPS = {
+    "requests": "writes, Nodes",
+    "endpoint": "the endpoint",
+    "own-kubeconfig": "~/.kube/config (missing)",
+    "etcd-metrics": "etcd's metrics",
+    "kernel-log": "the kernel's log",
+    "large-disk": "large disks (--deep reads them)",
+}
+"""Short names for what often goes unchecked. Any other gap is shown with its reason."""
 
 
-def _likeness(problem: Problem) -> object:
-    """Return what is equal if hosts have the same problem: all but their names, addresses, times and other numbers."""
-    words = re.findall(r"\w+", problem.evidence.replace(problem.host, ""))
-    return problem.id, problem.service, problem.severity, *(word for word in words if word.isalpha())
+class Saving(IntEnum):
+    """What is left to ``--explain`` so that the answer fits. Each includes those before it.
+
+    No finding, loss or warning is ever among them, and no remedy or step that the recommendation needs.
+    """
+
+    NOTHING = auto()
+    NOTES = auto()
+    """The comments on runbook's own commands, and the commands that show the same log on further hosts."""
+    OUTAGE = auto()
+    OTHER_STEPS = auto()
+    """The steps of the options that are not recommended."""
+    LOGS = auto()
+    """The commands that only show more, the remarks below the table, and the empty line."""
+    RISKS = auto()
+    """The remedies of the risks that can wait until the fault is mended."""
+    LONG_QUOTES = auto()
+    QUOTES = auto()
 
 
-def grouped(problems: Iterable[Problem], key: Callable[[Problem], object] = _likeness) -> list[Group]:
-    """Put together the problems that need to be said only once."""
-    groups: dict[object, list[Problem]] = {}
-    for problem in problems:
-        groups.setdefault(key(problem), []).append(problem)
-    return list(groups.values())
+_LONGEST_EVIDENCE = {Saving.LONG_QUOTES: 300, Saving.QUOTES: 110}
 
 
-def evidence_of(group: Group, most: int = 4000) -> str:
-    """Return the first problem's evidence, and the other hosts."""
-    others = dict.fromkeys(one.host for one in group if one.host not in ("", group[0].host))
-    also = f" (likewise on {printable(listed(others))})" if others else ""
-    return _cut(group[0].evidence, max(most - len(also), most // 2)) + also
+@dataclass(frozen=True)
+class Answer:
+    """The text for one screen. The first way is the recommended one."""
+
+    s: Situation
+    ways: Sequence[Way]
+    histories: Sequence[Choice]
+    warnings: Sequence[tuple[str, str]]
+    screen: Screen
+    saving: Saving = Saving.NOTHING
+
+    def fitted(self) -> list[str]:
+        """Return the fullest form that fits, or else one whose verdict does. A pipe gets a narrow terminal's form."""
+        narrow = replace(self.screen, columns=self.screen.columns or _NARROW)
+        forms = [replace(self, screen=narrow, saving=saving) for saving in Saving]
+        rows = narrow.room if self.s.faults or self.s.cluster.deletions else _ROWS_IF_HEALTHY
+        whole = (form for form in forms[:-1] if narrow.rows(form.lines()) <= rows)
+        partly = (form for form in forms if narrow.rows(form.verdict()) <= narrow.room)
+        chosen = next(whole, None) or next(partly, forms[-2])
+        return replace(chosen, screen=self.screen).lines()
+
+    def lines(self) -> list[str]:
+        """Return the table, what matters less, and the verdict."""
+        lines = [*evidence.table(self.s), *self._details(), *self._gaps(), *self._asides(_NOTES)]
+        if self.saving < Saving.LOGS:
+            lines.append("")
+        return [*lines, *self.verdict()]
+
+    def explained(self, facts_file: str) -> list[str]:
+        """Return all evidence and all options, and then the whole verdict."""
+        above = evidence.explanation(self.s, self.ways[1:], self.histories, facts_file, self.screen)
+        notes = list(self._asides((*_NOTES, _IN_THE_TABLE)))
+        return [*above, "", *notes, *self.verdict(options_above=True)]
+
+    def verdict(self, *, options_above: bool = False) -> Iterator[str]:
+        """Yield the part that begins with ``Verdict:``."""
+        s, way = self.s, self.ways[0]
+        yield from self._said("Verdict:", f"{self._title()}. No host was changed.")
+        yield from self._said("State:", _lost_quorum(s.cluster))
+        yield from self._findings([*self._pressing_risks(), *s.faults])
+        if way.id is not Cure.NOTHING:
+            yield from self._said("Why:", way.remark if s.faults else way.why)
+        yield from self._said("Untried:", *(gap.why for gap in s.analysis.not_checked if gap.id == REFUSED_WRITE))
+        yield from self._said("Source:", way.source)
+        changes_hosts = way.id not in (Cure.NOTHING, Cure.INVESTIGATE)
+        if changes_hosts and self.saving < Saving.OUTAGE:
+            yield from self._said("Outage:", way.outage)
+        yield from self._next()
+        if changes_hosts:
+            yield from self._said("Lost:", way.loses)
+        if not options_above:
+            yield from self._options()
+        yield from self._deletion()
+        yield from self._said("Warning:", *(text for id_, text in self.warnings if id_ not in (*_NOTES, _IN_THE_TABLE)))
+
+    def _said(self, label: str, *texts: str) -> Iterator[str]:
+        for text in texts:
+            yield from self.screen.labelled(label, printable(text), LABEL)
+
+    def _title(self) -> str:
+        title = WAYS[self.ways[0].id].title
+        if self.ways[0].id is Cure.NOTHING:
+            return f"{title}; no fault was found"
+        moves_by_restore = any(way.id is Cure.READDRESS and way.source for way in self.ways)
+        return f"{title}; do not restore" if restore_is_no_cure(self.s) and not moves_by_restore else title
+
+    def _details(self) -> Iterator[str]:
+        """Yield what neither the table nor a finding says of a member's data."""
+        s = self.s
+        said = [*(one.evidence for one in s.analysis.roots), *(gap.why for gap in s.analysis.not_checked)]
+        left = [m for m in s.hosts if m.why not in ("", NOT_NAMED) and not any(m.why in text for text in said)]
+        with_cause = {one.host for one in s.faults}
+        if self.saving >= Saving.LOGS:
+            left = [m for m in left if m.name not in with_cause]
+        details = merged((m.name, f"{m.name}: {m.why}") for m in left if m.data is not Data.MISSING)
+        if not s.cluster.serves_its_data:
+            details += evidence.set_aside(s.cluster)
+        for detail in details:
+            yield from self.screen.wrapped(detail, "", "  ")
+
+    def _gaps(self) -> Iterator[str]:
+        gaps = [gap for gap in self.s.analysis.not_checked if gap.id != REFUSED_WRITE]
+        parts = merged((gap.host, gap.why) for gap in gaps if gap.id not in _USUAL_GAPS)
+        if usual := listed(name for id_, name in _USUAL_GAPS.items() if any(gap.id == id_ for gap in gaps)):
+            parts.append(usual)
+        others = [way for way in self.ways[1:] if way.open and way.id is not Cure.INVESTIGATE]
+        hint = f"For {'all options' if others else 'details'}, add --explain."
+        yield from self.screen.wrapped(f"Not checked: {'; '.join(parts)}. {hint}" if parts else hint, "", "  ")
+
+    def _asides(self, notes: Sequence[str]) -> Iterator[str]:
+        yield from self._said("Note:", *(text for id_, text in self.warnings if id_ in notes))
+        in_verdict = [*self._pressing_risks(), *self.s.faults]
+        risks = [one for one in self.s.analysis.roots if one not in in_verdict]
+        yield from self._findings(risks, with_remedies=self.saving < Saving.RISKS)
+
+    def _pressing_risks(self) -> list[Problem]:
+        """Return the risks that belong in the verdict. Beside a fault: those of etcd, of workers, or of its steps."""
+        s, asked_for = self.s, {step.note for step in self.ways[0].steps}
+        risks = [one for one in s.analysis.roots if not one.is_fault]
+        ids = {one.id for one in risks if not s.faults or one.remedy in asked_for or s.facts.is_worker(one.host)}
+        return [one for one in risks if one.id in ids or one.cause.layer is Layer.ETCD]
+
+    def _findings(self, problems: Sequence[Problem], *, with_remedies: bool = True) -> Iterator[str]:
+        """Yield the findings. Those that have the same remedy share it."""
+        for group in grouped(findings(problems), self._remedies):
+            for finding in group:
+                seen = [_cut(text, _LONGEST_EVIDENCE.get(self.saving, 4000)) for text in evidence_of(finding)]
+                seen[-1] += f" [{finding[0].id}]"
+                yield from self._said("Cause:" if finding[0].is_fault else "Risk:", *seen)
+            if with_remedies:
+                yield from self._said("Remedy:", *self._remedies(group[0]))
+                yield from self._commands(self._own_steps([one for finding in group for one in finding]))
+
+    def _remedies(self, finding: Finding) -> tuple[str, ...]:
+        return tuple(merged((one.host, remedy) for one in finding if (remedy := _remedy(one, self.ways[0]))))
+
+    def _own_steps(self, problems: Sequence[Problem]) -> list[NextStep]:
+        """Return the commands that belong to remedies which are a person's work."""
+        steps = []
+        for one in problems:
+            for step in one.steps:
+                if step in self.ways[0].steps or not (one.cured_by or isinstance(step, Look)):
+                    steps.append(NextStep(step.command) if step.note in one.remedy else step)
+        steps = list(dict.fromkeys(steps))
+        looks = [step for step in steps if isinstance(step, Look)]
+        if self.saving >= Saving.LOGS:
+            return [step for step in steps if step not in looks]
+        return [step for step in steps if self.saving < Saving.NOTES or step not in looks[1:]]
+
+    def _next(self) -> Iterator[str]:
+        """Yield the recommendation's steps, without those that stand beside their findings."""
+        way, roots = self.ways[0], self.s.analysis.roots
+        remedies = {one.remedy for one in roots if _remedy(one, way)}
+        shown = {step for one in roots for step in one.steps}
+        steps = [step for step in way.steps if step not in shown and step.note not in remedies]
+        if not steps:
+            return
+        label = "Next:" if steps[0] == way.steps[0] else "Then:"
+        if work := [step for step in steps if not isinstance(step, Again)]:
+            yield from (label, *self._commands(work))
+        if work != steps and not self.histories:
+            yield from self._said("Then:" if work else label, "run triage again")
+
+    def _commands(self, steps: Iterable[NextStep]) -> list[str]:
+        if self.saving >= Saving.NOTES:
+            steps = [NextStep(step.command) if step.verb in ("init", "preview", "run") else step for step in steps]
+        return commands([step for step in steps if not isinstance(step, Again)], self.screen, "  ")
+
+    def _options(self) -> Iterator[str]:
+        """Yield the options that only a person can choose."""
+        for one in self.histories:
+            label = "Either:" if one is self.histories[0] else "Or:"
+            yield from self._option(label, f"keep the data of {history_text.summary(one.history)}", one.way)
+        for way in _offered(self.s, self.ways):
+            yield from self._option("Or:", f"{WAYS[way.id].title} ({way.why_not})", way)
+
+    def _option(self, label: str, what: str, way: Way) -> Iterator[str]:
+        if not way.open:
+            yield from self._said(label, f"{what}. It has no plan: {way.why}")
+        elif self.saving < Saving.OTHER_STEPS:
+            yield from self._said(label, f"{what}. That loses {way.loses}")
+            yield from self._commands(step for step in way.steps if step not in self.ways[0].steps)
+        else:
+            plan = f"Its plan is {way.plan}; " if way.plan else ""
+            yield from self._said(label, f"{what}. That loses {way.loses}. {plan}--explain has its steps")
+
+    def _deletion(self) -> Iterator[str]:
+        """Yield a deletion that is no fault. Its commands wait until no fault is left."""
+        burst = to_undo(self.s.cluster.deletions)
+        if not burst or self.s.cluster.lacks_object:
+            return
+        if self.ways[0].id is not Cure.NOTHING:
+            yield from self._said("Also:", f"{described(burst)}; --explain shows whether that can be undone")
+            return
+        yield from self._said("But:", described(burst))
+        if gently := _first_open(self.ways, Cure.UNDELETE):
+            yield from self.screen.wrapped("If that was an accident, this undoes it, with no outage:")
+            yield from self._commands(gently.steps[:1])
+            yield from self._said("Lost:", gently.loses)
+        elif undo := _first_open(self.ways, Cure.POINT, Cure.SNAPSHOT):
+            yield from self.screen.wrapped("If that was an accident, this restore undoes it:")
+            yield from self._commands(undo.steps)
+            yield from self._said("Lost:", undo.loses)
+
+
+def _first_open(ways: Sequence[Way], *ids: Cure) -> Way | None:
+    return next((way for way in ways if way.open and way.id in ids), None)
+
+
+def _offered(s: Situation, ways: Sequence[Way]) -> list[Way]:
+    """Return the options that spare a person the remedy, or that are left if a dead host stays dead."""
+    first, *others = ways
+    found = [_first_open(others, Cure.REVERT)]
+    if first.id is Cure.INVESTIGATE:
+        found += [_first_open(others, Cure.READDRESS), _first_open(others, Cure.REISSUE)]
+        if is_all_that_is_left(s):
+            found.append(_first_open(others, Cure.SALVAGE))
+    elif first.id is Cure.RESTART and any(
+        m.node.host in s.cluster.silent_hosts and not m.serves for m in s.cluster.members
+    ):
+        found.append(_first_open(others, Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT))
+    return [way for way in found if way]
+
+
+def _remedy(one: Problem, way: Way) -> str:
+    """Return the remedy, and what the plan does of it; "" if the recommended restore is the remedy."""
+    if one.is_fault and one.cured_by and not one.prevents:
+        if way.source and way.id in one.cured_by:
+            return ""
+        if way.plan:  # by hand, it would lack a plan's checks
+            return one.remedy + ("; the plan does that" if way.id in one.cured_by else "; first run the plan")
+    if way.plan and way.id is Cure.REVERT and one.is_fault and one.service in COMPONENTS:
+        return f"{one.remedy}; or run the plan"
+    return one.remedy
 
 
 def _cut(text: str, most: int) -> str:
     """Cut out the middle: a sentence names its subject first, and a log's line has the error at its end."""
-    text = printable(text)
     return text if len(text) <= most else f"{text[: most * 2 // 5].rstrip()} … {text[3 - most * 3 // 5 :].lstrip()}"
-
-
-def commands(steps: Sequence[NextStep], screen: Screen, indent: str) -> list[str]:
-    """Format steps, and mark those without a command."""
-    marked = (NextStep(step.command, ("" if step.command else "BY HAND: ") + printable(step.note)) for step in steps)
-    return screen.commands(marked, indent)
-
-
-def verdict(s: Situation, ways: Sequence[Way], screen: Screen, histories: Sequence[Choice] = ()) -> list[str]:
-    """Return the most detailed form that fits. Text that is not wrapped must fit a narrow terminal too."""
-    measure = replace(screen, columns=screen.columns or _NARROW)
-    for lines in _forms(s, ways, screen, histories):
-        if measure.rows(lines) <= screen.room:
-            break
-    return measure.shortened(lines, screen.room)
-
-
-def _forms(s: Situation, ways: Sequence[Way], screen: Screen, histories: Sequence[Choice]) -> Iterator[list[str]]:
-    """Yield ever shorter forms. The command that runs a plan is given up last, and one that only reads a log first."""
-    first = ways[0]
-    moves_by_restore = any(way.id is Cure.READDRESS and way.source for way in ways)
-    title = WAYS[first.id].title + ("; do not restore" if restore_is_no_cure(s) and not moves_by_restore else "")
-    head = screen.labelled("Verdict:", f"{title}. No host was changed.", LABEL)
-    if not s.faults:
-        head += screen.labelled("Cause:", _cut(first.why, _LENGTHS[2]), LABEL)
-        if refused := [gap.why for gap in s.analysis.not_checked if gap.id == REFUSED_WRITE]:
-            head += screen.labelled("Untried:", _cut(refused[0], _LENGTHS[2]), LABEL)
-    head += screen.labelled("State:", _lost_quorum(s.cluster), LABEL)
-    if first.source:
-        doubt = f"; {s.cluster.snapshot.damage}" if first.id is Cure.SNAPSHOT and s.cluster.snapshot.damage else ""
-        if doubt and len(first.source + doubt) > _LENGTHS[2]:  # a cut might turn a warning into its opposite
-            doubt = "; read the warning about this choice above"
-        head += screen.labelled("Source:", _cut(first.source + doubt, _LENGTHS[2]), LABEL)
-        head += screen.labelled("Lost:", _cut(first.loses, _LENGTHS[4]), LABEL)
-    risks = [one for one in s.analysis.roots if not one.is_fault]
-    asked_for = {step.note for step in first.steps}
-    pressing = [one for one in risks if not s.faults or one.remedy in asked_for or s.facts.is_worker(one.host)]
-    problems, offers = (
-        [*s.faults, *pressing],
-        [*_choices(histories, screen), *_repairs(ways, screen), *_deletion(s, ways, screen)],
-    )
-    above = ['Next: see the steps under "Recommended".'] if first.steps else []
-    # A risk beside a fault may be its cause, so all risks are shown while there is room.
-    with_risks = [([*s.faults, *risks], most) for most in _LENGTHS[:4]]
-    for shown, most in (*with_risks, *((problems, most) for most in _LENGTHS)):
-        groups = grouped(shown) if most > _LENGTHS[-3] else grouped(shown, lambda one: (one.id, one.severity))
-        body = [*head, *(line for group in groups for line in _cause(group, first, most, screen)), *offers]
-        if others := listed(dict.fromkeys(one.id for one in risks if one not in shown)):
-            body += screen.labelled("Risks:", f"{others}; see above", LABEL)
-        whole = {group[0].remedy for group in groups if len(group[0].remedy) <= most}
-        yield [*body, *_next(first, whole, screen)]
-        if not first.plan or most <= _LENGTHS[-2]:
-            yield [*body, *above]
-    ids = listed(dict.fromkeys(one.id for one in problems))
-    yield [*head, *screen.labelled("Causes:", f"{ids}; see above", LABEL), *offers, *above]
 
 
 def _lost_quorum(c: Cluster) -> str:
@@ -115,60 +289,3 @@ def _lost_quorum(c: Cluster) -> str:
     if c.quorum or c.voters < 2 or c.runs_elsewhere or c.dispute or c.no_plan or len(unseen) >= c.majority:
         return ""
     return f"the cluster has no quorum, which needs {c.majority} of its {c.voters} members"
-
-
-def _cause(group: Group, way: Way, most: int, screen: Screen) -> list[str]:
-    one, remedy = group[0], _cut(group[0].remedy, most)
-    if way.plan and one.is_fault and one.cured_by and not one.prevents:  # by hand, it would lack a plan's checks
-        remedy += "; the plan does that" if way.id in one.cured_by else "; first run the plan"
-    elif way.plan and way.id is Cure.REVERT and one.is_fault and one.service in COMPONENTS:
-        remedy += "; or run the plan"
-    return [
-        *screen.labelled("Cause:" if one.is_fault else "Risk:", evidence_of(group, most), LABEL),
-        *screen.labelled("Remedy:", remedy, LABEL),
-    ]
-
-
-def _next(way: Way, remedies: set[str], screen: Screen) -> list[str]:
-    """Return the next command, with the work by hand that it needs, unless that was just named as a remedy."""
-    count = next((at for at, step in enumerate(way.steps, 1) if step.command), len(way.steps))
-    if not (steps := [step for step in way.steps[:count] if step.command or step.note not in remedies]):
-        return []
-    heading = "Next" if len(steps) == count else "After that"
-    if count < len(way.steps):
-        heading += f' (all {len(way.steps)} steps are under "Recommended")'
-    return [f"{heading}:", *commands(steps, screen, "  ")]
-
-
-def _choices(histories: Sequence[Choice], screen: Screen) -> Iterator[str]:
-    for one in histories:
-        plan = f"its plan is {one.way.plan}" if one.way.plan else "see above"
-        yield from screen.labelled("History:", printable(f"{summary(one.history)}; {plan}"), LABEL)
-
-
-def _repairs(ways: Sequence[Way], screen: Screen) -> Iterator[str]:
-    """Name the ways that spare a person the remedy, but rest on a choice."""
-    offered = (Cure.READDRESS, Cure.REISSUE) if ways[0].id is Cure.INVESTIGATE else ()
-    for way in ways[1:]:
-        if way.open and way.id in (*offered, Cure.REVERT):
-            plan = f"its plan is {way.plan}, and " if way.plan else ""
-            yield from screen.labelled("Or:", printable(f"{WAYS[way.id].title}; {plan}its steps are above"), LABEL)
-
-
-def _deletion(s: Situation, ways: Sequence[Way], screen: Screen) -> list[str]:
-    """Return the lines on a deletion that is no fault. Its commands wait until no fault is left."""
-    burst = to_undo(s.cluster.deletions)
-    if not burst or s.cluster.lacks_object:
-        return []
-    said = printable(described(burst))
-    gently = next((way for way in ways if way.open and way.id is Cure.UNDELETE), None)
-    if ways[0].id is not Cure.NOTHING:
-        return screen.labelled("Also:", f'{said}; see "{WAYS[gently.id if gently else Cure.POINT].title}" above', LABEL)
-    lines = screen.labelled("But:", said, LABEL)
-    if gently:
-        lines += screen.wrapped("If that was an accident, this undoes it, with no outage:", "", "")
-        lines += commands(gently.steps[:1], screen, "  ")
-    elif undo := next((way for way in ways if way.open and way.id in (Cure.POINT, Cure.SNAPSHOT)), None):
-        lines += screen.wrapped("If that was an accident, this undoes it, and every later change too:", "", "")
-        lines += commands(undo.steps, screen, "  ")
-    return lines

@@ -36,10 +36,10 @@ def warnings(s: Situation) -> Iterator[tuple[str, str]]:
         if not c.stacked:
             danger = "every API server may read from it, and kubelets then delete their pods: stop that etcd now"
         if FenceEmpty().judge(s).open:
-            danger = "kubelets that read from it may delete their pods: take the recommended way now, which stops it"
-        yield "empty-cluster", f"a new, empty cluster has started on {names(empty)}, and can look healthy; {danger}"
+            danger = "kubelets that read from it may delete their pods: take the recommended steps now, which stop it"
+        yield "empty-cluster", f"the empty cluster on {names(empty)} can look healthy; {danger}"
     if c.empty_snapshot:
-        yield "snapshot-empty", f"{c.empty_snapshot} is of an empty cluster, so no way uses it: name an older snapshot"
+        yield "snapshot-empty", f"{c.empty_snapshot} is of an empty cluster, so no plan uses it: name an older snapshot"
     for one in (one for one in c.unnamed if one not in c.runs_elsewhere):
         advice = "name it too" if one.shares_cluster else "the named hosts are not in its cluster"
         yield "member-not-named", f"{one.says}: {advice}"

@@ -67,6 +67,8 @@ class Way:
     before_extract: str = ""
     """The command that writes the hosts for ``extract``, if the restore's plan is not written yet."""
     rank: Rank = Rank.OFFER
+    remark: str = ""
+    """The part of ``why`` that neither the problems nor the source say. The verdict shows only this part."""
 
     @property
     def reads_hosts(self) -> bool:
@@ -113,9 +115,13 @@ class WayOut(ABC):
         """Return this way as one that is ruled out."""
         return Way(self.id, False, why)
 
-    def opened(self, rank: Rank, why: str, *, outage: str, loses: str = "nothing", why_not: str = "") -> Way:
+    def opened(
+        self, rank: Rank, why: str, *, outage: str, loses: str = "nothing", why_not: str = "", remark: str = ""
+    ) -> Way:
         """Return this way as one that can be taken."""
-        return Way(self.id, True, why, why_not or "the recommended way comes first", loses, outage, rank=rank)
+        return Way(
+            self.id, True, why, why_not or "the recommended option comes first", loses, outage, rank=rank, remark=remark
+        )
 
 
 NO_LOGIN = "the repair needs a healthy member: fix the login on one, and name it with --host"

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from runbook.base.errors import NextStep
 from runbook.base.text import duration, size
 from runbook.cluster.certificates import BACKDATED
 from runbook.hosts.commands import ssh_command
@@ -13,7 +12,7 @@ from runbook.model.host_fault import KILLED
 from runbook.model.services import ETCD
 from runbook.survey import logs
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import TO_START, Log, Need, Problem, Severity
+from runbook.survey.cause import TO_START, Log, Look, Need, Problem, Severity
 from runbook.survey.causes import machine as causes
 from runbook.survey.causes.consequences import OF_ETCD
 from runbook.survey.facts import Facts, HostFacts, NotChecked
@@ -71,7 +70,7 @@ def _of_file_system(facts: Facts, host: HostFacts, same: Sequence[Disk]) -> Prob
         severity=Severity.FAULT if is_fault else Severity.RISK,
         prevents=prevents,
         cured_by=() if is_fault and not is_down else None,
-        steps=(NextStep(ssh_command(host.place, *look), "shows why"),),
+        steps=(Look(ssh_command(host.place, *look), "shows why"),),
         explains=(*cause.explains, *(OF_ETCD if of_etcd else ())),
     )
 

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from runbook.base.errors import NextStep
 from runbook.base.text import duration, listed, size
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import ETCD
 from runbook.survey import peers
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Problem, Severity
+from runbook.survey.cause import Look, Problem, Severity
 from runbook.survey.causes import member as causes
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.member import Connection, MemberState
@@ -45,7 +44,7 @@ def peer_ports(facts: Facts) -> Iterator[Problem]:
             f"{sources} cannot connect to etcd's peer port on {one.member}, {one.host}:{one.port}: {one.error}",
             service=ETCD,
             severity=Severity.FAULT if fails else Severity.RISK,
-            steps=(NextStep(ssh_command(source.place, "nc", "-vz", "-w", "3", one.host, one.port), "tests the port"),),
+            steps=(Look(ssh_command(source.place, "nc", "-vz", "-w", "3", one.host, one.port), "tests the port"),),
         )
 
 

@@ -10,7 +10,7 @@ from runbook.base.text import listed, stamp
 from runbook.hosts.commands import ssh_command
 from runbook.survey import logs
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Problem, Severity
+from runbook.survey.cause import Look, Problem, Severity
 from runbook.survey.causes import nodes as causes
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG
@@ -70,7 +70,7 @@ def _read_log(host: HostFacts) -> str:
 
 
 def _log(host: HostFacts) -> tuple[NextStep, ...]:
-    return (NextStep(ssh_command(host.place, "journalctl", "-u", KUBELET, "-n", "50"), "shows the kubelet's log"),)
+    return (Look(ssh_command(host.place, "journalctl", "-u", KUBELET, "-n", "50"), "shows the kubelet's log"),)
 
 
 def _named(names: Sequence[str]) -> str:

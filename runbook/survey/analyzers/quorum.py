@@ -11,11 +11,11 @@ from runbook.model.repairs import NOSPACE
 from runbook.model.services import ETCD
 from runbook.survey import logs
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Problem, Severity
+from runbook.survey.cause import Look, Problem, Severity
 from runbook.survey.causes import quorum as causes
 from runbook.survey.etcd_process import process_of
 from runbook.survey.facts import Facts, NotChecked
-from runbook.survey.facts.etcd import Cluster, Member, names
+from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Member, names
 
 
 @Analyzer
@@ -24,15 +24,16 @@ def silent_hosts(facts: Facts) -> Iterator[Problem | NotChecked]:
     if not (c := facts.etcd):
         return
     for m in (m for m in (*c.members, *c.clients) if m.silent and m.started):
-        advice = "check its power, its network and the login, and name it with --host"
-        remedy, why = f"bring {m.name} ({m.node.host}) back: {advice}", m.why or "no answer"
+        remedy, why = f"bring {m.name} back: check the power, the network and sshd", m.why or "no answer"
+        if m.why == NOT_NAMED:
+            remedy = f"let triage log in to {m.name} too, with --host"
         if not m.node.is_member:
             says = f"the API server's host {m.name} did not answer: {why}"
             yield causes.API_HOST_SILENT.seen(m.name, says, remedy=remedy)
         elif m.serves or m.broken:
-            yield NotChecked("host", m.name, f"the host {m.name}: {why}")
+            yield NotChecked("host", m.name, f"the host of {m.name}: {why}")
         else:
-            says = f"{m.name} could not be read, and may still have its data: {why}"
+            says = f"the data of {m.name} could not be read, and may be intact: {why}"
             yield causes.HOST_SILENT.seen(m.name, says, remedy=remedy)
 
 
@@ -74,7 +75,7 @@ def _without_leader(facts: Facts, c: Cluster, m: Member) -> Problem:
         says,
         service=ETCD,
         remedy=f"read etcd's log; check {peers}that its disk is not slow",
-        steps=(NextStep(log, f"shows the log of etcd on {m.name}"),) if log else (),
+        steps=(Look(log, f"shows the log of etcd on {m.name}"),) if log else (),
         details={causes.WAITS_FOR: " ".join(one.name for one in awaited)},
         explains=None if c.stacked else (),  # otherwise its API server uses the other members too
     )

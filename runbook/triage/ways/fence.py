@@ -26,7 +26,8 @@ class FenceEmpty(WayOut):
         why = f"an empty cluster on {names(serving)} takes writes that will be lost; the real data is {where}"
         down = "no API server answers until the real cluster is back"
         outage = "none for the real cluster" if s.cluster.quorum else down
-        return self.opened(Rank.DEADLINE, why, outage=outage, why_not="the recommended way stops that cluster too")
+        why_not = "the recommended plan stops that cluster too"
+        return self.opened(Rank.DEADLINE, why, outage=outage, why_not=why_not, remark=why)
 
     def work(self, s: Situation) -> Work:
         hosts = _to_fence(s)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from runbook.base.errors import NextStep
 from runbook.model.repair import Repair
@@ -37,10 +38,11 @@ class Investigate(WayOut):
 
     def as_last_answer(self, s: Situation) -> Way:
         """Return the way for a cluster for which no other one can be recommended."""
+        remark = "the evidence supports no repair and no restore"
         if is_all_that_is_left(s) and not passed_over(s.cluster):
-            return self._because(s.cluster, Rank.OTHERWISE, f"only damaged data is known: {said(s.faults)}")
-        why = passed_over(s.cluster) or said(s.faults) or blind_spots(s)
-        return self._because(s.cluster, Rank.OTHERWISE, f"the evidence supports no repair and no restore: {why}")
+            remark = "only damaged data is known"
+        why = f"{remark}: {passed_over(s.cluster) or said(s.faults) or blind_spots(s)}"
+        return replace(self._because(s.cluster, Rank.OTHERWISE, why), remark=why if passed_over(s.cluster) else remark)
 
     def _because(self, c: Cluster, rank: Rank, why: str) -> Way:
         return self.opened(rank, why, outage="none for etcd" if c.quorum else "until the cause is corrected")
@@ -74,11 +76,11 @@ def investigation(s: Situation) -> Iterator[NextStep]:
         yield from (*problem.steps, by_hand(problem.remedy))
     if is_all_that_is_left(s):
         yield by_hand("if there is a backup or another control plane, run triage with --snapshot or its --host")
-        yield by_hand(f'if there is none, follow the steps under "{SalvageDisk.title}"')
+        yield by_hand(f"if there is none, {SalvageDisk.title}")
     if sum(any(m.serves and m.name in history for m in c.members) for history in c.histories) > 1:
         yield by_hand("several clusters serve now, and only one can keep its writes: choose soon")
     if c.histories:
-        yield by_hand("compare the histories, and follow the steps of the right one")
+        yield by_hand("compare the sides with --explain, and keep one of them")
     for m in () if c.dispute else (m for m in unjudged(c) if not m.unexamined):
         cause = f" ({m.why})" if m.why else ""
         yield by_hand(f"before you restore other data, find out why that of {m.name} could not be verified{cause}")

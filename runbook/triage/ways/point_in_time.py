@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from runbook.base.text import listed
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Cluster, Deletion
@@ -36,7 +38,8 @@ class PointInTime(Restore):
         loses = f"every change since then, in all namespaces; writes to objects so far: {deletion.later}"
         later = _why_not(c, source)
         rank = Rank.OFFER if later else Rank.BEST_RESTORE  # without a quorum, one restore cures both faults
-        return self.restoring(c, rank, why, source, loses, after(deletion.revision - 1), later)
+        way = self.restoring(c, rank, why, source, loses, after(deletion.revision - 1), later)
+        return replace(way, remark=why if gone else "")
 
 
 def _why_not(c: Cluster, source: str) -> str:

@@ -44,8 +44,8 @@ class ReplaceMembers(WayOut):
             return self.closed(LACKS_WRITES)
         if any(one.key for one in c.deletions) and UndeleteObjects().judge(s).open:
             return self.closed("the deleted objects must come back first: without them, the cluster looks empty")
-        why = "; ".join(_state(s, m) for m in members)
-        why += f"; the cluster keeps the data of {names(staying)}, {_proof(c, staying)}"
+        keeps = f"the cluster keeps the data of {names(staying)}, {_proof(c, staying)}"
+        why = "; ".join([*(_state(s, m) for m in members), keeps])
         later = "" if c.broken else "it is needed only if the member cannot come back"
         if c.broken and (down := [m for m in members if not (m.broken or m.serves)]):
             later = f"etcd adds no member while {names(down)} is down, so this plan removes that too"
@@ -53,7 +53,7 @@ class ReplaceMembers(WayOut):
         if s.held_back:
             outage = f"from the stop of {names(members)} until {names(s.held_back)} runs again"
         way = self.opened(_rank(s, members), why, outage=outage, loses=_loses(members, staying), why_not=later)
-        way = replace(way, losses=of_separate_clusters(members))
+        way = replace(way, losses=of_separate_clusters(members), remark=keeps)
         if ahead := [m for m in members if m.name in c.passed_over.names]:
             lost = [m for m in members if m in ahead or m.has_own_cluster]
             losses = (*way.losses, Loss("passed-over", tuple(m.name for m in ahead)))

@@ -26,7 +26,7 @@ class RestartStopped(WayOut):
             return self.closed("members that run were not named, so it is unknown what the cluster needs")
         if unread := _to_read(c):
             why = f"a restore is needed, but {names(unread)} could not be read, and may have the newest data"
-            return self.opened(Rank.REPAIR, why, outage="until the restore")
+            return self.opened(Rank.REPAIR, why, outage="until the restore", remark=why)
         if not c.viable:
             return self.closed(f"a quorum needs {plural(c.majority, 'member')} with data, and fewer are left")
         if not (helped := [m for m in s.hosts if _reasons(s, m)]):

@@ -35,7 +35,8 @@ class RevertToFormer(WayOut):
             return self.opened(Rank.BEST_OFFER, choice, outage=outage, loses=loses, why_not=why_not)
         if doubt := next(_doubts(s, found), ""):
             return self.opened(Rank.BEST_OFFER, why, outage=outage, why_not=doubt)
-        return self.opened(Rank.REPAIR, why, outage=outage, loses="no data; only the later edits of these manifests")
+        loses = "no data; only the later edits of these manifests"
+        return self.opened(Rank.REPAIR, why, outage=outage, loses=loses, remark=why)
 
 
 def to_revert(s: Situation) -> list[tuple[HostFacts, Former]]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Data, names
 from runbook.triage.situation import Situation
@@ -43,4 +45,7 @@ class FromSnapshot(Restore):
         newest = max(newest, c.other_source.revision if c.other_source else 0)
         if newest >= taken > 0:
             loses += f": it has revision {taken}, and the members have {newest}"
-        return self.restoring(c, rank, why, c.snapshot.url, loses, after(taken), later)
+        way = self.restoring(c, rank, why, c.snapshot.url, loses, after(taken), later)
+        if c.snapshot.searched and c.snapshot.url:
+            return replace(way, remark="the source is the newest good backup on the hosts")
+        return way

@@ -50,6 +50,8 @@ class Survivor(Restore):
             state, later = "the cluster has no quorum", "it is needed only if no majority can come back"
         why = f"{state}; {what} can restore the cluster"
         way = self.restoring(c, Rank.OFFER if later else Rank.RESTORE, why, source, loses, losses, later)
+        if s.is_deadlocked or c.serves_its_data:
+            way = replace(way, remark=state)
         return way if c.other_source or c.alarms else with_last_writes(way, c.members)
 
 

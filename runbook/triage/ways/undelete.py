@@ -39,7 +39,13 @@ class UndeleteObjects(WayOut):
         if any(not base_of(c, one) for one in burst if one.target not in gone):
             loses = f"the changes to these objects since the snapshot, but {loses}"
         if c.lacks_object:
-            return self.opened(Rank.REPAIR, f"{why}; the control plane needs that", outage="none", loses=loses)
+            return self.opened(
+                Rank.REPAIR,
+                f"{why}; the control plane needs that",
+                outage="none",
+                loses=loses,
+                remark=why if gone else "",
+            )
         why_not = "only you know whether the deletion was intended"
         return self.opened(Rank.OFFER, why, outage="none", loses=loses, why_not=why_not)
 

@@ -107,7 +107,7 @@ def test_saved_facts_show_the_histories(tmp_path):
     jsonschema.validate(document, json.loads((Path(__file__).parents[3] / "schemas/triage.schema.json").read_text()))
     assert [way["id"] for way in document["ways"] if way["open"]] == ["investigate"]
     assert [(h["id"], h["quorum"]) for h in document["histories"]] == [("replace-member", True), ("survivor", False)]
-    golden("".join(report.text().partition("If the data")[1:]))
+    golden("".join(report.text(explain=True).partition("If the data")[1:]))
 
 
 @pytest.mark.slow

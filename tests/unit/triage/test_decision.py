@@ -228,7 +228,7 @@ def test_wording() -> None:
         cluster("refused hash-1 diverged", compared=900),
         cluster("forced up crashes"),
     )
-    golden("\n\n".join(report(c).text(Screen(80, 24)) for c in clusters))
+    golden("\n\n".join(report(c).text(Screen(80, 24), explain=True) for c in clusters))
 
 
 @pytest.mark.parametrize("data", [Data.EMPTY, Data.FOREIGN])
@@ -243,7 +243,7 @@ def test_a_member_with_a_cluster_of_its_own_is_not_shown_like_one_that_lacks_quo
 
 
 @pytest.mark.parametrize("commands", [("a",), ("a", "b"), ("", "", "a", "b")])
-def test_the_last_screen_says_which_of_the_steps_it_shows(commands: tuple[str, ...]) -> None:
+def test_the_last_screen_has_all_steps(commands: tuple[str, ...]) -> None:
     c = cluster("up up no-api")
     way = replace(decide(c)[0], steps=tuple(NextStep(command, "" if command else "look") for command in commands))
     golden(Report(situation(c), (way,), ()).text().rpartition("Verdict")[2])

@@ -154,9 +154,7 @@ def test_a_member_whose_data_was_emptied_is_empty_and_not_damaged(series: str) -
         assert (c.members[2].data, c.members[2].fault, decide(c)[0].id) == (Data.MISSING, EMPTIED, Cure.REPLACE)
         text = Report(situation(c), tuple(decide(c)), ()).text()
         assert text.splitlines()[3].split()[-2] == "empty"
-        assert [line.strip() for line in text.splitlines() if Data.DAMAGED in line] == [
-            "salvage a damaged disk: a member's data is intact, or may be"  # among the ways that are ruled out
-        ]
+        assert Data.DAMAGED not in text
         (wiped.data / "member/snap/db").write_bytes(b"x" * 20_000)
         assert judged(members, "up up killed").members[2].data is Data.DAMAGED
 

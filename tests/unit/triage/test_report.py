@@ -1,16 +1,19 @@
 """What triage prints, its exit codes, and its decision from a file of facts."""
 
 import json
+import re
 from dataclasses import replace
 
 import pytest
 from click.testing import CliRunner
 from jsonschema import Draft202012Validator
 
+from runbook.base.errors import Again
 from runbook.base.layout import Screen
 from runbook.cli.main import cli
 from runbook.survey import saved
 from runbook.survey.analyzing import Analyzer
+from runbook.survey.cause import Cure, Look
 from runbook.survey.subjects import analyzers, catalogue
 from runbook.triage import situation
 from tests.support.healthy_facts import healthy
@@ -30,14 +33,34 @@ def last_screen(made, screen=TERMINAL):
 
 
 def check_report(made):
-    """The JSON fits its schema, and the last screen has each root cause with its remedy, wrapped or not."""
+    """The JSON fits its schema. The text has each cause, remedy, command, loss and warning, and fits its screen."""
     SCHEMA.validate(json.loads(json.dumps(made.document())))
-    for screen in (TERMINAL, Screen(0, 24)):
-        shown = last_screen(made, screen)
-        for one in {one.id: one for one in reversed(made.situation.faults)}.values():
-            assert " ".join(one.evidence.split())[-30:] in shown
-            assert one.remedy[:20] in shown
-        assert made.ways[0].plan in shown
+    s, way = made.situation, made.ways[0]
+    shown = last_screen(made)
+    piped = made.text(Screen(0, 24))
+    assert words(piped) == words(made.text(TERMINAL))
+    for one in {one.id: one for one in reversed(s.faults)}.values():
+        assert f"[{one.id}]" in shown
+        assert words(one.evidence, s)[-25:] in words(shown, s)
+    assert all(f"[{one.id}]" in piped for one in s.analysis.roots)
+    for one in s.faults or s.analysis.roots:
+        assert words(one.remedy, s) in words(piped, s) or (way.source and way.id in one.cured_by)
+    needed = [step.command for step in way.steps if not isinstance(step, Look | Again)]
+    needed += [text for _, text in made.warnings]
+    if way.id not in (Cure.NOTHING, Cure.INVESTIGATE):
+        needed += [way.plan, way.source, way.loses]
+    assert [text for text in needed if words(text) not in words(piped)] == []
+    rows = TERMINAL.rows(made.text(TERMINAL).splitlines())
+    if len({one.id for one in s.faults}) <= 1:
+        assert rows <= 24
+    if way.id is Cure.NOTHING and len(s.hosts) <= 3 and len(s.analysis.roots) <= 1 and not s.cluster.deletions:
+        assert rows <= 12
+
+
+def words(text, without_hosts_of=None):
+    """Return a text without its layout, and optionally without what changes where hosts are merged."""
+    dropped = {"and", *(m.name for m in without_hosts_of.hosts)} if without_hosts_of else ()
+    return " ".join(word for word in re.findall(r"[^\s,;:#()]+", text) if word not in dropped)
 
 
 @pytest.mark.parametrize("state", STATES)
@@ -57,7 +80,7 @@ def test_the_same_cause_is_said_once_but_another_line_is_not_hidden():
 
 
 def test_a_risk_is_shown_beside_a_fault():
-    assert "is full" in last_screen(report(changed(cluster("slow-api"), full=True)))
+    assert "is full" in report(changed(cluster("slow-api"), full=True)).text(TERMINAL)
 
 
 def test_consequences_come_after_their_root_cause():

@@ -1,0 +1,120 @@
+"""The table of the members, and what ``--explain`` adds above the verdict. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from runbook.base.errors import NextStep
+from runbook.base.layout import Screen
+from runbook.base.text import columns, listed, printable
+from runbook.survey.analyzing import Analysis
+from runbook.survey.facts import HostFacts
+from runbook.survey.facts.etcd import COPIED, EMPTIED, Cluster, Member
+from runbook.triage import history_text
+from runbook.triage.choices import Choice
+from runbook.triage.decision import WAYS
+from runbook.triage.grouping import findings, grouped, merged
+from runbook.triage.situation import Situation
+from runbook.triage.way import Way
+
+LABEL = 9
+
+
+def table(s: Situation) -> list[str]:
+    """Return a row for each control plane."""
+    return columns([("MEMBER", "HOST", "ETCD", "API", "DATA", "REVISION"), *(_row(s, m) for m in s.hosts)])
+
+
+def _row(s: Situation, m: Member) -> tuple[str, ...]:
+    host = s.facts.host(m.name) or HostFacts(m.node)
+    etcd = "serves" if m.serves else "?" if m.silent else "outside quorum" if m.answers else "no answer"
+    etcd = "in another cluster" if m.answers and m.has_own_cluster else etcd
+    etcd = "under another ID" if m.answers and m.fault == COPIED else etcd
+    etcd = "never started" if not m.started else "learner" if m.learner and m.serves else etcd
+    etcd = "fenced" if s.process(m).is_fenced and not m.answers else etcd
+    api = "?" if not host.api else "ready" if host.api.ready else "not ready"
+    api = api if m.node.is_api_host else "-"
+    if not m.node.is_member:
+        return printable(m.name), printable(m.node.host), "-", api, "-", "-"
+    data = {EMPTIED: "empty", COPIED: "copied"}.get(m.fault, m.data)
+    return printable(m.name), printable(m.node.host), etcd, api, data, str(m.revision or "-")
+
+
+def set_aside(c: Cluster) -> list[str]:
+    """Return sentences on the data that somebody has renamed or copied."""
+    said = []
+    for data in c.set_aside:
+        state = f"verified, revision {data.revision}" if data.revision else data.why
+        said.append((data.member, f"{data.member}: data was set aside in {data.directory}{state and f' ({state})'}"))
+    return merged(said)
+
+
+def commands(steps: Iterable[NextStep], screen: Screen, indent: str) -> list[str]:
+    """Format steps, and mark those without a command."""
+    marked = (NextStep(step.command, ("" if step.command else "BY HAND: ") + printable(step.note)) for step in steps)
+    return [line for line in screen.commands(marked, indent) if line]
+
+
+def explanation(
+    s: Situation, others: Sequence[Way], histories: Sequence[Choice], facts_file: str, screen: Screen
+) -> Iterator[str]:
+    """Yield all that was seen, and the ways that are not recommended."""
+    yield from table(s)
+    for detail in _details(s, facts_file):
+        yield from screen.wrapped(printable(detail), "", "  ")
+    yield from _problems(s.analysis, screen)
+    yield from ("", "Ruled out:")
+    for closed in grouped((way for way in others if not way.open), lambda way: way.why):
+        titles = listed(WAYS[way.id].title for way in closed)
+        yield from screen.wrapped(f"{titles}: {printable(closed[0].why)}", "  ", "    ")
+    for way in reversed([way for way in others if way.open]):
+        yield from ("", f"Also possible: {WAYS[way.id].title}", *_of_way(way, screen))
+    for one in histories:
+        yield from _history(s.cluster, one, screen)
+
+
+def _details(s: Situation, facts_file: str) -> Iterator[str]:
+    c = s.cluster
+    yield from merged((m.name, f"{m.name}: {m.why}") for m in s.hosts if m.why)
+    yield from set_aside(c)
+    if hashed := [m for m in c.members if m.hash is not None]:
+        same = len({m.hash for m in hashed}) == 1
+        said = f"equal on {listed(m.name for m in hashed)}" if same else listed(f"{m.name} {m.hash}" for m in hashed)
+        yield f"hashes at revision {c.compared}: {said}"
+    if workers := [one.name for one in s.facts.hosts if s.facts.is_worker(one.name)]:
+        yield f"examined as workers: {listed(workers)}"
+    if facts_file:
+        yield f"the facts are in {facts_file}"
+
+
+def _problems(analysis: Analysis, screen: Screen) -> Iterator[str]:
+    """Yield what the verdict leaves out of each finding, and then what was not checked."""
+    for finding in findings(analysis.roots):
+        first = finding[0]
+        yield from ("", *screen.wrapped(f"{first.severity.title()}: {first.cause.title} [{first.id}]", "", "  "))
+        if len(seen := merged((one.host, one.evidence) for one in finding)) > 1:
+            for text in seen:
+                yield from screen.labelled("  Seen:", text, LABEL + 2)
+        for text in merged((one.host, one.evidence) for root in finding for one in analysis.below(root)):
+            yield from screen.labelled("  Effect:", text, LABEL + 2)
+        if not first.is_fault:  # no way has these commands
+            yield from commands((step for one in finding for step in one.steps), screen, "    ")
+    if analysis.not_checked:
+        yield from ("", "Not checked:")
+    for text in merged((gap.host, gap.why) for gap in analysis.not_checked):
+        yield from screen.wrapped(text, "  ", "    ")
+
+
+def _history(c: Cluster, choice: Choice, screen: Screen) -> Iterator[str]:
+    title = "restore it" if choice.way.source else "fence and replace the others" if choice.way.open else "no plan"
+    yield from ("", *screen.wrapped(f"If the data of {printable(listed(choice.history.hosts))} is right: {title}"))
+    for label, text in history_text.details(c, choice.history).items():
+        yield from screen.labelled(f"  {label}", printable(text), LABEL + 2)
+    yield from _of_way(choice.way, screen)
+
+
+def _of_way(way: Way, screen: Screen) -> Iterator[str]:
+    facts = {"Why:": way.why, "Why not:": way.why_not, "Lost:": way.loses, "Outage:": way.outage, "Plan:": way.plan}
+    for name, text in facts.items():
+        yield from screen.labelled(f"  {name}", printable(text), LABEL + 2)
+    yield from commands(way.steps, screen, "    ")

@@ -1,0 +1,102 @@
+"""Triage's whole text at 80x24, with the plans and the long commands that a live triage has."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from runbook.cli.main import cli
+from runbook.discovery import init
+from runbook.survey import saved
+from runbook.survey.facts.snapshot import Source
+from runbook.triage import run
+from runbook.triage.examine import Options
+from runbook.triage.grouping import merged
+from tests.support.golden import golden
+from tests.support.survey_cases import facts_of
+from tests.unit.discovery.test_init import ALL, Desk
+from tests.unit.triage import sketches
+from tests.unit.triage.test_report import TERMINAL, check_report
+
+DISABLED = {"hosts": {"all": {"kubelet": {"daemon": {"at_boot": "disabled"}}}}}
+BACKUP = Source("s3://example-etcd-backups/prod-eu1/etcd-20260409-140000.db", revision=700)
+PLANS = Path("incidents/2026-04-09/prod-eu1/plans")
+LOGIN = {
+    "identity_file": Path("/home/responder/.ssh/prod_ed25519"),
+    "known_hosts_file": Path("/etc/ssh/prod_known_hosts"),
+}
+
+
+@pytest.fixture
+def live(tmp_path, monkeypatch):
+    """Return a triage that finds the given facts, and really writes its plans."""
+    desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from
+    monkeypatch.setattr(init, "plan_from", lambda *given: calls.append(given) or plan_from(*given))
+    desk.init(*ALL)
+    (asked, seen, source), draft = calls[0], plan_from(*calls[0]).draft
+    asked = replace(asked, verb="triage", out=None, ssh=replace(asked.ssh, **LOGIN))
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", "state")
+    PLANS.mkdir(parents=True)
+    monkeypatch.setattr(run.Finder, "ask_hosts", lambda _, request: (request, seen, source))
+    monkeypatch.setattr(run.FormerManifests, "added_to", lambda _, situation, *more: situation)
+
+    def triage(facts, out=PLANS):
+        monkeypatch.setattr(run, "_examined", lambda *_: (facts, draft, seen))
+        return run.run(asked, Options(0), out, lambda _: "0" * 64)
+
+    return triage
+
+
+def test_three_healthy_hosts_with_one_risk():
+    text = run.replay(facts_of(DISABLED), Path("facts.json")).text(TERMINAL)
+    assert TERMINAL.rows(text.splitlines()) <= 12
+    golden(text)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("states", "more", "out"),
+    [
+        pytest.param("bad-flag bad-flag bad-flag", {}, PLANS, id="wrong-flag"),
+        pytest.param("stopped stopped stopped", {}, PLANS, id="restart"),
+        pytest.param("expired expired expired", {}, PLANS, id="renew"),
+        pytest.param("empty up up", {}, PLANS, id="replace"),
+        pytest.param("waits silent silent", {}, PLANS, id="lost-quorum"),
+        pytest.param("waits wiped wiped", {}, PLANS, id="survivor"),
+        pytest.param("wiped wiped wiped", {"snapshot": BACKUP}, PLANS, id="snapshot"),
+        pytest.param("wiped wiped wiped", {"snapshot": BACKUP}, None, id="snapshot-without-a-directory"),
+        pytest.param("up up up", {"deletions": sketches.DELETED}, PLANS, id="deletion"),
+        pytest.param(
+            "up up stopped", {"dispute": "two clusters", "histories": (("m1", "m2"), ("m3",))}, PLANS, id="split-brain"
+        ),
+    ],
+)
+def test_one_root_cause(live, states, more, out):
+    made = live(sketches.facts_of(sketches.cluster(states, **more)), out)
+    text = made.text(TERMINAL)
+    golden(text)
+    check_report(made)
+
+
+def test_a_warning_about_data_is_whole_and_last_however_long():
+    doubt = f"{'a newer backup is damaged; ' * 90}do not rely on this one"
+    made = sketches.report(
+        sketches.cluster("wiped wiped wiped", snapshot=BACKUP, notes=(("snapshot-doubtful", doubt),))
+    )
+    assert " ".join(made.text(TERMINAL).split()).endswith(f"{made.ways[0].loses} Warning: {doubt}")
+
+
+@pytest.mark.parametrize("sentence", ["on {0}, type `kubectl delete node {0}`", "remove /etc/{0}.crt on {0}"])
+def test_hosts_are_not_merged_within_a_command_or_a_path(sentence):
+    sentences = {host: sentence.format(host) for host in ("m1", "m2")}
+    assert merged(sentences.items()) == list(sentences.values())
+
+
+def test_only_explain_shows_what_was_ruled_out(tmp_path):
+    (file := tmp_path / saved.NAME).write_text(saved.text_of(facts := facts_of(DISABLED)))
+    short, long = (CliRunner().invoke(cli, ["triage", f"--facts={file}", *more]).stdout for more in ([], ["--explain"]))
+    for way in run.replay(facts, file).ways[1:]:
+        assert (way.why in short, way.why in long) == (False, True)
+    assert long.endswith(short[short.index("Verdict: do nothing") :])
