@@ -2,7 +2,7 @@
 
 ==============  ======================================================================================
 control_planes  how many healthy ones the case begins with; 3 by default
-recorded        instead: a file of facts in ``recorded/``
+recorded        instead: a file of facts in ``recorded/``, where it is compressed with gzip
 hosts           by name, or ``all``: what differs in ``HostFacts``. Null is a silent host, a new name a worker
 members         likewise, for ``Member``
 etcd            what differs in ``Cluster``
@@ -19,6 +19,8 @@ index or by the value of their first field; null removes the entry.
 """
 
 import copy
+import gzip
+import tempfile
 from pathlib import Path
 
 from runbook.base.plain_data import from_plain, to_plain
@@ -61,10 +63,17 @@ def _changed(by_name, changes):
     return [one for one in found.values() if one]
 
 
+def _recorded(name):
+    with tempfile.TemporaryDirectory() as directory:
+        file = Path(directory, name)
+        file.write_bytes(gzip.decompress((DIRECTORY / "recorded" / f"{name}.gz").read_bytes()))
+        return saved.read(file)
+
+
 def facts_of(case):
     assert case.keys() <= KEYS
     recorded = case.get("recorded")
-    base = saved.read(DIRECTORY / "recorded" / recorded) if recorded else healthy(case.get("control_planes", 3))
+    base = _recorded(recorded) if recorded else healthy(case.get("control_planes", 3))
     plain, hosts = to_plain(base), case.get("hosts", {})
     members = {m.name: to_plain(m) for m in base.etcd.members}
     for name in (name for name in hosts if hosts[name] is None):
