@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 from collections.abc import Callable, Mapping
-from dataclasses import MISSING, fields, is_dataclass
+from dataclasses import MISSING, dataclass, field, fields, is_dataclass
 from datetime import datetime
 from enum import Enum
 from pathlib import Path
@@ -18,40 +18,82 @@ _hints: Callable[[Any], dict[str, Any]] = functools.cache(get_type_hints)
 _LARGEST = 2**64
 
 
-def to_plain(value: Any, text: Callable[[str], str] = str) -> Any:
+@dataclass(frozen=True)
+class Form:
+    """The keys under which a class is stored, separated by spaces. They stay when its fields change."""
+
+    always: str
+    when_set: str = ""
+    """Keys that are written only if the value is not the field's default."""
+    left_out: str = ""
+    """Fields that are not stored."""
+    renamed: Mapping[str, str] = field(default_factory=dict)
+    """The field of each key whose field has another name."""
+
+    @functools.cached_property
+    def names(self) -> dict[str, str]:
+        """The name of the field, by key."""
+        return {key: self.renamed.get(key, key) for key in f"{self.always} {self.when_set}".split()}
+
+    def values(self, instance: Any) -> dict[str, Any]:
+        """Return what is stored of an instance, by key."""
+        found = {key: getattr(instance, name) for key, name in self.names.items()}
+        for key in self.when_set.split():
+            if found[key] == getattr(type(instance), self.names[key]):
+                del found[key]
+        return found
+
+
+Forms = Mapping[type, Form]
+"""Data that outlasts the process needs a form for each class. Without any, the keys are the fields' names."""
+
+
+def _form(kind: Any, forms: Forms | None) -> Form:
+    if not forms:
+        return _mirror(kind)
+    return forms[next((base for base in kind.__mro__ if base in forms), kind)]
+
+
+@functools.cache
+def _mirror(kind: Any) -> Form:
+    return Form(" ".join(one.name for one in fields(kind)))
+
+
+def to_plain(value: Any, text: Callable[[str], str] = str, forms: Forms | None = None) -> Any:
     """Return the value as maps, lists and scalars. Every string passes through ``text``."""
     if isinstance(value, Enum):
         return value.value
     if is_dataclass(value):
-        return {one.name: to_plain(getattr(value, one.name), text) for one in fields(value)}
+        value = _form(type(value), forms).values(value)
     if isinstance(value, Mapping):
-        return {str(key): to_plain(item, text) for key, item in value.items()}
+        return {str(key): to_plain(item, text, forms) for key, item in value.items()}
     if isinstance(value, tuple | list | frozenset):
-        return [to_plain(item, text) for item in (sorted(value, key=str) if isinstance(value, frozenset) else value)]
+        items = sorted(value, key=str) if isinstance(value, frozenset) else value
+        return [to_plain(item, text, forms) for item in items]
     if isinstance(value, datetime):
         return value.isoformat()
     return text(str(value)) if isinstance(value, str | Path) else value
 
 
-def from_plain(kind: Any, value: Any, unknown: list[str], path: str = "") -> Any:
+def from_plain(kind: Any, value: Any, unknown: list[str], path: str = "", forms: Forms | None = None) -> Any:
     """Return the value as that type, and add the paths of keys that it lacks to ``unknown``. Raises ParseError."""
     origin, inner = get_origin(kind), get_args(kind)
     if origin in (Union, UnionType):
-        return _one_of(inner, value, unknown, path)
+        return _one_of(inner, value, unknown, path, forms)
     if is_dataclass(kind) and isinstance(value, dict):
-        return _instance(kind, value, unknown, path)
+        return _instance(kind, value, unknown, path, forms)
     if origin in (Mapping, dict) and isinstance(value, dict):
-        return {key: from_plain(inner[1], item, unknown, f"{path}.{key}") for key, item in value.items()}
+        return {key: from_plain(inner[1], item, unknown, f"{path}.{key}", forms) for key, item in value.items()}
     if origin in (tuple, frozenset) and isinstance(value, list):
         kinds = inner if origin is tuple and inner[-1] is not ... else inner[:1] * len(value)
         if len(kinds) == len(value):
-            return origin(from_plain(kinds[at], item, unknown, f"{path}[{at}]") for at, item in enumerate(value))
+            return origin(from_plain(kinds[at], item, unknown, f"{path}[{at}]", forms) for at, item in enumerate(value))
     with contextlib.suppress(ValueError):
         return _scalar(kind, value)
     raise ParseError(f"{path or 'the document'} cannot be {shown(value)}")
 
 
-def _one_of(kinds: tuple[Any, ...], value: Any, unknown: list[str], path: str) -> Any:
+def _one_of(kinds: tuple[Any, ...], value: Any, unknown: list[str], path: str, forms: Forms | None) -> Any:
     """Return the value as the type of a union that knows most of its keys."""
     if value is None and NoneType in kinds:
         return None
@@ -59,7 +101,7 @@ def _one_of(kinds: tuple[Any, ...], value: Any, unknown: list[str], path: str) -
     for kind in kinds:
         left: list[str] = []
         try:
-            fitting.append((from_plain(kind, value, left, path), left))
+            fitting.append((from_plain(kind, value, left, path, forms), left))
         except ParseError as error:
             errors.append(error)
     if not fitting:
@@ -69,14 +111,15 @@ def _one_of(kinds: tuple[Any, ...], value: Any, unknown: list[str], path: str) -
     return found
 
 
-def _instance(kind: Any, value: dict[str, Any], unknown: list[str], path: str) -> Any:
-    hints, known = _hints(kind), {}
-    for one in fields(kind):
-        if one.name in value:
-            known[one.name] = from_plain(hints[one.name], value[one.name], unknown, f"{path}.{one.name}")
-        elif one.default is MISSING and one.default_factory is MISSING:
-            raise ParseError(f"{path}.{one.name} is missing")
-    unknown += [f"{path}.{key}" for key in value if key not in known]
+def _instance(kind: Any, value: dict[str, Any], unknown: list[str], path: str, forms: Forms | None) -> Any:
+    hints, names, known = _hints(kind), _form(kind, forms).names, {}
+    required = {one.name for one in fields(kind) if one.default is MISSING and one.default_factory is MISSING}
+    for key, name in names.items():
+        if key in value:
+            known[name] = from_plain(hints[name], value[key], unknown, f"{path}.{key}", forms)
+        elif name in required:
+            raise ParseError(f"{path}.{key} is missing")
+    unknown += [f"{path}.{key}" for key in value if key not in names]
     return kind(**known)
 
 

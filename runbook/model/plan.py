@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Literal, Self
 from urllib.parse import urlsplit
 
+from runbook.base.plain_data import to_plain
 from runbook.model.bundle import Bundle
 from runbook.model.network_address import host_and_port, host_key
 from runbook.model.repair import Repair
@@ -527,37 +528,9 @@ class Plan:
             workers=tuple(replace(w, ssh=Ssh()) for w in self.workers),
         )._plain()
 
-    def digest(self) -> str:
-        """Return the SHA-256 of the plan's content without comments and layout, as 64 hex digits."""
-        return hashlib.sha256(json.dumps(self._digested(), sort_keys=True).encode()).hexdigest()
-
     def _plain(self) -> dict[str, Any]:
         plain: dict[str, Any] = json.loads(json.dumps(asdict(replace(self, text=b"")), default=str))
         del plain["file"], plain["text"]
-        for place in (*plain["nodes"], *plain["workers"]):
-            if not place["ssh"]["machine_id"]:  # stored digests were made without it
-                del place["ssh"]["machine_id"]
-        return plain
-
-    def _digested(self) -> dict[str, Any]:
-        """Stored runs pin the digest and must still open, so some keys count only where they are set."""
-        plain = self.as_written()._plain()
-        if not plain["notify"]:
-            del plain["notify"]
-        for webhook in plain.get("notify", ()):
-            for key in ("headers_from", "routing_key_from"):
-                if not any(webhook[key].values()):
-                    del webhook[key]
-        for node in plain["nodes"]:
-            if node["api_server"] == asdict(ApiServer()):
-                del node["api_server"]
-            if tuple(node["services"]) == COMPONENTS:
-                del node["services"]
-        if self.runs_as == RunsAs():
-            del plain["runs_as"]
-        for place in (*plain["nodes"], *plain["workers"]):
-            if place["ssh"]["transport"] == "auto":
-                del place["ssh"]["transport"]
         return plain
 
 
@@ -595,26 +568,6 @@ class RestorePlan(Plan):
         bare = replace(written, store=None, identity_file=None, recovery=None, base=None)
         return Plan.pinned(replace(self, snapshot=bare))
 
-    def _digested(self) -> dict[str, Any]:
-        if self.snapshot.literal:
-            return replace(self, snapshot=self.snapshot.literal)._digested()
-        plain = super()._digested()
-        if self.strategy == "swap":
-            del plain["strategy"]
-        for key in ("start_kubelet", "fresh_hosts", "readdress", "endpoint"):
-            if not plain[key]:
-                del plain[key]
-        for key in ("member_dir", "salvage", "accepts_unprotected", "decrypt"):
-            if (recovery := plain["snapshot"]["recovery"]) and not recovery[key]:
-                del recovery[key]
-        for key in ("warnings", "bundle", "by_date", "literal"):
-            if (base := plain["snapshot"]["base"]) and not base[key]:
-                del base[key]
-        for key in ("signed_by", "recovery", "base", "account", "warnings", "bundle", "by_date", "literal"):
-            if not plain["snapshot"][key]:
-                del plain["snapshot"][key]
-        return plain
-
 
 @dataclass(frozen=True, kw_only=True)
 class RepairPlan(Plan):
@@ -627,17 +580,8 @@ class RepairPlan(Plan):
     deleted_objects: bytes = field(default=b"", compare=False, repr=False)
 
     def _plain(self) -> dict[str, Any]:
-        entries = [one.as_stored() for one in self.repair]
+        entries = [{"verb": one.verb, **to_plain(one)} for one in self.repair]
         return {**Plan(**self.shared())._plain(), "repair": entries, "endpoint": self.endpoint}
-
-    def _digested(self) -> dict[str, Any]:
-        plain = super()._digested()
-        if not self.endpoint:
-            del plain["endpoint"]
-        for entry in plain["repair"]:
-            if not entry["keep_history"]:
-                del entry["keep_history"]
-        return plain
 
 
 def usual_peer_url(address: str) -> str:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, ClassVar, Protocol
+from typing import ClassVar, Protocol
 
 
 class _Host(Protocol):
@@ -109,12 +109,6 @@ class Repair:
 
     def __str__(self) -> str:
         return self.title.format(verb=self.verb, target=self.target)
-
-    def as_stored(self) -> dict[str, Any]:
-        """Return the entry for a journal and for the plan's digest. Released versions have two keys with each verb."""
-        released = {"compact_to": 0, "files_only": False}
-        own = {key: list(value) if isinstance(value, tuple) else value for key, value in asdict(self).items()}
-        return {"verb": self.verb, **released, **own}
 
     @property
     def node(self) -> str:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
+from runbook.base.plain_data import Form, Forms, to_plain
 from runbook.base.text import listed
 from runbook.model.object_name import parse_object
 from runbook.model.repair import ItsPlan, Repair
@@ -175,10 +176,6 @@ class _Joining(_OfMembers):
         yield from super().notices(plan)
         if self.discard_writes:
             yield f"the writes that are only on {listed(discarded(plan.repair))} are lost"
-
-    def as_stored(self) -> dict[str, Any]:
-        """Without the option, a plan keeps the digest that a released version has journalled."""
-        return {key: value for key, value in super().as_stored().items() if value or key != "discard_writes"}
 
 
 def restart_clients(hosts: Sequence[str]) -> str:
@@ -369,6 +366,22 @@ KINDS: Mapping[str, type[Repair]] = {
         RevertManifests,
     )
 }
+_SHARED = "target manifest_from config_file then_start keep_history"
+FORMS: Forms = {
+    Restart: Form(_SHARED),
+    Renew: Form(f"{_SHARED} files_only"),
+    Reissue: Form(f"{_SHARED} files_only redirects"),
+    Readdress: Form(f"{_SHARED} old_address has_peers"),
+    ClearAlarm: Form(f"{_SHARED} compact_to"),
+    Remove: Form(_SHARED),
+    Replace: Form(_SHARED, when_set="discard_writes"),
+    Add: Form(_SHARED, when_set="discard_writes"),
+    PrepareRestore: Form(_SHARED),
+    Fence: Form(_SHARED),
+    Undelete: Form(f"{_SHARED} source encryption_config store_endpoint store_region partial via"),
+    RevertManifests: Form(f"{_SHARED} source components data_dir sha256"),
+}
+"""The keys in a journal, and in the plan's digest. A new option of a released repair belongs in ``when_set``."""
 
 
 def built(verb: str, values: Mapping[str, Any]) -> Repair:
@@ -379,13 +392,13 @@ def built(verb: str, values: Mapping[str, Any]) -> Repair:
 
 
 def as_journalled(repairs: Sequence[Repair]) -> list[dict[str, Any]]:
-    """Return the repairs for the first line of a journal."""
-    return [one.as_stored() for one in repairs]
+    """Return the repairs for the first line of a journal. Released versions have two keys with each verb."""
+    return [{"verb": one.verb, "compact_to": 0, "files_only": False, **to_plain(one, forms=FORMS)} for one in repairs]
 
 
 def of_header(header: Mapping[str, Any]) -> tuple[Repair, ...]:
     """Return the repairs in a journal's first line; nothing for a restore."""
-    return tuple(built(one["verb"], one) for one in header.get("repair", ()))
+    return tuple(built(one["verb"], _by_field(one)) for one in header.get("repair", ()))
 
 
 def is_journalled(value: object) -> bool:
@@ -393,13 +406,18 @@ def is_journalled(value: object) -> bool:
     return isinstance(value, list) and all(map(_is_entry, value))
 
 
+def _by_field(entry: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: entry[key] for key, name in FORMS[KINDS[entry["verb"]]].names.items() if key in entry}
+
+
 def _is_entry(one: object) -> bool:
     if not (isinstance(one, dict) and one.get("verb") in tuple(KINDS) and isinstance(one.get("then_start"), list)):
         return False
+    values = _by_field(one)
     options = (field for field in fields(KINDS[one["verb"]]) if isinstance(field.default, str | int))
-    lists = [one.get(field.name, []) for field in fields(KINDS[one["verb"]]) if field.default == ()]
+    lists = [values.get(field.name, []) for field in fields(KINDS[one["verb"]]) if field.default == ()]
     has_names = all(
         isinstance(names, list) and all(isinstance(name, str) for name in names)
         for names in ([one.get("target")], *lists)
     )
-    return has_names and all(isinstance(one.get(it.name, it.default), type(it.default)) for it in options)
+    return has_names and all(isinstance(values.get(it.name, it.default), type(it.default)) for it in options)

@@ -60,7 +60,8 @@ def _differences(old: Any, new: Any, place: str) -> list[str]:
     if old == new:
         return []
     if isinstance(old, dict) and isinstance(new, dict):
-        return [found for key in old for found in _differences(old[key], new[key], _below(place, key))]
+        keys = [key for key in old if key in new]  # repairs with different verbs have different options
+        return [found for key in keys for found in _differences(old[key], new[key], _below(place, key))]
     records = isinstance(old, list) and isinstance(new, list) and all(isinstance(x, dict) for x in old + new)
     if records and len(old) == len(new):
         pairs = enumerate(zip(old, new, strict=True))

@@ -12,6 +12,7 @@ from runbook.base.errors import Refused
 from runbook.checks.undelete.beforehand import NO_WORK
 from runbook.hosts.connecting import hosts_of
 from runbook.model.plan import Plan, RestorePlan
+from runbook.model.plan_digest import plan_digest
 from runbook.model.repairs import as_journalled
 from runbook.model.transport import Claim
 from runbook.restore import builds, kept_moment
@@ -133,7 +134,7 @@ def _begin(
         "plan_file": str(plan.file.absolute()),
         "plan_base": str(plan.file.absolute().parent),
         "procedure": restore.procedure.name,
-        "plan_digest": plan.digest(),
+        "plan_digest": plan_digest(plan),
         "plan_sha256": plan.text_sha256,
         "ticket": plan.ticket,
         **_snapshot_fields(plan),

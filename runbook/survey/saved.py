@@ -15,6 +15,7 @@ from runbook.base.redaction import redact
 from runbook.base.text import as_json, listed, size
 from runbook.base.untrusted import ParseError, brief
 from runbook.survey.facts import Facts, NotChecked
+from runbook.survey.saved_keys import FORMS
 
 NAME = "facts.json"
 LARGEST = 32 << 20
@@ -23,7 +24,7 @@ LARGEST = 32 << 20
 def text_of(facts: Facts) -> str:
     """Return the file's content. The collectors mask what they quote; every text is masked here once more."""
     head = {formats.KEY: str(formats.FACTS), "runbook": __version__, "at": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"}
-    return as_json(head | {"facts": to_plain(facts, functools.cache(redact))}, 1) + "\n"
+    return as_json(head | {"facts": to_plain(facts, functools.cache(redact), FORMS)}, 1) + "\n"
 
 
 def read(path: Path) -> Facts:
@@ -46,7 +47,7 @@ def read(path: Path) -> Facts:
         raise invalid(path, f"it does not have the format {formats.FACTS}")
     unknown: list[str] = []
     try:
-        facts: Facts = from_plain(Facts, document.get("facts"), unknown, "facts")
+        facts: Facts = from_plain(Facts, document.get("facts"), unknown, "facts", FORMS)
     except ParseError as error:
         later = formats.later_writer(document.get("runbook"))
         raise _later(path, later) if later else invalid(path, brief(error, 300)) from error

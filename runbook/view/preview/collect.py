@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from runbook import __version__
 from runbook.model.check import CheckList, CheckStep
 from runbook.model.plan import Plan, RestorePlan
+from runbook.model.plan_digest import plan_digest
 from runbook.model.step import Action, Command, Effect, Irreversible, Probe, RunInputs, Step, Target, Upload
 
 if TYPE_CHECKING:
@@ -143,7 +144,7 @@ def digest(outlook: RunOutline) -> str:
     """
     plain = {
         "version": __version__,
-        "plan": outlook.plan.digest(),
+        "plan": plan_digest(outlook.plan),
         "snapshot": outlook.bound.sha256,
     }
     return _sha256(plain | _steps(outlook))

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook import __version__
 from runbook.model.plan import RestorePlan
+from runbook.model.plan_digest import plan_digest
 from runbook.model.services import COMPONENTS, ETCD
 from runbook.model.step import Action, Command, Effect, Irreversible, Probe, RunInputs, Upload
 from runbook.supervisors.systemd.unit import fence_of, hold_of
@@ -108,7 +109,7 @@ def _plan(whole: RunOutline) -> dict[str, Any]:
         "name": plan.name,
         "file": str(plan.file),
         "ticket": plan.ticket,
-        "digest": plan.digest(),
+        "digest": plan_digest(plan),
         **(_restore(plan, whole.bound) if isinstance(plan, RestorePlan) else {"snapshot": None, "cluster": None}),
         "repair": [{one.verb: one.target} for one in plan.repair],
         "nodes": [

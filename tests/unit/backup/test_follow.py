@@ -17,6 +17,7 @@ from runbook.backup.follow import service
 from runbook.base.errors import RunbookError
 from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.cluster.identity import Identity
+from runbook.model.plan_digest import plan_digest
 from runbook.restore.recovered_snapshot import pinned
 from runbook.restore.snapshot_supply import local_snapshot, located
 from runbook.snapshots.followed import segment
@@ -78,7 +79,7 @@ def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: S
     follower.round()
     with local_snapshot(plan := site.plan("latest"), "again", None) as built:
         data, account = built.snapshot.path.read_bytes(), json.loads(built.snapshot.account)
-        assert built.digest() == plan.digest()
+        assert plan_digest(built) == plan_digest(plan)
     etcd.call("kv/compaction", revision=(last := etcd.put("later")), physical=True)
     time.sleep(1)
     site.follow(follow=AT_ONCE)

@@ -22,6 +22,7 @@ from runbook.cli.snapshot.list import list_
 from runbook.cli.snapshot.push import push
 from runbook.cli.snapshot.verify import verify
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, OTHER, UNIDENTIFIED, Identity
+from runbook.model.plan_digest import plan_digest
 from runbook.model.retention import Keep
 from runbook.model.snapshot_url import parse_reference
 from runbook.restore.snapshot_supply import located
@@ -198,7 +199,7 @@ def test_verify_keeps_the_mark_and_every_selection_warns(backups: Backups) -> No
     for end, warning in (("?latest=verified", "newer-suspect"), (f"/{suspect.name}", "suspect")):
         plan = restore(**{"from": backups.shelf.url + end})
         chosen = located(plan, "again", io.StringIO())
-        assert ([one.id for one in chosen.snapshot.warnings], chosen.digest()) == ([warning], plan.digest())
+        assert ([one.id for one in chosen.snapshot.warnings], plan_digest(chosen)) == ([warning], plan_digest(plan))
 
 
 def test_the_cronjob_fails_after_storing_a_suspect(backups: Backups) -> None:

@@ -12,6 +12,7 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.model.plan import Plan
+from runbook.model.plan_digest import plan_digest
 from runbook.planfile.load import PlanErrors, read
 from runbook.restore.snapshot_supply import located
 from runbook.snapshots import provenance
@@ -65,4 +66,4 @@ def test_a_requirement_is_never_ignored(drills: Drills) -> None:
     for snapshot in ({**store, "require": "signed"}, {**store, "signedBy": keys}, {"from": "etcd.db", **both}):
         with pytest.raises(PlanErrors):
             restore(**snapshot)
-    assert restore(**store).digest() != restore(**store, **both).digest()
+    assert plan_digest(restore(**store)) != plan_digest(restore(**store, **both))

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from runbook.diagnose.subject import Subject, pieces
+from runbook.model.plan_digest import plan_digest
 from runbook.model.times import parse_time
 from runbook.planfile.load import PlanErrors, Problem, load, load_drill, pinned_differences, read, validate
 from tests.support.golden import golden
@@ -116,7 +117,7 @@ def test_a_run_keeps_its_time_on_a_machine_in_another_zone() -> None:
         resumed = load(FILE, base=Path.cwd())
         completed, _ = read(sourced("member://freshest?until=2026-04-09 16:05 +0200").encode(), FILE)
     assert approved.snapshot.source == "member://freshest?until=2026-04-09T14:05:00Z"
-    assert (resumed.digest(), pinned_differences(approved, completed)) == (approved.digest(), [])
+    assert (plan_digest(resumed), pinned_differences(approved, completed)) == (plan_digest(approved), [])
 
 
 def test_a_time_in_the_future_is_a_warning() -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from runbook.model.plan_digest import plan_digest
 from runbook.planfile import load as planfile
 from runbook.planfile.problems import PlanErrors
 from tests.support import repair_plans
@@ -17,7 +18,7 @@ PLANS = pytest.mark.parametrize("plan", [RESTORE, REPAIR], ids=["restore", "repa
 
 
 def digest(text: str) -> str:
-    return planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0].digest()
+    return plan_digest(planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0])
 
 
 @PLANS

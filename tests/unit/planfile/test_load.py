@@ -26,6 +26,7 @@ from runbook.model.plan import (
     Tools,
     Verify,
 )
+from runbook.model.plan_digest import plan_digest
 from runbook.model.webhook import SecretFrom, Webhook
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
@@ -307,7 +308,7 @@ def test_what_was_fetched_is_no_part_of_the_plan() -> None:
     mine = replace(one.snapshot, path=Path("/proc/1/fd/3"), name="a.db.zst")
     other = replace(one, snapshot=mine)
     assert (mine.fetched, mine.shown, mine.sent) == (True, "s3://bucket/prod/a.db.zst", "/proc/1/fd/3")
-    assert other.digest() == one.digest()
+    assert plan_digest(other) == plan_digest(one)
     assert pinned_differences(one, other) == []
     assert other.as_written() == one
 
@@ -431,6 +432,6 @@ def test_a_transport_changes_the_digest_only_where_it_is_set() -> None:
         read((text % more).encode(), Path("/plan.yaml"))[0]
         for more in ("", ", transport: auto", ", transport: openssh")
     )
-    assert plain.digest() == auto.digest() == "f4c11df1796074b55e7cf75120bc6e892907495fdc07c4d5eb01783c9558adfc"
+    assert plan_digest(plain) == plan_digest(auto) == "f4c11df1796074b55e7cf75120bc6e892907495fdc07c4d5eb01783c9558adfc"
     assert (ssh.workers[0].ssh.transport, ssh.pinned()) == ("openssh", plain.pinned())
-    assert ssh.digest() != plain.digest()
+    assert plan_digest(ssh) != plan_digest(plain)

@@ -32,6 +32,7 @@ from runbook.model.plan import (
     Worker,
     default_client_urls,
 )
+from runbook.model.plan_digest import plan_digest
 from runbook.model.webhook import EVENTS, SecretFrom, Webhook
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
@@ -243,7 +244,7 @@ def test_a_good_plan_comes_back_as_it_was(plan: Plan) -> None:
     assert not [p for p in problems(text.encode()) if not p.warning]
     back, warnings = read(text.encode(), FILE)
     assert back == plan
-    assert back.digest() == plan.digest()
+    assert plan_digest(back) == plan_digest(plan)
     assert pinned_differences(plan, back) == []
     placed(text, warnings)
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from runbook.model.plan import RepairPlan
+from runbook.model.plan_digest import plan_digest
 from runbook.planfile import load as planfile
 from runbook.planfile.schema import REPAIR, schema
 from tests.support import repair_plans
@@ -53,10 +54,19 @@ def test_a_command_that_needs_a_snapshot_refuses_a_repair() -> None:
         planfile.read(text("restart: m1").encode(), Path("plan.yaml"))
 
 
+@pytest.mark.parametrize(
+    ("entry", "key"), [("replace: m1, discardWrites: true", "discardWrites"), ("reissueCertificates: m1", "verb")]
+)
+def test_a_resume_may_not_change_a_verb_or_the_consent_to_lose_writes(entry: str, key: str) -> None:
+    one, other = plan("replace: m1"), plan(entry)
+    assert planfile.pinned_differences(one, other) == [f"spec.repair[0].{key}"]
+    assert planfile.pinned_differences(other, one) == [f"spec.repair[0].{key}"]
+
+
 def test_the_repairs_are_pinned() -> None:
     one, other = plan("replace: m1"), plan("replace: m2")
     assert planfile.pinned_differences(one, other) == ["spec.repair[0].target"]
-    assert one.digest() != other.digest()
+    assert plan_digest(one) != plan_digest(other)
 
 
 def test_the_other_keys_are_those_of_a_restore() -> None:
@@ -78,5 +88,5 @@ def test_the_digest_has_the_verb_and_is_that_of_the_first_release_with_repairs()
     text = b"""{apiVersion: runbook/v1, kind: EtcdRepair, metadata: {name: a}, spec: {repair: [{%s: m1}],
       ssh: {knownHostsFile: /k}, nodes: [{name: m1, host: cp1, peerURLs: ["https://10.0.1.1:2380"]}]}}"""
     restart, fence = (planfile.read(text % verb, Path("/p.yaml"), repairs=True)[0] for verb in (b"restart", b"fence"))
-    assert restart.digest() == "871b1bfab324158a2bfdc5a3551a9aaf75f070aad06784acd5a82560e9d3b340"
+    assert plan_digest(restart) == "871b1bfab324158a2bfdc5a3551a9aaf75f070aad06784acd5a82560e9d3b340"
     assert restart.pinned() != fence.pinned()

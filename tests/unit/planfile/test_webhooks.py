@@ -12,6 +12,7 @@ import yaml
 from click.testing import CliRunner
 
 from runbook.cli.main import cli
+from runbook.model.plan_digest import plan_digest
 from runbook.model.webhook import EVENTS, Fault, SecretFrom, Webhook
 from runbook.planfile.load import PlanErrors, pinned_differences, validate
 from runbook.planfile.webhooks import Unusable, secrets_of, url_of
@@ -37,14 +38,14 @@ def test_a_resume_may_change_them() -> None:
 
 
 def test_the_digest_covers_them_and_is_the_old_one_without_them() -> None:
-    assert plan(with_spec(notify=[])).digest() == plan().digest()
+    assert plan_digest(plan(with_spec(notify=[]))) == plan_digest(plan())
     others = (one(), one(on=["halted"]), one(headersFrom={"env": "A"}), one(headersFrom={"env": "B"}))
-    assert len({plan().digest(), *(plan(text).digest() for text in others)}) == 5
+    assert len({plan_digest(plan()), *(plan_digest(plan(text)) for text in others)}) == 5
 
 
 def test_the_digest_of_a_webhook_with_only_a_url_is_the_released_one(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/root")  # the digest covers the path of known_hosts
-    assert plan(one()).digest() == "4abaf3d91c327a126228eff8b85b901f9c0af827ae7b61576ce18db511a930d2"
+    assert plan_digest(plan(one())) == "4abaf3d91c327a126228eff8b85b901f9c0af827ae7b61576ce18db511a930d2"
 
 
 @pytest.mark.parametrize(

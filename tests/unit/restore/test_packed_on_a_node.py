@@ -9,6 +9,7 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.guidance import approved_plan
+from runbook.model.plan_digest import plan_digest
 from runbook.model.step import Result
 from runbook.planfile import load as planfile
 from runbook.restore import run, snapshot_supply
@@ -46,7 +47,7 @@ def test_it_is_unpacked_for_the_run_and_again_for_its_resume(plan, tmp_path):
     plan.snapshot.path.write_bytes(gzip.compress(GOOD))
     with snapshot_supply.local_snapshot(plan, "", None) as here:
         assert (here.snapshot.node, here.snapshot.path.read_bytes() == GOOD) == (None, True)
-        assert (here.digest(), list(planfile.pinned_differences(here, plan))) == (plan.digest(), [])
+        assert (plan_digest(here), list(planfile.pinned_differences(here, plan))) == (plan_digest(plan), [])
         header = run._snapshot_fields(here)
 
     (file := tmp_path / "plan.yaml").write_bytes(plan.text)

@@ -16,6 +16,7 @@ import zstandard
 
 from runbook.backup import pruning
 from runbook.base.errors import Refused
+from runbook.model.plan_digest import plan_digest
 from runbook.model.retention import Keep
 from runbook.planfile import load as planfile
 from runbook.planfile.sources import through_store
@@ -112,9 +113,9 @@ def test_the_newest_good_backup_is_chosen_and_travels_once(form, cron, monkeypat
 
 
 def test_the_digest_does_not_depend_on_this_machines_files(cron):
-    digest = plan_of("cron").digest()
+    digest = plan_digest(plan_of("cron"))
     cron.rename("gone")
-    assert plan_of("cron").digest() == digest
+    assert plan_digest(plan_of("cron")) == digest
 
 
 def test_prune_leaves_them_alone(cron):

@@ -91,7 +91,7 @@ def test_a_host_that_the_plan_cannot_stop_is_named():
 
 
 def test_the_choice_is_journalled_and_changes_no_other_plans_digest():
-    assert "discard_writes" not in Add("m1").as_stored()
+    assert "discard_writes" not in as_journalled([Add("m1")])[0]
     assert of_header({"repair": as_journalled([Add("m1", discard_writes=True)])})[0].discards_history
 
 

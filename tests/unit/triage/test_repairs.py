@@ -13,6 +13,7 @@ from runbook.checks.repair.walk import Walk
 from runbook.cluster import etcd
 from runbook.discovery.draft import Draft
 from runbook.model import command_lines, repair_order
+from runbook.model.plan_digest import plan_digest
 from runbook.model.repairs import Restart, as_journalled, of_header
 from runbook.planfile import load as planfile
 from runbook.procedures.etcd.repair.base import RepairStep
@@ -206,7 +207,7 @@ def test_the_triage_after_a_repair_keeps_the_snapshot():
     )
     plan, without = (planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0] for text in texts)
     assert command_lines.triage(plan) == f"{command_lines.triage(without)} --snapshot '{url}'"
-    assert (plan.digest(), plan.pinned()) == (without.digest(), without.pinned())
+    assert (plan_digest(plan), plan.pinned()) == (plan_digest(without), without.pinned())
 
 
 @pytest.mark.parametrize(

@@ -11,6 +11,7 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.base.untrusted import ParseError
+from runbook.model.plan_digest import plan_digest
 from runbook.model.step import Result, RunInputs
 from runbook.planfile.load import PlanErrors
 from runbook.procedures.registry import for_plan
@@ -262,7 +263,7 @@ def test_a_wrong_entry_is_refused(entries):
 
 
 def test_the_preview_needs_no_object():
-    assert replace(PLAN, deleted_objects=b"a").digest() == PLAN.digest()
+    assert plan_digest(replace(PLAN, deleted_objects=b"a")) == plan_digest(PLAN)
     assert document.document(PLAN, RunInputs(), for_plan(PLAN))
     text = summary.render(PLAN, RunInputs(), for_plan(PLAN))
     golden(text[text.index("  PREPARE") : text.index("digest:")])

@@ -46,6 +46,8 @@ def changed(value: Any) -> Iterator[tuple[str, Any]]:
             if isinstance(value, Plan) and field.name in ("file", "text"):
                 continue
             if isinstance(value, Snapshot):
+                if field.name in ("name", "trouble", "account", "bundle", "by_date"):  # only fetching sets these
+                    continue
                 typed = {"recovery": Recovery("m1"), "base": value, "literal": replace(value, source="/other")}
                 if field.name in typed:
                     yield f".{field.name}", replace(value, **{field.name: typed[field.name]})

@@ -1,0 +1,78 @@
+"""The digest of a plan. Journals have it, so the same plan must give the same one in every later release.
+
+A new field therefore belongs in ``when_set``.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from dataclasses import replace
+
+from runbook.base.plain_data import Form, Forms, to_plain
+from runbook.model import plan as model
+from runbook.model.repairs import as_journalled
+from runbook.model.webhook import SecretFrom, Webhook
+
+_OF_ANY_PLAN = "name nodes ticket workers tools timeouts verify"
+FORMS: Forms = {
+    model.Plan: Form(_OF_ANY_PLAN, when_set="notify runs_as", left_out="file text"),
+    model.RestorePlan: Form(
+        f"{_OF_ANY_PLAN} snapshot cluster owner",
+        when_set="notify runs_as strategy start_kubelet fresh_hosts readdress endpoint",
+        left_out="file text",
+    ),
+    model.RepairPlan: Form(
+        _OF_ANY_PLAN,
+        when_set="notify runs_as endpoint",
+        left_out="file text triage_snapshot deleted_objects repair",  # the repairs count as the journal has them
+    ),
+    model.Node: Form("name host peer_urls client_urls ssh paths", when_set="api_server services"),
+    model.Worker: Form("host ssh paths"),
+    model.Ssh: Form(
+        "user port identity_file known_hosts_file jump sudo connect_timeout", when_set="transport machine_id"
+    ),
+    model.Paths: Form("manifests data_dir wal_dir etcd_ca etcd_cert etcd_key kubeconfig workspace"),
+    model.ApiServer: Form("bind_address secure_port"),
+    model.RunsAs: Form("etcd control_plane etcd_unit"),
+    model.Tools: Form("etcdctl etcdutl upload etcd"),
+    model.Timeouts: Form("stop quorum api_server nodes_ready command restore"),
+    model.Verify: Form("nodes_ready pods secrets rbac checks"),
+    model.OwnCheck: Form("name on run within"),
+    Webhook: Form("url_from on form", when_set="headers_from routing_key_from"),
+    SecretFrom: Form("env file"),
+    model.Snapshot: Form(
+        "source path node sha256 allow_missing_trailer store identity_file",
+        when_set="signed_by recovery base",
+        left_out="name trouble fingerprints account warnings bundle by_date literal",
+    ),
+    model.StoreLocation: Form("url endpoint region server_side kms_key"),
+    model.Recovery: Form(
+        "member directory base until drop_uncertain force from_store",
+        when_set="member_dir salvage accepts_unprotected",
+        left_out="decrypt",
+    ),
+    model.Cluster: Form("token bump_revision mark_compacted"),
+    model.FreshHosts: Form("endpoint old_endpoint files remove_nodes old_servers taint"),
+    model.Move: Form("node old_address"),
+}
+# The releases have digested these keys although they were empty.
+_OF_A_SNAPSHOT: dict[str, object] = {"name": "", "trouble": "", "fingerprints": []}
+_OF_A_BASE = _OF_A_SNAPSHOT | {"signed_by": [], "recovery": None, "base": None, "account": ""}
+
+
+def plan_digest(plan: model.Plan) -> str:
+    """Return the SHA-256 of the plan's content without comments and layout, as 64 hex digits."""
+    if isinstance(plan, model.RestorePlan) and plan.snapshot.literal:
+        return plan_digest(replace(plan, snapshot=plan.snapshot.literal))
+    plain = to_plain(plan.as_written(), forms=FORMS)
+    if snapshot := plain.get("snapshot"):
+        snapshot.update(_OF_A_SNAPSHOT)
+        if "base" in snapshot:
+            snapshot["base"] = _OF_A_BASE | snapshot["base"]
+    if isinstance(plan, model.RepairPlan):
+        plain["repair"] = as_journalled(plan.repair)
+        for entry in plain["repair"]:
+            if not entry["keep_history"]:
+                del entry["keep_history"]
+    return hashlib.sha256(json.dumps(plain, sort_keys=True).encode()).hexdigest()

@@ -1,0 +1,116 @@
+"""The keys of ``facts.json``. Every later release reads them, so add keys, and never rename or remove one."""
+
+from __future__ import annotations
+
+from runbook.base.plain_data import Form, Forms
+from runbook.cluster.etcd import EndpointStatus
+from runbook.cluster.identity import Setup
+from runbook.cluster.member_database import Written
+from runbook.model import plan
+from runbook.snapshots.recovery.account import PassedOver
+from runbook.supervisors import observation
+from runbook.survey.facts import (
+    Facts,
+    HostFacts,
+    certificates,
+    client,
+    etcd,
+    gaps,
+    kubelet,
+    machine,
+    manifests,
+    member,
+    nodes,
+    services,
+    snapshot,
+)
+
+FORMS: Forms = {
+    Facts: Form("hosts not_checked etcd kubeadm_version line"),
+    HostFacts: Form(
+        "place machine disks kubelet services logged certificates member api routes requests nodes usage former"
+    ),
+    certificates.Certificates: Form("now files not_renewable"),
+    certificates.Credential: Form(
+        "role path kind service needed renew key ca hosts lost unreadable not_before not_after names subject "
+        "fingerprint for_clients public_keys own_key key_sum key_fits signed trusts_server server"
+    ),
+    client.ApiState: Form("ready said failed_checks admin_error etcd wrong_port reads_secrets secret_error"),
+    client.Attempt: Form("what error"),
+    client.Routes: Form("direct proxied"),
+    client.Route: Form("role path server error service resolves_to proxy proxy_from"),
+    client.Requests: Form("attempts fail_closed unavailable kubelet_error"),
+    client.Webhook: Form("name configuration service lacks_pods"),
+    etcd.Cluster: Form(
+        "members voters snapshot survivor complete alarms compacted logged deletions found roster unconfigured "
+        "began_empty log_lacks_writes setup dispute histories rivals compared set_aside kept other_source replay "
+        "voters_at_start unnamed empty_snapshot saved_since stacked clients silent_hosts not_checked no_plan notes "
+        "passed_over"
+    ),
+    etcd.Member: Form(
+        "node data why id revision has_database has_workloads answers serves bare refusal own_writes blamed "
+        "unexamined misplaced fault unverified unread absent learner started hash"
+    ),
+    etcd.Refusal: Form("cause line may_be_outdated"),
+    etcd.Advice: Form("id says remedy command does"),
+    etcd.Deletion: Form("namespace revision time later key in_wide_range"),
+    etcd.Listed: Form("id name peer_urls learner"),
+    etcd.History: Form(
+        "hosts read_from unread revision last_write age_seconds newest_object only different log_lacks_writes "
+        "if_chosen longer_logs"
+    ),
+    etcd.Objects: Form("count kinds names"),
+    etcd.SetAside: Form("member directory revision why"),
+    etcd.OtherSource: Form("url revision what loses has_log members passed_over"),
+    etcd.Unnamed: Form("host says shares_cluster peer_hosts source"),
+    gaps.NotChecked: Form("id host why"),
+    kubelet.Kubelet: Form(
+        "daemon runtime version complaints config_file config_error static_pod_path refuses_swap drivers_differ "
+        "has_own_name plugin_errors"
+    ),
+    kubelet.Daemon: Form("unit load state at_boot age restarts failure last_words frozen"),
+    kubelet.Complaint: Form("line service ago"),
+    machine.Machine: Form("hostname addresses clock memory memory_available swap_on swap_at_boot kernel_log"),
+    machine.Disks: Form("disks database former"),
+    machine.Disk: Form("use directory mount size free inodes free_inodes read_only error device number"),
+    machine.Database: Form("directory size ago"),
+    manifests.Former: Form("node chosen refused other_data"),
+    manifests.FormerManifest: Form("component path saved_ago version present_version is_on_host"),
+    member.MemberState: Form("status said peers metrics quota logged_sync"),
+    member.Connection: Form("member host port error refused"),
+    member.Metrics: Form(
+        "uptime leader_changes syncs sync_seconds syncs_over_64ms syncs_over_512ms pending recent_sync"
+    ),
+    member.Usage: Form("kinds complete"),
+    member.KindUsage: Form("prefix keys size written"),
+    nodes.Nodes: Form("nodes leaders watched"),
+    nodes.NodeState: Form("name host control_plane ready since why pressures lease addresses"),
+    nodes.Leader: Form("service lease renewed"),
+    services.Services: Form(
+        "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file"
+    ),
+    services.Logged: Form("service line goes_on"),
+    snapshot.Source: Form(
+        "url sha256 revision raw members damage hints marked_empty unread absent searched store size"
+    ),
+    snapshot.StoreState: Form("url newest trouble failed listed"),
+    EndpointStatus: Form(
+        "endpoint cluster_id member_id revision raft_term raft_index version db_size is_learner leader errors"
+    ),
+    Setup: Form("name key"),
+    Written: Form("name peer_urls client_urls"),
+    plan.Node: Form("name host peer_urls client_urls ssh paths api_server services"),
+    plan.Ssh: Form("user port identity_file known_hosts_file jump sudo connect_timeout transport machine_id"),
+    plan.Paths: Form("manifests data_dir wal_dir etcd_ca etcd_cert etcd_key kubeconfig workspace"),
+    plan.ApiServer: Form("bind_address secure_port"),
+    plan.Worker: Form("host ssh paths"),
+    PassedOver: Form("names loses"),
+    observation.Service: Form(
+        "name origin is_unit show_log recent_log halt configured moved_to lookalikes invalid copies changed_ago image "
+        "version memory_limit has_host_network listens advertises etcd_urls missing probes at_boot running frozen age "
+        "restarts switched_off has_container has_image node_name differences exit log"
+    ),
+    observation.MissingFile: Form("path named_by is_mounted is_volume is_tls wanted found"),
+    observation.HealthProbe: Form("kind url kills_after is_served status listens_by"),
+    observation.Exit: Form("code reason ago lasted fatal telling log"),
+}
