@@ -1,13 +1,14 @@
 """Let a release write the files of stored/VERSION on a lab: `python -m tests.compat.record VERSION`.
 
 Record a release once, when it is made. Needs root. The snapshots hold only the lab's made-up objects. All private keys
-that are kept were made for these files alone: those that decrypt the stores, the one that signs the journal of the
-killed run, and, inside the bundle, those of a lab that is gone.
+that are kept were made for these files alone: those that decrypt the stores and the kept copies, the one that signs
+the journal of the killed run, and, inside the bundle, those of a lab that is gone.
 """
 
 from __future__ import annotations
 
 import contextlib
+import gzip
 import json
 import os
 import shutil
@@ -17,8 +18,10 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.guest import kernel
-from tests.compat import options
-from tests.compat.releases import FIRST, RELEASES, WITH_REPAIRS, run
+from runbook.snapshots.copying import boot_key
+from tests.compat import digests, fact_keys, options
+from tests.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop
+from tests.compat.releases import FIRST, RELEASES, WITH_FACTS, WITH_REPAIRS, run
 from tests.compat.responder import Responder
 from tests.lab import repairkit
 
@@ -135,12 +138,52 @@ def new_machines(release, at, out):
     whole_run(release, at, out, "new-machines", at.plan)
 
 
+def incident(release, at, out, name):
+    """What triage saves, says and plans in an incident, and the run that repairs it."""
+    plan, kept = INCIDENTS[name].happen(at), out / name / "triage"
+    report = at.released(release, "triage", *at.logins(), "-o", "triage", "--output", "json").stdout
+    (at.home / "triage/report.json").write_text(report)
+    kept.mkdir(parents=True)
+    for path in (at.home / "triage").iterdir():
+        text = path.read_text().replace(str(release.python().parents[1]), "/opt/runbook")
+        if path.suffix == ".json":
+            (kept / f"{path.name}.gz").write_bytes(gzip.compress(text.encode(), mtime=0))
+        else:
+            (kept / path.name).write_text(text)
+    whole_run(release, at, out, name, plan)
+
+
+def kept_copies(release, at, out):
+    """What the laptop keeps against a compaction, with the keys: deleted objects, and the snapshot of a moment."""
+    lose_the_shop(at)
+    undelete, kept = repairkit.plan(at, *INCIDENTS["undelete"].repair), out / "kept"
+    at.killed(release, ("run", undelete, "--yes"), {"event": "finding"})
+    shutil.copytree(at.home / "state/deleted", kept / "state/deleted")
+    shutil.copy(undelete, kept / "undelete.yaml")
+    keys = {"deleted": at.sh("m1", "sha512sum /etc/kubernetes/pki/sa.key").split()[0], "copies": {}}
+    at.released(release, "rollback")
+
+    at.killed(release, ("run", at.write_plan(snapshot=BEFORE_THE_DELETION), "--yes"), {"event": "finding"})
+    shutil.copy(at.plan, kept / "moment.yaml")
+    for directory in (at.home / "state/copies").iterdir():
+        if any(directory.glob("*.order")):
+            shutil.copytree(directory, kept / "state/copies" / directory.name)
+            keys["copies"][directory.suffix[1:]] = boot_key.read(directory.suffix[1:]).hex()
+        boot_key.destroy(directory.suffix[1:])
+    (kept / "keys.json").write_text(json.dumps(keys, indent=1) + "\n")
+
+
+def forms(release, out):
+    (out / "digests.jsonl").write_text(run(release.python(), "-I", "-c", digests.ASK, *digests.plans()))
+    (out / "fact-keys.txt").write_text(run(release.python(), "-I", fact_keys.__file__))
+
+
 @contextlib.contextmanager
 def on_a_lab(release, home, **layout):
     home.mkdir(exist_ok=True)
     name = f"released-{release.version.replace('.', '-')}"
     try:
-        yield Responder(Lab.up(name, **layout), home)
+        yield Responder(Lab.up(name, wait=180, **layout), home)
     finally:
         Lab(name).down()
 
@@ -162,6 +205,13 @@ def main(version):
             units(release, at, out)
         with on_a_lab(release, HOME / "new", nodes=1) as at:
             new_machines(release, at, out)
+    if release in WITH_FACTS:
+        forms(release, out)
+        for name, one in INCIDENTS.items():
+            with on_a_lab(release, HOME / name, nodes=one.nodes) as at:
+                incident(release, at, out, name)
+        with on_a_lab(release, HOME / "kept", nodes=1) as at:
+            kept_copies(release, at, out)
     shutil.rmtree(release.stored, ignore_errors=True)
     shutil.copytree(out, release.stored)
 

@@ -8,7 +8,8 @@ import yaml
 from runbook.cli.main import cli
 from runbook.lab import Lab
 from tests.compat import options, shapes
-from tests.compat.releases import FIRST, RELEASES, run
+from tests.compat.incidents import lose_the_shop
+from tests.compat.releases import FIRST, RELEASES, WITH_FACTS, run
 from tests.compat.responder import Responder
 from tests.lab.conftest import NAME
 
@@ -79,6 +80,15 @@ def incident(at, release):
     call("rollback", "rollback", "--discard-writes")
     call("finish without consent", "finish")
     call("finish", "finish", "--yes")
+    if release in (None, *WITH_FACTS):
+        lose_the_shop(at)
+        call("triage with plans", "triage", *login, "-o", at.home / "plans")
+        call("triage --facts", "triage", "--facts", at.home / "plans/facts.json", "--exit-code")
+        call("undelete a wrong name", "undelete", "namespace/shpo", *login, "--yes")
+        call("undelete without consent", "undelete", "namespace/shop", *login)
+        assert call("undelete", "undelete", "namespace/shop", *login, "--yes").returncode == 0
+        call("report of a repair", "report")
+        assert call("finish a repair", "finish", "--yes").returncode == 0
     for name in ("init", "save", "push", "run", "adopt", "rollback", "finish"):
         assert found[name][0] == 0, (release, name, found[name])
     return found

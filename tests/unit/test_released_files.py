@@ -1,10 +1,13 @@
 """What the releases really wrote (tests/compat/stored) opens, whole, in today's program."""
 
 import contextlib
+import gzip
 import io
 import json
 import re
+import shutil
 from datetime import UTC, datetime
+from pathlib import Path
 
 import pyrage
 import pytest
@@ -13,26 +16,36 @@ import yaml
 from runbook.base.errors import UsageError
 from runbook.cli.main import cli
 from runbook.drill.evidence import audit
+from runbook.model import repairs
 from runbook.model.host_lock import holder_of
+from runbook.model.plan_digest import plan_digest
 from runbook.planfile import load as planfile
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay, replay_run
+from runbook.restore import kept_moment
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.adopt import host_copies, journal_choice
 from runbook.runs import journal
 from runbook.snapshots import bundles, catalogue
+from runbook.snapshots.copying import boot_key
 from runbook.snapshots.stores.files import Files
+from runbook.survey import saved
+from runbook.undelete import parcel
+from runbook.undelete.kept_copy import KeptCopy
 from runbook.view import status
 from runbook.view.report import document as report
 from tests.compat import options, shapes
 from tests.compat.files import Laptop, cut, host_copy
-from tests.compat.releases import FIRST, RELEASES, RESUMABLE, SECOND, WITH_REPAIRS
+from tests.compat.releases import FIRST, RELEASES, RESUMABLE, SECOND, WITH_FACTS, WITH_REPAIRS
 from tests.fake.desk import Desk
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
 each_resumable = pytest.mark.parametrize("release", RESUMABLE, ids=str)
+each_with_facts = pytest.mark.parametrize("release", WITH_FACTS, ids=str)
 RESTORES = [(release, name) for release in RELEASES for name in ("refused", "killed", "closed")]
 OTHERS = [(release, name) for release in WITH_REPAIRS for name in ("replace", "renewal", "units", "new-machines")]
+INCIDENTS = [(one, name) for one in WITH_FACTS for name in ("undelete", "reissue", "revert", "readdress", "fence")]
+OTHERS += INCIDENTS
 SAME = ("run", "state", "refused", "closed", "step", "step_state", "steps", "outage_seconds", "absent", "updated")
 
 
@@ -99,6 +112,72 @@ def test_a_run_keeps_its_steps_and_its_plan(release, name, laptop):
     first = next(number for number, line in enumerate(lines) if line.get("to") == "complete")
     assert {step.id() for step in of_run(lines[0]).steps} >= set(replay(lines[:first]).steps)
     assert laptop.document("preview", run.path / "plan.yaml")["steps"]
+    plan = planfile.load(run.path / "plan.yaml", repairs=True)
+    assert plan_digest(plan) == lines[0]["plan_digest"]
+    assert repairs.of_header(lines[0]) == plan.repair
+
+
+@each_with_facts
+def test_a_plan_keeps_its_digest(release):
+    samples = [json.loads(line) for line in (release.stored / "digests.jsonl").read_text().splitlines()]
+    assert samples
+    for sample in samples:
+        plan, _ = planfile.read(json.dumps(sample["plan"]).encode(), Path("/srv/plan.yaml"), repairs=True)
+        assert plan_digest(plan) == sample["digest"], sample["plan"]
+
+
+def content(path):
+    return gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
+
+
+def leaves(value, path=()):
+    if not isinstance(value, dict | list):
+        return {(path, value)}
+    items = value.items() if isinstance(value, dict) else enumerate(value)
+    return {leaf for key, item in items for leaf in leaves(item, (*path, key))}
+
+
+@pytest.mark.parametrize(("release", "name"), INCIDENTS, ids=str)
+def test_facts_open_whole_and_give_the_same_answer(release, name, laptop):
+    kept, file = release.stored / name / "triage", laptop.home / "facts.json"
+    file.write_bytes(content(kept / "facts.json.gz"))
+    again = json.loads(saved.text_of(saved.read(file)))
+    assert leaves(json.loads(file.read_text())["facts"]) - leaves(again["facts"]) == set()
+    said, today = content(kept / "report.json.gz"), laptop.type("triage", "--facts", file, "--output", "json").stdout
+    assert json.loads(today)["recommended"] == json.loads(said)["recommended"]
+    assert shapes.broken(shapes.of_output(said), shapes.of_output(today)) == []
+
+
+@each_with_facts
+def test_the_plans_of_triage_are_valid(release, laptop):
+    laptop.type("validate", *release.stored.glob("*/triage/*.yaml"))
+
+
+def bring_kept_copies(release, laptop):
+    """Return their keys. The files get today's date, because old ones are removed."""
+    shutil.copytree(release.stored / "kept/state", laptop.home / "state", copy_function=shutil.copy)
+    (laptop.home / "state").chmod(0o700)
+    return json.loads((release.stored / "kept/keys.json").read_text())
+
+
+@each_with_facts
+def test_the_kept_objects_of_an_undelete_are_found_and_decrypted(release, laptop):
+    secret = bring_kept_copies(release, laptop)["deleted"]
+    packed = KeptCopy.of(planfile.load(release.stored / "kept/undelete.yaml", repairs=True)).read(secret.encode())
+    assert {item.id.name for item in parcel.items(packed)} >= {"shop", "web", "db", "data"}
+    assert b'"password":"c2VjcmV0"' in gzip.decompress(packed)
+
+
+@each_with_facts
+def test_a_kept_moment_is_found_and_decrypted(release, laptop, monkeypatch):
+    keys = bring_kept_copies(release, laptop)["copies"]
+    monkeypatch.setattr(boot_key, "read", lambda name: bytes.fromhex(keys[name]))  # they were in the laptop's memory
+    (hold,), (order,) = (laptop.home.glob(f"state/copies/*/*.{suffix}") for suffix in ("held", "order"))
+    with contextlib.ExitStack() as held:
+        plan = kept_moment.reopened(planfile.load(release.stored / "kept/moment.yaml"), held, hold.stem)
+        file = shutil.copyfile(plan.snapshot.path, laptop.home / "moment.db")
+    assert laptop.document("snapshot", "verify", file)["revision"] == int(order.stem)
+    assert "replicas: 2" in laptop.type("snapshot", "extract", file, "deployment/shop/web").stdout
 
 
 @pytest.mark.parametrize("release", WITH_REPAIRS, ids=str)
@@ -242,10 +321,9 @@ def test_evidence_is_proven(release, laptop):
 @each_release
 def test_the_files_are_small_and_name_no_machine(release):
     files = [path for path in release.stored.rglob("*") if path.is_file()]
-    assert sum(path.stat().st_size for path in files) < 600_000
-    assert [
-        path for path in files if re.search(rb"/root/|/home/|/tmp/(?<!/var/tmp/)|PRIVATE KEY", path.read_bytes())
-    ] == []
+    runs = list(release.stored.glob("*/runs/*"))
+    assert sum(path.stat().st_size for path in files) < 75_000 * len(runs)
+    assert [path for path in files if re.search(rb"/root/|/home/|/tmp/(?<!/var/tmp/)|PRIVATE KEY", content(path))] == []
 
 
 def test_a_complete_run_with_a_journal_of_the_first_release_is_finished(tmp_path, monkeypatch):

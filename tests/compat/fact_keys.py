@@ -1,0 +1,22 @@
+"""List the keys of facts.json of the runbook that this Python has, by class: `python -I fact_keys.py`."""
+
+from dataclasses import fields, is_dataclass
+from typing import get_args, get_type_hints
+
+from runbook.survey import saved
+
+
+def lines(kind, seen):
+    inner = get_args(kind)
+    if is_dataclass(kind) and kind not in seen:
+        seen.add(kind)
+        names = [one.name for one in fields(kind)]
+        keys = saved.FORMS[kind].names if hasattr(saved, "FORMS") else names  # 0.4.0 has no forms
+        yield " ".join([kind.__name__, *keys])
+        inner = map(get_type_hints(kind).get, names)
+    for one in inner:
+        yield from lines(one, seen)
+
+
+if __name__ == "__main__":
+    print(*sorted(lines(saved.Facts, set())), sep="\n")

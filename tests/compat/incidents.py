@@ -1,0 +1,56 @@
+"""An incident for each repair that came with 0.4.0. The recorder and the tests of killed runs share them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from tests.compat.responder import Responder
+from tests.lab.addresses import move
+from tests.lab.repairkit import MANIFESTS, plan, restore_alone
+from tests.lab.test_undelete import delete, open_shop
+
+FORMER = "/etc/kubernetes/manifests.old"
+NEW_ADDRESS = "10.0.1.20"
+BEFORE_THE_DELETION = {"from": "member://freshest?until=before-delete:namespace/shop"}
+
+
+@dataclass(frozen=True)
+class Incident:
+    breaks: Callable[[Responder], object]
+    repair: tuple[dict[str, object], ...]
+    nodes: int = 1
+
+    def happen(self, at):
+        """Break the lab, and return the plan that repairs it."""
+        self.breaks(at)
+        return plan(at, *self.repair)
+
+
+def lose_the_shop(at):
+    open_shop(at)
+    delete(at)
+
+
+def _lose_a_certificate(at):
+    at.sh("m1", "rm /etc/kubernetes/pki/apiserver-kubelet-client.crt")
+
+
+def _move(at):
+    move(at.lab, m1=NEW_ADDRESS)
+    at.boot("m1")
+
+
+def _keep_other_manifests(at):
+    at.sh("m1", f"cp -a {MANIFESTS} {FORMER} && cd {FORMER} && sed -i 's/cpu: 1/cpu: 2/' etcd.yaml kube-scheduler.yaml")
+
+
+INCIDENTS = {
+    "undelete": Incident(lose_the_shop, ({"undelete": "namespace/shop"},)),
+    "reissue": Incident(_lose_a_certificate, ({"reissueCertificates": "m1"},)),
+    "revert": Incident(_keep_other_manifests, ({"revertManifests": "m1", "from": FORMER},)),
+    "readdress": Incident(_move, ({"readdress": "m1"},)),
+    "fence": Incident(
+        lambda at: restore_alone(at, "m3"), ({"fence": "m3"}, {"replace": "m3", "discardWrites": True}), nodes=3
+    ),
+}
