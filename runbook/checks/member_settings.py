@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from runbook.base.text import listed
 from runbook.cluster.host_config import MemberConfig
-from runbook.model.network_address import host_and_port, loops_back
+from runbook.model.network_address import host_and_port, is_at, loops_back, share_one_machine
 from runbook.model.plan import Node
 
 EVERYWHERE = ("", "0.0.0.0", "::")  # noqa: S104 - only compared
@@ -15,11 +15,11 @@ EVERYWHERE = ("", "0.0.0.0", "::")  # noqa: S104 - only compared
 
 
 def differences(
-    node: Node, member: MemberConfig, *, alone: bool, volume_at: Callable[[str], str] = str
+    node: Node, member: MemberConfig, members: Sequence[Node], volume_at: Callable[[str], str] = str
 ) -> Iterator[str]:
     """Yield what etcd's settings say otherwise than the plan.
 
-    ``alone``: the member has no peers. ``volume_at`` describes the volume of a path that is not on the host.
+    ``members`` are all of the plan's. ``volume_at`` describes the volume of a path that is not on the host.
     """
 
     def differs(what: str, manifest: object, plan: object) -> str:
@@ -32,7 +32,10 @@ def differences(
         yield differs(
             "--initial-advertise-peer-urls", member.flag("initial-advertise-peer-urls"), ",".join(node.peer_urls)
         )
+    alone = len(members) == 1
     here = [] if alone else [url for url in member.urls("advertise-client-urls") if loops_back(url)]
+    if share_one_machine([(one.host, one.peer_urls) for one in members]):
+        here = [url for url in here if not is_at(url, node.host)]
     if here:
         yield f"--advertise-client-urls has {listed(here)}, a loopback address: other hosts cannot reach this member"
     elif not set(node.client_urls) <= set(member.urls("advertise-client-urls")):

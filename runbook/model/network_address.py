@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import ipaddress
+from collections.abc import Sequence
 from urllib.parse import urlsplit
 
 LOOPBACK_NAMES = ("localhost", "localhost.localdomain", "localhost4", "localhost6", "ip6-localhost", "ip6-loopback")
@@ -58,3 +59,20 @@ def is_own(host: str) -> bool:
     """Return True if each host means itself by this name: a loopback, missing or unspecified address (0.0.0.0)."""
     ip = url_address(host)
     return not host or is_loopback(host) or (ip is not None and ip.is_unspecified)
+
+
+def share_one_machine(members: Sequence[tuple[str, Sequence[str]]]) -> bool:
+    """Return True if these members, each an SSH host with its peer URLs, reach each other on the loopback.
+
+    Each needs a loopback address of its own, for both SSH and its peers. SSH through tunnels does not look like that.
+    """
+    return len({host_key(host) for host, _ in members}) == len(members) and all(
+        url_address(host) and is_loopback(host) and peers and all(is_at(url, host) for url in peers)
+        for host, peers in members
+    )
+
+
+def is_at(url: str, host: str) -> bool:
+    """Return True if the URL names this host."""
+    address = host_and_port(url, 0)
+    return address is not None and address[0] == host_key(host)

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Any
 
 from runbook.model.durations import parse_duration
+from runbook.model.network_address import share_one_machine
 from runbook.model.plan import default_client_urls
 from runbook.model.recovery_url import FRESHEST, snapshot_part
 from runbook.model.services import SYSTEMD
@@ -415,10 +416,12 @@ def _warn_nodes(view: View) -> Iterator[Complaint]:
     if count > 7:
         yield NODES, f"{count} nodes; etcd recommends at most 7"
     schemes: dict[str, Where] = {}
+    members = [(view.get((*at, "host")) or "", [url for _, url in view.texts((*at, "peerURLs"))]) for at in nodes]
+    are_apart = count > 1 and not share_one_machine(members)
     for at in nodes:
         for where, url in view.texts((*at, "peerURLs")):
             schemes.setdefault(url.partition(":")[0], where)
-            if places.is_loopback(places.endpoint(url)[0]) and count > 1:
+            if places.is_loopback(places.endpoint(url)[0]) and are_apart:
                 yield (
                     where,
                     f"{url} is a loopback address, which the other members cannot reach; use the host's own address",

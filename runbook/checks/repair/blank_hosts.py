@@ -184,7 +184,9 @@ def _of_donor(plan: Plan, new: Newcomer, causes: Sequence[str]) -> Iterator[tupl
         return
     etcd, api = pods[ETCD], pods[API_SERVER]
     wrong = (
-        ["its etcd has a configuration file"] if etcd.config_file else [*manifests.differences(node, etcd, alone=False)]
+        ["its etcd has a configuration file"]
+        if etcd.config_file
+        else [*manifests.differences(node, etcd, plan.members)]
     )
     if etcd.flag("initial-cluster-state") != "existing" and not etcd.config_file:
         wrong.append("its etcd.yaml cannot be edited")

@@ -159,7 +159,7 @@ def _as_planned(host: Host, entry: RevertManifests, change: Change) -> Iterator[
         yield Objection(rules.OTHER_DATA, f"{change} has etcd's data in {pod.data_dir}", "correct or remove `dataDir`")
     if saw:
         node = replace(node, paths=replace(node.paths, data_dir=pod.data_dir, wal_dir=pod.wal_dir or ""))
-    if differ := "; ".join(differences(node, pod, alone=len(host.n.plan.members) == 1)):
+    if differ := "; ".join(differences(node, pod, host.n.plan.members)):
         yield Objection("", f"{change} does not match the plan: {differ}", "correct the plan, or name another copy")
 
 

@@ -172,7 +172,7 @@ def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iter
         do = f"add `configFile: {before.config_file}` to the repair" if before.config_file else "remove configFile"
         yield f"etcd reads its settings from {place}, but the repair would edit {named or 'etcd.yaml'}", do
         return
-    if differ := list(manifests.differences(node, before, alone=len(plan.members) == 1)):
+    if differ := list(manifests.differences(node, before, plan.members)):
         yield "; ".join(differ), f"correct the plan, or {place} on the host"
     edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
     if not concerns.only_leaves(plan, node) and (dangers := list(etcd_pod.destroys(after if edited else before))):

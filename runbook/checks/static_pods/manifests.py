@@ -132,7 +132,7 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
         if list(file.pod.settings) == ["config-file"]:
             return  # the file could not be read; reported by the check of etcd's flags
         pod = addresses.etcd_afterwards(plan, node, file.text, file.pod)
-        differ = list(differences(node, pod, alone=len(plan.members) == 1))
+        differ = list(differences(node, pod, plan.members))
         if differ:
             yield self.blocks(
                 node.name, "; ".join(differ), f"correct the plan, or {file.pod.config_file or 'etcd.yaml'} on the host"
@@ -141,7 +141,7 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
             yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}")
 
 
-def differences(node: Node, pod: pod_manifest.StaticPod, *, alone: bool) -> Iterator[str]:
-    """Yield what etcd's pod says otherwise than the plan. ``alone``: the member has no peers."""
+def differences(node: Node, pod: pod_manifest.StaticPod, members: Sequence[Node]) -> Iterator[str]:
+    """Yield what etcd's pod says otherwise than the plan. ``members`` are all of the plan's."""
     member = host_config.member(pod, node.paths.manifests)
-    return member_settings.differences(node, member, alone=alone, volume_at=pod.volume_at)
+    return member_settings.differences(node, member, members, volume_at=pod.volume_at)

@@ -91,7 +91,7 @@ def _faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit) -> Iterat
         saw = f"systemd stops {listed(as_it_is.followers)} together with {as_it_is.name}, and no repair starts that"
         yield saw, "change that dependency to Wants=, and reload systemd"
     before, after = host_config.member(as_it_is), host_config.member(as_repaired)
-    if wrong := [*before.unclear, *differences(node, before, alone=len(plan.members) == 1)]:
+    if wrong := [*before.unclear, *differences(node, before, plan.members)]:
         yield "; ".join(wrong), "correct the plan, or the setting"
     edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
     if not concerns.only_leaves(plan, node) and (dangers := (after if edited else before).dangers):

@@ -93,7 +93,7 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
             if member.unclear:
                 do = f"give every setting once, with a plain value, and as the running etcd has it; {files}"
                 yield self.blocks(node.name, f"{member.unit}: {'; '.join(member.unclear)}", do)
-            elif differ := list(differences(node, member, alone=len(plan.members) == 1)):
+            elif differ := list(differences(node, member, plan.members)):
                 yield self.blocks(node.name, "; ".join(differ), f"correct the plan, or the setting; {files}")
             elif weakens := list(dangers.weakens(member.settings)):
                 yield self.warns(node.name, "; ".join(weakens), f"remove this setting unless you need it; {files}")
