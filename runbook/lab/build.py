@@ -14,10 +14,11 @@ from runbook.lab import toolchain
 from runbook.lab.disk import HostDisk, hosts_file, known_hosts_file, write_base
 from runbook.lab.errors import LabError, LabUsageError, Missing
 from runbook.lab.fill import first_objects
-from runbook.lab.handle import LabHandle, require_root_on_linux
+from runbook.lab.handle import LabHandle
 from runbook.lab.health import wait_healthy
 from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, SHARED, Host, counts
 from runbook.lab.pki import ClusterPki
+from runbook.lab.privileges import WITHOUT_ROOT, require_root_on_linux
 from runbook.lab.process import script
 from runbook.lab.units import ETCD_SETTINGS
 
@@ -98,7 +99,8 @@ def hold(lab: LabHandle, lock: int, disk: str, hosts: Sequence[Host]) -> None:
     )
     _, error = process.communicate()
     if process.returncode != 0:
-        raise LabError(f"lab {lab.name} cannot create its namespaces: {error.decode(errors='replace').strip()[-500:]}")
+        cause = error.decode(errors="replace").strip().rpartition("\n")[2]
+        raise LabError(f"lab {lab.name} cannot create its namespaces: {cause}. {WITHOUT_ROOT}")
 
 
 def furnish(

@@ -14,8 +14,7 @@ from pathlib import Path
 
 import yaml
 
-import runbook
-from runbook.lab import units
+from runbook.lab import stand_ins, units
 from runbook.lab.guest.wire import STANDALONE, UNITS
 from runbook.lab.layout import GUEST, Host
 from runbook.lab.manifests import manifests
@@ -24,20 +23,6 @@ from runbook.lab.toolchain import ETCD, Toolchain
 
 USER_ID = 2000
 ON_HOSTS = ("etcdctl", "etcdutl", "kubectl")  # a kubeadm host has no etcd program: it is in the container
-STAND_INS = {
-    "init": "init.main",
-    "kubelet": "kubelet.main",
-    "crictl": "crictl.main",
-    "systemctl": "systemctl.main",
-    "journalctl": "systemctl.journalctl",
-    "kube-apiserver": "apiserver.main",
-    "kube-scheduler": "controllers.scheduler",
-    "kube-controller-manager": "controllers.controller_manager",
-}
-GUEST_MODULES = (
-    "kernel", "wire", "runtime", "init", "kubelet", "node", "podwatch", "kubeapi", "kubeobjects", "jsonhttp", "etcdkv",
-    "apiserver", "apiwatch", "controllers", "crictl", "services", "systemctl",
-)  # fmt: skip
 # Empty on every host: this machine's own data, which a host must not see, and directories that a host fills itself.
 EMPTY = {
     "root": 0o700,
@@ -108,7 +93,7 @@ def guest_python() -> tuple[str, list[tuple[str, str]]]:
     Prefer the system's own: it is on every host already, and every user there can reach it.
     """
     system = "/usr/bin/python3"
-    check = [system, "-I", "-S", "-c", "import sys, ssl, json; sys.exit(sys.version_info < (3, 9))"]
+    check = [system, "-I", "-S", "-c", stand_ins.SUITS]
     if os.path.exists(system) and subprocess.run(check, check=False, capture_output=True).returncode == 0:
         return system, []
     prefix = os.path.realpath(sys.base_prefix)
@@ -122,7 +107,7 @@ def write_base(base: Path, tools: Toolchain) -> list[tuple[str, str]]:
         subprocess.run(["cp", "-a", f"{tools.layer}/.", str(base)], check=True)
     guest = base / GUEST.lstrip("/")
     python, binds = guest_python()
-    for folder in ("bin", "lib/runbook/lab/guest", "tools", "etc"):
+    for folder in ("bin", "tools", "etc"):
         (guest / folder).mkdir(parents=True)
     if binds:
         (guest / "python").mkdir()
@@ -158,29 +143,14 @@ def _offer(name: str, program: Path, base: Path, guest: Path, binds: list[tuple[
 
 def _write_stand_ins(guest: Path, python: str) -> None:
     library = guest / "lib"
-    source = Path(runbook.__file__).parent / "lab/guest"
-    for package in ("runbook", "runbook/lab", "runbook/lab/guest"):
-        (library / package / "__init__.py").touch()
-    for module in GUEST_MODULES:
-        shutil.copyfile(source / f"{module}.py", library / "runbook/lab/guest" / f"{module}.py")
-    # The only library outside Python's own: the kubelet has to read any YAML that a person may write.
-    ours = Path(yaml.__file__).parent
-    shutil.copytree(ours, library / "yaml", ignore=shutil.ignore_patterns("*.so", "__pycache__"))
+    stand_ins.write_library(library)
     if python.startswith(GUEST):  # an interpreter that was moved does not find its libraries
         wrapper = guest / "bin/python"
         library_path = f"{GUEST}/python/lib"
         wrapper.write_text(f'#!/bin/sh\nLD_LIBRARY_PATH={library_path} exec {python} "$@"\n')
         wrapper.chmod(0o755)
         python = f"{GUEST}/bin/python"
-    for name, entry in STAND_INS.items():
-        module, function = entry.split(".")
-        code = (
-            f'import sys\n\nsys.path.insert(0, "{GUEST}/lib")\n'
-            f"from runbook.lab.guest.{module} import {function} as main\n\n"
-        )
-        path = guest / "bin" / name
-        path.write_text(f"#!{python} -IS\n{code}sys.exit(main(sys.argv[1:]))\n")
-        path.chmod(0o755)
+    stand_ins.write_programs(guest / "bin", python, f"{GUEST}/lib")
     if python == "/usr/bin/python3":  # compiled now, because the layer is read-only on the hosts
         subprocess.run([python, "-IS", "-m", "compileall", "-q", "-j1", str(library)], check=True)
 
@@ -293,7 +263,7 @@ class HostDisk:
         for path, text in files.items():
             self.write(path, text)
         program = f"{units.PROGRAMS}/{name}"
-        if name in STAND_INS:
+        if name in stand_ins.STAND_INS:
             self.write(program, units.program(name), 0o755)
         else:
             (link := self.upper / program.lstrip("/")).parent.mkdir(parents=True, exist_ok=True)

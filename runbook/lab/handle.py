@@ -6,7 +6,6 @@ import contextlib
 import fcntl
 import json
 import os
-import platform
 import shlex
 import shutil
 import subprocess
@@ -20,6 +19,7 @@ from runbook.base import lab_network
 from runbook.base.lab_network import ROOT
 from runbook.lab.errors import LabError, LabUsageError
 from runbook.lab.layout import Host, Layout, chosen_name, make_hosts
+from runbook.lab.privileges import require_root_on_linux
 from runbook.lab.process import alive, kill_file, script
 
 T = TypeVar("T")
@@ -31,14 +31,6 @@ HOST_ENV = [
     "USER=root",
 ]
 WAL_DIR = "/var/lib/etcd-wal/wal"
-
-
-def require_root_on_linux() -> None:
-    """Raise LabUsageError if this process cannot have a lab."""
-    if platform.system() != "Linux":
-        raise LabUsageError("the lab needs root on Linux, for namespaces and mounts: use a Linux machine or VM")
-    if os.geteuid() != 0:
-        raise LabUsageError("the lab needs root for namespaces and mounts: run the command as root or with sudo")
 
 
 class LabHandle:

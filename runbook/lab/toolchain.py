@@ -96,7 +96,7 @@ def ensure(etcd: str = "") -> Toolchain:
         if build and not etcdbuild.built(cache, wanted):
             etcdbuild.compiler(wanted)
         programs = {} if build else _etcd(cache, wanted)
-        kubectl = _kubectl_on_path()
+        kubectl = kubectl_on_path()
         programs["kubectl"] = kubectl if kubectl and is_good_kubectl(kubectl) else _ensure_kubectl(cache)
         layer = _ensure_layer(cache, {name for name in HOST_PROGRAMS if on_path(name) is None})
         if build:  # last: it takes minutes, and other missing programs are found in seconds
@@ -111,6 +111,13 @@ def cached_etcd(series: str) -> Path:
     cache = cache_dir()
     with locked(cache):
         return (etcdbuild.ensure(cache, series) if series in etcdbuild.SERIES else _ensure_etcd(cache))["etcd"].parent
+
+
+def cached_kubectl() -> Path:
+    """Return the lab's own kubectl, which is downloaded once. Raises Missing."""
+    cache = cache_dir()
+    with locked(cache):
+        return _ensure_kubectl(cache)
 
 
 def _etcd(cache: Path, wanted: str) -> dict[str, Path]:
@@ -149,7 +156,7 @@ def _ensure_etcd(cache: Path) -> dict[str, Path]:
     return programs
 
 
-def _kubectl_on_path() -> Path | None:
+def kubectl_on_path() -> Path | None:
     """Bypass the dispatcher of Google's SDK, which asks the server for its version and then starts a second kubectl."""
     found = on_path("kubectl")
     versioned = found.resolve().with_name(f"kubectl.{KUBERNETES}") if found else None
@@ -211,7 +218,7 @@ def _fetch(
                 f"{purpose} is not on PATH, and cannot be downloaded without {tool} (this is not Debian): "
                 f"install {purpose} yourself."
             )
-    print(f"runbook lab: downloading {', '.join(packages)} (signed packages, stored in {home})", file=sys.stderr)
+    print(f"runbook: downloading {', '.join(packages)} (signed packages, stored in {home})", file=sys.stderr)
     with tempfile.TemporaryDirectory(dir=cache, prefix=".fetch-") as work:
         tree = Path(work, "tree")
         tree.mkdir()
@@ -279,8 +286,9 @@ class Apt:
         codename = release.get("VERSION_CODENAME", "")
         form = "$(IDENTIFIER) $(REPO_URI) $(RELEASE) $(COMPONENT)"
         seen: dict[str, None] = {}
-        for line in _run(["apt-get", "indextargets", "--format", form], self.purpose).splitlines():
-            kind, uri, suite, component = line.split()
+        # Without --no-release-info, apt names only the sources whose lists it has, and a container's are empty.
+        for line in _run(["apt-get", "indextargets", "--no-release-info", "--format", form], self.purpose).splitlines():
+            kind, uri, suite, component = line.split(" ", 3)
             if kind == "Packages" and suite.split("-")[0] in (codename, "stable"):
                 seen[f"deb {_signed_by(suite)}{uri} {suite} {component}"] = None
         if not seen:

@@ -14,8 +14,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from runbook.lab import Lab
-from runbook.lab.disk import STAND_INS
 from runbook.lab.layout import GUEST
+from runbook.lab.stand_ins import STAND_INS
 from tests.patience import patient
 
 USER, PASSWORD = "ann", "it's $only; a test"

@@ -30,7 +30,7 @@ def kubeconfig(user: dict[str, str], server: str = "https://cp1.invalid:6443") -
 def kubectl(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> None:
     """Put the lab's kubectl on PATH. The machine's own may be a wrapper that asks a server for its version."""
     directory = tmp_path_factory.mktemp("kubectl")
-    real = toolchain._kubectl_on_path() or toolchain._ensure_kubectl(toolchain.cache_dir())
+    real = toolchain.kubectl_on_path() or toolchain.cached_kubectl()
     # Not a link: a test that writes a stub here would overwrite the real program.
     (directory / "kubectl").write_text(f'#!/bin/sh\nexec {shlex.quote(str(real))} "$@"\n')
     (directory / "kubectl").chmod(0o755)

@@ -7,7 +7,6 @@ creates.)
 
 from __future__ import annotations
 
-import os
 import secrets
 import sys
 import time
@@ -17,6 +16,7 @@ from runbook.lab.guest import kernel
 from runbook.lab.guest.apiserver import parse_flags
 from runbook.lab.guest.kubeapi import Api, rfc3339
 from runbook.lab.guest.kubeobjects import ready_condition
+from runbook.lab.guest.wire import hostname
 
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 NODE_LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
@@ -31,7 +31,7 @@ class Leader:
 
     def __init__(self, api: Api, name: str) -> None:
         self.api, self.name = api, name
-        self.identity = f"{os.uname().nodename}_{secrets.token_hex(8)}"
+        self.identity = f"{hostname()}_{secrets.token_hex(8)}"
         self.seen: tuple[str, float] = ("", 0.0)  # the holder's last renewal, and when we first saw it
 
     def try_once(self) -> bool:

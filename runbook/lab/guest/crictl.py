@@ -11,10 +11,10 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from runbook.lab.guest.wire import EXITED, READY, RUNNING, STATE, ask
+from runbook.lab.guest.wire import EXITED, PROGRAMS, READY, RUNNING, STATE, ask
 
 Json = dict[str, Any]
-PROGRAMS = "/opt/runbook-lab/bin:/usr/bin:/bin"
+PATH = f"{PROGRAMS}:/usr/bin:/bin"
 SHOWN = ("id", "podSandboxId", "metadata", "image", "imageRef", "state", "createdAt", "labels", "annotations")
 SHORT = "aqlo:r:i:t:p:f"
 LONG = [
@@ -221,7 +221,7 @@ def inspect(options: dict[str, str], arguments: list[str]) -> int:
 def execute(arguments: list[str]) -> int:
     """Run a program in a container. The lab's own programs are found even if they are not on the host's PATH."""
     if any(c["id"].startswith(arguments[0]) and c["state"] == RUNNING for c in containers()):
-        os.execvpe(arguments[1], arguments[1:], {**os.environ, "PATH": PROGRAMS})  # noqa: S606 - intended
+        os.execvpe(arguments[1], arguments[1:], {**os.environ, "PATH": PATH})  # noqa: S606 - intended
     return fail(f'rpc error: code = NotFound desc = an error occurred when try to find container "{arguments[0]}"')
 
 

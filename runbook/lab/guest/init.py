@@ -18,7 +18,7 @@ from typing import Any
 
 from runbook.lab.guest import kernel, services
 from runbook.lab.guest.runtime import Runtime
-from runbook.lab.guest.wire import RUNNING, SOCKET
+from runbook.lab.guest.wire import ROOT, RUNNING, SOCKET
 
 Json = dict[str, Any]
 
@@ -193,9 +193,9 @@ def _reply(client: socket.socket, answer: Json) -> None:
 def main(argv: list[str]) -> int:
     """Become the host's first process."""
     kernel.set_process_name("init")
-    os.makedirs("/run/runbook-lab/roots", mode=0o700, exist_ok=True)
-    os.makedirs("/run/sshd", mode=0o755, exist_ok=True)
-    os.makedirs("/run/lock", mode=0o1777, exist_ok=True)
+    os.makedirs(f"{ROOT}/run/runbook-lab/roots", mode=0o700, exist_ok=True)
+    os.makedirs(f"{ROOT}/run/sshd", mode=0o755, exist_ok=True)
+    os.makedirs(f"{ROOT}/run/lock", mode=0o1777, exist_ok=True)
     Init().run()
     return len(argv)
 

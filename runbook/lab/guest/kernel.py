@@ -27,7 +27,7 @@ MS_PRIVATE = 1 << 18
 MNT_DETACH = 2
 
 IN_CLOSE_WRITE, IN_MOVED_FROM, IN_MOVED_TO, IN_CREATE, IN_DELETE = 0x8, 0x40, 0x80, 0x100, 0x200
-PR_SET_NAME = 15
+PR_SET_PDEATHSIG, PR_SET_NAME, PR_SET_CHILD_SUBREAPER, PR_SET_NO_NEW_PRIVS = 1, 15, 36, 38
 PIDFD_OPEN, PIDFD_SEND_SIGNAL = 434, 424
 """System calls. Portable builds of Python have no functions for them."""
 
@@ -91,6 +91,11 @@ def pivot_root(new_root: str) -> None:
 def set_hostname(name: str) -> None:
     """sethostname(2), in this uts namespace."""
     _check(_libc.sethostname(name.encode(), len(name.encode())), f"set the host name {name}")
+
+
+def prctl(option: int, value: int) -> None:
+    """Set an attribute of this process."""
+    _check(_libc.prctl(option, *map(ctypes.c_ulong, (value, 0, 0, 0))), f"prctl {option}")
 
 
 def set_process_name(name: str) -> None:

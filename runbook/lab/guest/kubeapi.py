@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import calendar
-import os
 import re
 import tempfile
 import time
@@ -78,8 +77,3 @@ def parse_rfc3339(text: str) -> float:
     if not found:
         return 0.0
     return calendar.timegm(tuple(int(part) for part in found.groups()[:6])) + float(found[7] or 0)
-
-
-def hostname() -> str:
-    """Return this host's name, which is also its node's."""
-    return os.uname().nodename

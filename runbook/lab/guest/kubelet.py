@@ -30,9 +30,9 @@ import yaml
 from runbook.lab.guest import kernel
 from runbook.lab.guest.node import NodeStatus
 from runbook.lab.guest.podwatch import SOURCE, AssignedPods, say
-from runbook.lab.guest.wire import READY, RUNNING, STANDALONE, STATE, ask
+from runbook.lab.guest.wire import READY, ROOT, RUNNING, STANDALONE, STATE, ask, hostname
 
-MANIFESTS = "/etc/kubernetes/manifests"
+MANIFESTS = f"{ROOT}/etc/kubernetes/manifests"
 RELIST = 20.0  # seconds; --file-check-frequency
 BACK_OFF_FIRST, BACK_OFF_MOST = 10.0, 300.0
 BACK_OFF_RESET = 600.0  # a container that ran this long restarts without a back-off
@@ -106,7 +106,7 @@ class Kubelet:
     """Makes the host's containers match the manifests and the API."""
 
     def __init__(self) -> None:
-        self.node = os.uname().nodename
+        self.node = hostname()
         self.back_off: dict[tuple[str, str], float] = {}  # (pod uid, container) → seconds
         self.retry_at: dict[str, float] = {}  # pod uid → monotonic, after a failed mount
         self.pods: dict[str, Json] = {}

@@ -10,7 +10,7 @@ from typing import Any
 
 from runbook.lab.guest.kubeapi import Api, rfc3339
 from runbook.lab.guest.podwatch import KUBECONFIG, SOURCE
-from runbook.lab.guest.wire import RUNNING
+from runbook.lab.guest.wire import ROOT, RUNNING, hostname
 
 HEARTBEAT = 10.0  # seconds
 RETRY = 0.5
@@ -97,7 +97,7 @@ class NodeStatus(threading.Thread):
             "reason": "KubeletReady",
             "message": "kubelet is posting ready status",
         }
-        control = os.path.exists("/etc/kubernetes/admin.conf")
+        control = os.path.exists(f"{ROOT}/etc/kubernetes/admin.conf")
         labels = {"kubernetes.io/hostname": self.node, "kubernetes.io/os": "linux"}
         if control:
             labels["node-role.kubernetes.io/control-plane"] = ""
@@ -120,10 +120,10 @@ class NodeStatus(threading.Thread):
 
 def own_address() -> str:
     """Return this host's address, from /etc/hosts."""
-    with open("/etc/hosts") as file:
+    with open(f"{ROOT}/etc/hosts") as file:
         for line in file:
             words = line.split()
-            if os.uname().nodename in words[1:] and not line.startswith("127."):
+            if hostname() in words[1:] and not line.startswith("127.0."):
                 return words[0]
     return ""
 

@@ -15,8 +15,9 @@ from typing import Any
 
 from runbook.lab.guest.jsonhttp import StreamEnded
 from runbook.lab.guest.kubeapi import Api
+from runbook.lab.guest.wire import ROOT
 
-KUBECONFIG = "/etc/kubernetes/kubelet.conf"
+KUBECONFIG = f"{ROOT}/etc/kubernetes/kubelet.conf"
 SOURCE = "kubernetes.io/config.source"
 MIRROR = "kubernetes.io/config.mirror"
 RETRY = 0.5  # seconds

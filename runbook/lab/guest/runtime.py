@@ -20,9 +20,9 @@ import traceback
 from typing import Any
 
 from runbook.lab.guest import kernel
-from runbook.lab.guest.wire import EXITED, NOTREADY, READY, RUNNING, STATE
+from runbook.lab.guest.wire import EXITED, NOTREADY, PROGRAMS, READY, ROOT, RUNNING, STATE, hostname
 
-PATH = "/opt/runbook-lab/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+PATH = f"{PROGRAMS}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 Json = dict[str, Any]
 
 
@@ -80,7 +80,7 @@ class Runtime:
             raise ValueError(f"sandbox {sandbox} is not ready")
         meta = pod["metadata"]
         ident = os.urandom(32).hex()
-        folder = f"/var/log/pods/{meta['namespace']}_{meta['name']}_{meta['uid']}/{container['name']}"
+        folder = f"{ROOT}/var/log/pods/{meta['namespace']}_{meta['name']}_{meta['uid']}/{container['name']}"
         os.makedirs(folder, exist_ok=True)
         number = attempt
         while os.path.exists(log := f"{folder}/{number}.log"):  # as the real kubelet, after its containers were removed
@@ -216,14 +216,17 @@ def become_container(pod: Json, container: Json, ident: str, log: str) -> None:
         out = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o640)
         os.dup2(out, 1)
         os.dup2(out, 2)
-        kernel.unshare(kernel.CLONE_NEWNS)
-        kernel.make_private()
-        enter_root(pod, container, ident)
+        if not ROOT:
+            kernel.unshare(kernel.CLONE_NEWNS)
+            kernel.make_private()
+            enter_root(pod, container, ident)
         signal.pthread_sigmask(signal.SIG_SETMASK, set())
         signal.set_wakeup_fd(-1)
         argv = [str(word) for word in (container.get("command") or []) + (container.get("args") or [])]
         # All hosts share this machine's cores, and idle threads of Go spin.
-        env = {"PATH": PATH, "HOSTNAME": os.uname().nodename, "GOMAXPROCS": "1"}
+        env = {"PATH": PATH, "HOSTNAME": hostname(), "GOMAXPROCS": "1"}
+        if ROOT:
+            env = {**os.environ, **env}
         own: dict[str, str] = {}
         for variable in container.get("env") or []:
             own[variable["name"]] = expanded(str(variable.get("value", "")), own)
@@ -285,7 +288,7 @@ def bootstrap_args(name: str) -> list[str]:
     flag parser takes the last of equal flags. The file is removed once the lab is up.
     """
     try:
-        with open("/opt/runbook-lab/etc/bootstrap-" + name) as file:
+        with open(f"{ROOT}/opt/runbook-lab/etc/bootstrap-{name}") as file:
             return file.read().split()
     except FileNotFoundError:
         return []

@@ -17,11 +17,11 @@ import signal
 import time
 from typing import Any
 
-from runbook.lab.guest.wire import UNITS
+from runbook.lab.guest.wire import PROGRAMS, ROOT, UNITS
 
 OWN = {
-    "kubelet": "/opt/runbook-lab/bin/kubelet",
-    "ssh": "/usr/sbin/sshd -D -E /var/log/sshd.log",
+    "kubelet": f"{PROGRAMS}/kubelet",
+    "ssh": f"{ROOT}/usr/sbin/sshd -D -E /var/log/sshd.log",
 }
 ALIASES = {"sshd": "ssh"}
 RESTART_SEC = 1.0
@@ -50,7 +50,7 @@ class Service:
     """A program that runs until it is stopped, and is restarted if it ends on its own."""
 
     def __init__(self, name: str, wanted: bool) -> None:
-        self.name, self.wanted, self.log = name, wanted, f"/var/log/{name}.log"
+        self.name, self.wanted, self.log = name, wanted, f"{ROOT}/var/log/{name}.log"
         self.texts: dict[str, str] = {}
         self.pid = self.last_pid = self.last_status = 0
         self.starts: list[tuple[int, int]] = []  # the last processes, each with the place of its first line in the log
@@ -93,7 +93,8 @@ class Service:
             if not path.startswith("-") or os.path.exists(path[1:]):
                 env |= {key: value.strip("\"'") for key, value in _pairs(_read(path.lstrip("-")))}
         argv = shlex.split(self.setting("ExecStart")[0])
-        self._give_up_root()  # after the files above: systemd reads them as root
+        if not ROOT:
+            self._give_up_root()  # after the files above: systemd reads them as root
         try:
             os.execve(argv[0], argv, env)  # noqa: S606 - no shell is needed
         except OSError as error:
@@ -164,5 +165,5 @@ def at_boot() -> dict[str, Service]:
     found = {name: Service(name, True) for name, command in OWN.items() if os.path.exists(command.split()[0])}
     reload(found, boots=True)
     if found.keys() - OWN.keys():
-        os.makedirs("/run/systemd/system")  # by which programs tell that systemd runs; see sd_booted(3)
+        os.makedirs(f"{ROOT}/run/systemd/system")  # by which programs tell that systemd runs; see sd_booted(3)
     return found

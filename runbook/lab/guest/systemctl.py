@@ -11,7 +11,7 @@ import sys
 import time
 from typing import Any
 
-from runbook.lab.guest.wire import ask
+from runbook.lab.guest.wire import ROOT, ask
 
 Json = dict[str, Any]
 Options = dict[str, list[str]]
@@ -50,7 +50,7 @@ def act(verb: str, names: list[str], options: Options) -> int:
     code, wanted = 0, options.get("-s", ["TERM"])[-1]
     number = int(wanted) if wanted.isdigit() else signal.Signals["SIG" + wanted.removeprefix("SIG")]
     for name in names:
-        if os.geteuid() != 0:
+        if os.geteuid() != 0 and not ROOT:
             print(f"Failed to {verb} {unit(name)}: Interactive authentication required.", file=sys.stderr)
             code = 1
         elif service(verb, name, signal=number, no_block="--no-block" in options).get("unknown"):

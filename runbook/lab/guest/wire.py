@@ -3,19 +3,28 @@
 from __future__ import annotations
 
 import json
+import os
 import time
 from typing import Any
 
 KUBERNETES = "v1.30.14"
-SOCKET = "/run/runbook-lab/init.sock"
-UNITS = "/etc/systemd/system"
+ROOT = os.environ.get("RUNBOOK_HOST_ROOT", "")
+"""The directory that stands for `/` on a host without namespaces, such as the demo's; "" on a host of a lab."""
+PROGRAMS = f"{ROOT}/opt/runbook-lab/bin"
+SOCKET = f"{ROOT}/run/runbook-lab/init.sock"
+UNITS = f"{ROOT}/etc/systemd/system"
 STANDALONE = f"{UNITS}/kubelet.service.d/20-etcd-service-manager.conf"
 """With this drop-in of kubeadm's guide for external etcd, the kubelet has no API server."""
-STATE = "/run/runbook-lab/containers"  # the containers, as JSON files
+STATE = f"{ROOT}/run/runbook-lab/containers"  # the containers, as JSON files
 BOOTING = 5.0  # seconds within which a booting host begins to listen
 RUNNING, EXITED = "CONTAINER_RUNNING", "CONTAINER_EXITED"
 READY, NOTREADY = "SANDBOX_READY", "SANDBOX_NOTREADY"
 Json = dict[str, Any]
+
+
+def hostname() -> str:
+    """Return this host's name, which is also its node's."""
+    return os.path.basename(ROOT) or os.uname().nodename
 
 
 def ask(request: Json, path: str = SOCKET) -> Json:

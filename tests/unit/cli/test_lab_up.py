@@ -16,3 +16,18 @@ def test_it_is_refused_before_any_download(system, user, monkeypatch):
     result = CliRunner().invoke(lab, ["up"])
     assert result.exit_code == 2
     golden(result.stderr)
+
+
+@pytest.mark.parametrize(
+    ("lacks", "is_mapped", "cause"), [(["CAP_SYS_ADMIN"], False, "CAP_SYS_ADMIN"), ([], True, "user namespace")]
+)
+def test_the_root_of_a_container_is_told_the_cause_and_the_demo(lacks, is_mapped, cause, monkeypatch):
+    monkeypatch.setattr("platform.system", lambda: "Linux")
+    monkeypatch.setattr("os.geteuid", lambda: 0)
+    monkeypatch.setattr("runbook.lab.privileges.lacking", lambda *_: lacks)
+    monkeypatch.setattr("runbook.lab.privileges.in_user_namespace", lambda: is_mapped)
+    monkeypatch.setattr(toolchain, "ensure", lambda *_: pytest.fail("the lab's programs were fetched"))
+    result = CliRunner().invoke(lab, ["up"])
+    assert result.exit_code == 2
+    assert cause in result.stderr
+    assert "`runbook demo`" in result.stderr

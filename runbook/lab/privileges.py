@@ -1,0 +1,56 @@
+"""What this process may do, and whether that is enough for a lab."""
+
+from __future__ import annotations
+
+import enum
+import os
+import platform
+from pathlib import Path
+
+from runbook.lab.errors import LabUsageError
+
+WITHOUT_ROOT = "`runbook demo` shows a real restore, and needs no privileges."
+ALL_USERS = ["0", "0", "4294967295"]
+"""The map of user IDs outside any user namespace; see user_namespaces(7)."""
+
+
+class Capability(enum.IntEnum):
+    """Bits of linux/capability.h."""
+
+    CHOWN = 0
+    DAC_OVERRIDE = 1
+    KILL = 5
+    SETGID = 6
+    SETUID = 7
+    NET_ADMIN = 12
+    SYS_ADMIN = 21
+
+
+def lacking(*wanted: Capability) -> list[str]:
+    """Return the names of those capabilities that this process does not have."""
+    effective = int(Path("/proc/self/status").read_text().partition("CapEff:")[2].split()[0], 16)
+    return [f"CAP_{one.name}" for one in wanted if not effective & 1 << one]
+
+
+def in_user_namespace() -> bool:
+    """Whether this process's root is not the machine's."""
+    users = Path("/proc/self/uid_map")
+    return users.exists() and users.read_text().split() != ALL_USERS
+
+
+def require_root_on_linux() -> None:
+    """Raise LabUsageError if this process cannot have a lab."""
+    if platform.system() != "Linux":
+        raise LabUsageError(
+            "the lab needs root on Linux, for namespaces and mounts: use a Linux machine or VM. "
+            "Here, `runbook demo` shows the commands that need no cluster."
+        )
+    if os.geteuid() != 0:
+        cause = "run the command as root or with sudo"
+    elif missing := lacking(Capability.SYS_ADMIN, Capability.NET_ADMIN):
+        cause = f"this root lacks {' and '.join(missing)}, as in a container that is not privileged"
+    elif in_user_namespace():
+        cause = "this is only the root of a user namespace, as in a rootless container"
+    else:
+        return
+    raise LabUsageError(f"the lab needs root for namespaces and mounts: {cause}. {WITHOUT_ROOT}")
