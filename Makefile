@@ -17,7 +17,7 @@ help: ## list the targets
 	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
 
 demo: setup ## an accident and its repair on a lab; without root, the commands that need no cluster
-	@$(BIN)/python -m tests.demo
+	@$(BIN)/runbook demo
 
 test: setup ## lint, types, the fast tests and the main stories on the lab (under 10 minutes)
 	@sh tools/packages.sh ssh:openssh-client

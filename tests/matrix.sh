@@ -12,4 +12,4 @@ done
 PYTHON=$python sh tools/setup.sh "$venv"
 export PATH="$venv/bin:$PATH"
 pytest -q -n auto
-python -m tests.demo
+runbook demo

@@ -37,7 +37,7 @@ class _Verbs(Verbs):
         "Repair or restore": ("undelete", "run", "status", "serve", "resume", "rollback", "adopt"),
         "After": ("report", "finish", "runs", "diagnose"),
         "Snapshots": ("snapshot",),
-        "Practice": ("drill", "evidence", "fleet", "lab"),
+        "Practice": ("demo", "drill", "evidence", "fleet", "lab"),
         "For programs": ("schema", "completion"),
     }
     meant: ClassVar = {

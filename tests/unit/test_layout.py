@@ -34,7 +34,7 @@ def test_a_host_of_the_lab_needs_only_the_standard_library_and_yaml() -> None:
 
 POD_COMMAND = re.compile(r"^(crictl|etcd\.yaml)$|^crictl |\(crictl |/etcd\.yaml")
 KNOW_STATIC_PODS = (
-    *("supervisors/static_pods/", "supervisors/kubeadm/", "checks/static_pods/", "lab/", "drill/"),
+    *("supervisors/static_pods/", "supervisors/kubeadm/", "checks/static_pods/", "lab/", "drill/", "demo/"),
     # docs/dev/architecture.md says what these need them for. Add none.
     *("cluster/tools.py", "cluster/find_tool.sh", "cluster/run_tool.sh", "discovery/", "diagnose/"),
     *("checks/repair/", "checks/scripts/", "checks/preflight/etcd_tools.py", "checks/preflight/snapshot_integrity.py"),

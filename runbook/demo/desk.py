@@ -1,0 +1,92 @@
+"""Where the demo types its commands: a directory that is also their home, with none of the user's settings."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shlex
+import signal
+import site
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from runbook.base.errors import RunbookError
+from runbook.lab.guest import kernel
+
+RUNBOOK = (sys.executable, "-m", "runbook")
+PATIENCE = 300
+"""Seconds for a command that takes one or two."""
+
+
+class Failed(RunbookError):
+    """The demo did not go as it should."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(message, reference="demo-failed")
+
+
+def python_environment() -> dict[str, str]:
+    """Return the variables with which another process of this Python finds the same packages."""
+    kept = {name: os.environ[name] for name in ("LD_LIBRARY_PATH", "PYTHONHOME") if name in os.environ}
+    packages = os.pathsep.join(map(os.path.abspath, sys.path))
+    return kept | {"PYTHONPATH": packages, "PYTHONUSERBASE": site.getuserbase(), "PYTHONUTF8": "1"}
+
+
+class Desk:
+    """Runs commands in ``home``. They inherit the descriptors in ``held``."""
+
+    def __init__(self, home: Path, held: Sequence[int] = ()) -> None:
+        self.home, self._held = home, held
+        (home / ".ssh").mkdir()
+        # The first value of a keyword wins, so the system's configuration cannot send the demo anywhere else.
+        (home / ".ssh/config").write_text("Hostname %h\nProxyCommand none\nIdentityAgent none\nIdentitiesOnly yes\n")
+        self._env = python_environment() | {"USER": "demo"} | dict.fromkeys(("HOME", "TMPDIR", "PATH"), str(home))
+
+    @contextlib.contextmanager
+    def started(self, *argv: str) -> Iterator[subprocess.Popen[str]]:
+        """Yield a running command. It ends with the block, or with this process."""
+        with (
+            (self.home / "errors").open("w") as errors,
+            subprocess.Popen(
+                argv,
+                cwd=self.home,
+                env=self._env,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=errors,
+                encoding="utf-8",
+                pass_fds=self._held,
+                start_new_session=True,
+                preexec_fn=_end_with_parent if sys.platform == "linux" else None,
+            ) as process,
+        ):
+            try:
+                yield process
+            finally:
+                if process.returncode is None:
+                    os.killpg(process.pid, signal.SIGKILL)
+
+    def output(self, *argv: str) -> str:
+        """Return the output of a command. Raises Failed unless it ends with 0."""
+        with self.started(*argv) as process:
+            try:
+                out, _ = process.communicate(timeout=PATIENCE)
+            except subprocess.TimeoutExpired:
+                raise Failed(f"`{shlex.join(argv)}` did not end within {PATIENCE} s") from None
+        if process.returncode:
+            raise Failed(f"`{shlex.join(argv)}` ended with {process.returncode}:\n{out}{self.errors()}")
+        return out
+
+    def runbook(self, *words: str) -> list[str]:
+        """Return the lines that a command of runbook prints."""
+        return self.output(*RUNBOOK, *words).splitlines()
+
+    def errors(self) -> str:
+        """Return the standard error of the last command."""
+        return (self.home / "errors").read_text(encoding="utf-8", errors="replace")
+
+
+def _end_with_parent() -> None:
+    kernel.prctl(kernel.PR_SET_PDEATHSIG, signal.SIGKILL)

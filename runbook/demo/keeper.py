@@ -1,0 +1,68 @@
+"""The parent of all the hosts' processes: ``python -m runbook.demo.keeper DIRECTORY``.
+
+Each line of its input has the options of a process to start. The input ends when the demo does, even by SIGKILL. The
+keeper then ends what it has started, and removes the directory.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+from runbook.lab.guest import kernel
+
+
+def _children() -> list[int]:
+    found = []
+    for name in filter(str.isdecimal, os.listdir("/proc")):
+        with contextlib.suppress(OSError, ValueError):
+            _state, parent, *_ = Path("/proc", name, "stat").read_bytes().rpartition(b")")[2].split()
+            if int(parent) == os.getpid():
+                found.append(int(name))
+    return found
+
+
+def _reap(*_: object) -> bool:
+    """Collect the children that have ended. Return whether any are left."""
+    try:
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            pass
+    except ChildProcessError:
+        return False
+    return True
+
+
+def _end_descendants() -> None:
+    """Every orphan becomes our child, and a child keeps its ID until we collect it. So no stranger gets a signal."""
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+    while _reap():
+        for child in _children():
+            os.kill(child, signal.SIGKILL)
+        time.sleep(0.01)
+
+
+def main(directory: str) -> None:
+    """Start processes until the input ends."""
+    try:
+        # A signal to all of the user's processes must leave time for the cleanup. Children would inherit SIG_IGN.
+        for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+            signal.signal(number, lambda *_: None)
+        signal.signal(signal.SIGCHLD, _reap)
+        kernel.prctl(kernel.PR_SET_CHILD_SUBREAPER, 1)
+        kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)
+        for line in sys.stdin:
+            subprocess.Popen(**json.loads(line), stdin=subprocess.DEVNULL, start_new_session=True, umask=0o022)
+    finally:
+        _end_descendants()
+        shutil.rmtree(directory)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])

@@ -1,0 +1,118 @@
+"""Whether this machine can carry the demo's hosts, in which directory, and as which user."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import platform
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from runbook.base.text import listed
+from runbook.checks.preflight import etcd_tools
+from runbook.demo.desk import python_environment
+from runbook.lab import stand_ins
+from runbook.lab.errors import Missing
+from runbook.lab.privileges import Capability, lacking
+from runbook.lab.programs import SBIN, cache_dir
+from runbook.model.transport import LOCK
+from runbook.planfile.rules import VOLATILE
+
+NOBODY = 65534
+SYSTEM_PATH = ":".join(SBIN)
+BROUGHT_ALONG = ("systemctl", "crictl", "kubectl", "ss")
+ROOM_GB = 2
+"""etcd reserves 128 MB for each log, and each member has three by the end."""
+PLAIN_PATH = re.compile(r"[A-Za-z0-9_./-]{1,50}")
+"""It stands in plans and in ``#!`` lines, and leaves room for a socket's name within 107 bytes."""
+OF_A_NODE = (
+    *("/var/lib/kubelet", "/etc/kubernetes/kubelet.conf", "/var/lib/rancher", "/var/lib/etcd"),
+    *("/run/containerd/containerd.sock", "/run/crio/crio.sock", "/run/cri-dockerd.sock", "/run/docker.sock"),
+    *("/run/k3s/containerd/containerd.sock", "/run/podman/podman.sock"),
+    *(f"{folder}/kubelet" for folder in SBIN),
+)
+
+
+@dataclass(frozen=True)
+class Machine:
+    """What the hosts get from this machine."""
+
+    parent: Path
+    """The demo's directory is made in this one."""
+    python: str
+    """Runs the stand-ins."""
+    user: int | None
+    """The user and group ID of the hosts' processes; None if they keep this process's."""
+
+
+def examine() -> Machine:
+    """Choose the directory and the user. Raises Missing if the hosts cannot run here, or not safely."""
+    if platform.system() != "Linux":
+        raise Missing(f"the hosts need Linux, and this is {platform.system()}. Use a Linux container or VM.")
+    _require_programs()
+    if os.path.lexists(LOCK):
+        raise Missing(f"a real run has locked this machine ({LOCK}). Run the demo on another machine.")
+    parent, python = _parent(), os.path.realpath(sys.executable)
+    if os.geteuid() != 0:
+        return Machine(parent, python, None)
+    # Root must still be able to end the other user's processes, and to remove their files.
+    if not lacking(Capability.SETUID, Capability.SETGID, Capability.CHOWN, Capability.KILL, Capability.DAC_OVERRIDE):
+        for candidate in (python, "/usr/bin/python3", "/usr/local/bin/python3"):
+            if works_as(NOBODY, [candidate, "-IS", "-c", f"import os; os.chdir({str(parent)!r}); {stand_ins.SUITS}"]):
+                return Machine(parent, candidate, NOBODY)
+    if sign := next(_signs_of_a_node(), ""):
+        raise Missing(f"the demo cannot give up root here, and this machine has {sign}. Run it as an ordinary user.")
+    return Machine(parent, python, None)
+
+
+def as_user(user: int | None) -> dict[str, Any]:
+    """Return the options with which `subprocess` starts a program as this user."""
+    return {} if user is None else {"user": user, "group": user, "extra_groups": []}
+
+
+def works_as(user: int, argv: Sequence[str]) -> bool:
+    """Whether a command of Python succeeds as this user, who may not be able to reach it."""
+    try:
+        subprocess.run(argv, env=python_environment(), cwd="/", capture_output=True, check=True, **as_user(user))
+    except (OSError, subprocess.CalledProcessError):
+        return False
+    return True
+
+
+def _require_programs() -> None:
+    missing = {
+        names.replace("|", " or "): package
+        for names, package in (etcd_tools.COMMON | etcd_tools.NODES).items()
+        if names not in BROUGHT_ALONG and not any(shutil.which(name, path=SYSTEM_PATH) for name in names.split("|"))
+    }
+    if missing:
+        raise Missing(f"this machine lacks {listed(list(missing))}. Install {listed(sorted(set(missing.values())))}.")
+
+
+def _parent() -> Path:
+    """Return a directory for the hosts. It cannot be /tmp, where no plan may have its workspace."""
+    candidates = ("/var/tmp", os.environ.get("TMPDIR"), cache_dir(), os.environ.get("HOME"))  # noqa: S108 - for mkdtemp
+    for path in (Path(os.path.realpath(one)) for one in candidates if one):
+        is_allowed = PLAIN_PATH.fullmatch(str(path)) and not any(map(path.is_relative_to, VOLATILE))
+        if is_allowed and os.access(path, os.W_OK | os.X_OK):
+            disk = os.statvfs(path)
+            if not disk.f_flag & os.ST_NOEXEC and disk.f_bavail * disk.f_frsize >= ROOM_GB * 10**9:
+                return path
+    raise Missing(
+        f"the hosts need a directory with {ROOM_GB} GB free, in which programs may run, and neither /var/tmp nor your "
+        "home will do. Set TMPDIR to one that is not below /tmp, with a short path and no spaces."
+    )
+
+
+def _signs_of_a_node() -> Iterator[str]:
+    yield from filter(os.path.lexists, OF_A_NODE)
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if (name := (process / "comm").read_bytes().strip()) in (b"kubelet", b"etcd"):
+                yield f"a running {name.decode()}"

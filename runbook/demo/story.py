@@ -1,0 +1,178 @@
+"""The story: an accident, a restore that is killed and resumed, and its rollback. It acts on data, never on wording."""
+
+from __future__ import annotations
+
+import base64
+import json
+import signal
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from runbook.base.text import clipped, listed
+from runbook.demo.cluster import Cluster
+from runbook.demo.desk import RUNBOOK, Failed
+from runbook.demo.hosts import API, CLIENTS, PEERS, SSH, PlainHost
+from runbook.demo.narrator import WIDTH, Narrator
+from runbook.lab.errors import Missing
+from runbook.model.plan import Paths
+
+PREFIX = "/registry/configmaps/shop/"
+KILLED_IN = "SwapData"
+
+
+@dataclass(frozen=True)
+class Content:
+    """What a member has."""
+
+    config_maps: Mapping[str, str]
+    """The stored values of the namespace shop, by name."""
+    revision: int
+
+
+@dataclass(frozen=True)
+class Proof:
+    """A member's own answer after a command."""
+
+    after: str
+    member: str
+    config_maps: Sequence[str]
+    revision: int
+
+
+def plan_text(hosts: Sequence[PlainHost]) -> str:
+    """Return the plan that restores these hosts."""
+    usual = Paths()
+    paths = {
+        "dataDir": usual.data_dir,
+        "manifests": usual.manifests,
+        "workspace": usual.workspace,
+        "etcdCA": usual.etcd_ca,
+        "etcdCert": usual.etcd_cert,
+        "etcdKey": usual.etcd_key,
+        "kubeconfig": usual.kubeconfig,
+    }
+    text = f"""\
+apiVersion: runbook/v1
+kind: EtcdRestore
+metadata: {{name: demo}}
+spec:
+  snapshot: {{from: nightly.db}}
+  ssh: {{port: {hosts[0].ports[SSH]}, transport: fabric}}
+  nodes:
+"""
+    for host in hosts:
+        text += f"""\
+    - name: {host.name}
+      host: {host.ip}
+      peerURLs: ["{host.url(PEERS)}"]
+      clientURLs: ["{host.url(CLIENTS)}"]
+      apiServer: {{bindAddress: {host.ip}, securePort: {host.ports[API]}}}
+      paths: {{{", ".join(f"{key}: {host.path(path)}" for key, path in paths.items())}}}
+"""
+    return text
+
+
+class Story:
+    """Types the commands, and asks etcd what they did."""
+
+    def __init__(self, cluster: Cluster, narrator: Narrator) -> None:
+        self._cluster, self._desk, self._narrator = cluster, cluster.desk, narrator
+
+    def tell(self) -> list[Proof]:
+        """Return the members' answers after the resume and after the rollback. Raises Failed."""
+        narrator, first = self._narrator, self._cluster.hosts[0]
+        self._take_snapshot()
+        saved = self.content(first)
+        narrator.heading("2. The accident, and one write after it")
+        self._kubectl("-n", "shop", "delete", "configmap", "prices")
+        self._kubectl("-n", "shop", "create", "configmap", "apology")
+        damaged = self.content(first)
+        self._show_plan()
+        narrator.heading("4. The restore, killed during the outage")
+        self._follow("run", "plan.yaml", "--yes", kill_in=KILLED_IN)
+        narrator.types("runbook", "status")
+        narrator.lines(list(filter(None, self._desk.runbook("status"))), most=16)
+        narrator.heading("5. Resume asks the hosts what was done, and does the rest")
+        self._follow("resume")
+        restored = self.prove("resume", saved.config_maps, above=damaged.revision)
+        narrator.heading("6. Second thoughts: the old data comes back by the same steps")
+        self._follow("rollback", "--discard-writes", "--yes", shows_steps=False)
+        return [*restored, *self.prove("rollback", damaged.config_maps, above=restored[-1].revision)]
+
+    def content(self, host: PlainHost) -> Content:
+        """Ask one member."""
+        answer = json.loads(self._cluster.etcdctl(host, "get", "--prefix", PREFIX, "--write-out=json"))
+        values = {
+            base64.b64decode(one["key"]).decode().removeprefix(PREFIX): one["value"] for one in answer.get("kvs", [])
+        }
+        return Content(values, answer["header"]["revision"])
+
+    def prove(self, after: str, wanted: Mapping[str, str], above: int) -> list[Proof]:
+        """Every member must have exactly these values, at a revision above the one that clients have seen."""
+        self._narrator.types("etcdctl", "get", "--prefix", PREFIX)
+        proofs = []
+        for host in self._cluster.hosts:
+            found = self.content(host)
+            has = f"{host.name} has {listed(sorted(found.config_maps)) or 'nothing'} at revision {found.revision}"
+            if found.config_maps != wanted or found.revision <= above:
+                right = f"the earlier values of {listed(sorted(wanted))}, above revision {above}"
+                raise Failed(f"the data is wrong after the {after}: {has}, but should have {right}")
+            self._narrator.lines([f"  ✓ {has}"])
+            proofs.append(Proof(after, host.name, sorted(found.config_maps), found.revision))
+        return proofs
+
+    def _kubectl(self, *words: str) -> None:
+        self._narrator.types("kubectl", *words)
+        self._cluster.kubectl(*words)
+
+    def _take_snapshot(self) -> None:
+        cluster, narrator = self._cluster, self._narrator
+        narrator.say(
+            f"The three hosts are plain processes on this machine's loopback. etcd {cluster.etcd_version}, its tools, "
+            "SSH and runbook are real. The kubelet, systemd, the container runtime, the API server and the "
+            "controllers are stand-ins. Output is shortened."
+        )
+        narrator.heading("1. Three members, and a snapshot with the ConfigMaps orders and prices")
+        cluster.kubectl("create", "namespace", "shop")
+        cluster.kubectl("-n", "shop", "create", "configmap", "orders", "--from-literal=open=17")
+        cluster.kubectl("-n", "shop", "create", "configmap", "prices", "--from-literal=tea=3")
+        narrator.types("etcdctl", "snapshot", "save", "nightly.db")
+        cluster.etcdctl(cluster.hosts[0], "snapshot", "save", "nightly.db")
+
+    def _show_plan(self) -> None:
+        narrator, text = self._narrator, plan_text(self._cluster.hosts)
+        (self._desk.home / "plan.yaml").write_text(text)
+        narrator.heading("3. The plan. With kubeadm's defaults, a node needs only its first three lines")
+        narrator.types("cat", "plan.yaml")
+        narrator.lines([clipped(line, WIDTH) for line in text.splitlines()])
+        narrator.types("runbook", "validate", "plan.yaml")
+        narrator.lines(self._desk.runbook("validate", "plan.yaml"))
+        narrator.types("runbook", "preview", "plan.yaml")
+        lines = self._desk.runbook("preview", "plan.yaml")
+        table = max((paragraph.splitlines() for paragraph in "\n".join(lines).split("\n\n")), key=len)
+        narrator.lines([*table, lines[-1]])
+
+    def _follow(self, *words: str, kill_in: str = "", shows_steps: bool = True) -> None:
+        """Run a command, and print each step once it is done. Raises Missing if the checks refuse this machine."""
+        self._narrator.types("runbook", *words)
+        steps: dict[str, str] = {}
+        event: dict[str, Any] = {}
+        with self._desk.started(*RUNBOOK, *words, "--output", "json") as process:
+            for event in map(json.loads, process.stdout or ()):
+                match event:
+                    case {"event": "start"}:
+                        steps = {step["id"]: f"{step['phase']:8}{step['title']}" for step in event["steps"]}
+                    case {"event": "finding", "severity": "blocks"} if kill_in:
+                        raise Missing(f"a check refuses this machine: {event['saw']}. The remedy: {event['do']}.")
+                    case {"event": "step", "to": "DONE"} if shows_steps:
+                        self._narrator.lines([f"  ✓ {steps[event['step']]}"])
+                    case {"event": "end", "step": step} if step == kill_in:
+                        process.kill()
+                        self._narrator.lines([f"  ✗ kill -9, as soon as {event['host']} has swapped its data"])
+                        break
+                    case {"event": "result", "state": state}:
+                        self._narrator.lines([f"  The run's state is now {state}."])
+            code = process.wait()
+        if code != (-signal.SIGKILL if kill_in else 0):
+            raise Failed(f"`runbook {words[0]}` ended with {code}: {event.get('message', '')}\n{self._desk.errors()}")

@@ -1,0 +1,46 @@
+"""The demo's other ends: wrong data, and a machine that cannot run it."""
+
+import base64
+import io
+import json
+from types import SimpleNamespace
+
+import pytest
+from click.testing import CliRunner
+
+from runbook.cli.main import cli
+from runbook.demo.desk import Failed
+from runbook.demo.narrator import Narrator
+from runbook.demo.story import PREFIX, Story
+
+RIGHT = {"orders": "MTc=", "prices": "Mw=="}
+
+
+def answer(values, revision):
+    pairs = [{"key": base64.b64encode((PREFIX + name).encode()).decode(), "value": it} for name, it in values.items()]
+    return json.dumps({"header": {"revision": revision}, "kvs": pairs})
+
+
+@pytest.mark.parametrize(
+    ("values", "revision"), [({}, 11), (RIGHT | {"prices": "NA=="}, 11), (RIGHT | {"apology": ""}, 11), (RIGHT, 10)]
+)
+def test_one_member_with_wrong_data_fails_it(values, revision):
+    hosts = [
+        SimpleNamespace(name="m1", says=answer(RIGHT, 11)),
+        SimpleNamespace(name="m2", says=answer(values, revision)),
+    ]
+    cluster = SimpleNamespace(hosts=hosts, desk=None, etcdctl=lambda host, *_: host.says)
+    with pytest.raises(Failed, match="m2") as failure:
+        Story(cluster, Narrator(io.StringIO())).prove("resume", RIGHT, above=10)
+    assert (failure.value.code, failure.value.reference) == (1, "demo-failed")
+
+
+@pytest.mark.slow
+def test_without_linux_it_gives_the_offline_tour_and_ends_with_the_reason(monkeypatch):
+    monkeypatch.setattr("platform.system", lambda: "Darwin")
+    result = CliRunner().invoke(cli, ["demo"])
+    lines = result.stdout.splitlines()
+    assert result.exit_code == 0, result.output
+    assert len(lines) <= 116
+    assert {"- configmaps/shop/prices", "kind: ConfigMap", "kind: EtcdRestore", "plan.yaml: valid"} <= set(lines)
+    assert "Darwin" in " ".join(lines[-3:])
