@@ -4,9 +4,9 @@
 list=$1
 shift
 tab=$(printf '\t')
-rm -f "$list.failed" "$list.refusals"
+rm -f "$list.failed" "$list.refusals" "$list.unread"
 for lane in 0 1 2 3; do
-  awk -v lane="$lane" 'NR % 4 == lane' "$list" | while IFS=$tab read -r verb argument input; do
+  { awk -v lane="$lane" 'NR % 4 == lane' "$list" || : >"$list.unread"; } | while IFS=$tab read -r verb argument input; do
     case $verb in
       patch) printf '%s\n' "$input" | "$@" patch -f - --type=merge --field-manager=runbook --patch "$argument" ;;
       delete) printf '%s\n' "$input" | "$@" delete --raw "$argument" -f - ;;
@@ -14,6 +14,7 @@ for lane in 0 1 2 3; do
   done &
 done
 wait
+[ ! -e "$list.unread" ] || exit 1
 [ -e "$list.failed" ] || exit 0
 echo "the API server has refused a request; its reasons are in $list.refusals on this host" >&2
 exit 1

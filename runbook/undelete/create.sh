@@ -9,7 +9,7 @@ tab=$(printf '\t')
 printed='jsonpath={.apiVersion}/{.kind}/{.metadata.namespace}/{.metadata.name}{"\t"}{.metadata.uid}{"\n"}'
 touch created done.status done.applied || exit
 : >present
-gzip -dc objects.gz 2>/dev/null | awk '$0 == "end" { exit } /^needs\t/' | cut -f 2,3 >needs || exit
+gzip -dc objects.gz 2>/dev/null | awk -F '\t' '$0 == "end" { exit } $1 == "needs" { print $2 FS $3 }' >needs || exit
 { cut -f 1 created; cut -f 2 "$list"; } | sort -u >wanted
 # kubectl writes a line in pieces, and several of them append to one file.
 append() {
@@ -52,9 +52,9 @@ without() {
 seconds() { cut -d . -f 1 /proc/uptime; }
 attempt() {
   : >refusals
-  missing >open
+  missing >open || exit
   send body created "$@" create --validate=false --field-manager=runbook
-  missing >open
+  missing >open || exit
   if [ -s open ]; then # somebody else may have been faster
     tag=body lane=0 lanes=1
     requests | "$@" get --ignore-not-found -f - --no-headers \
@@ -68,9 +68,9 @@ attempt() {
       send body created "$@" create --validate=false --field-manager=runbook
     done
   fi
-  without status >open
+  without status >open || exit
   send status done.status "$@" replace --subresource=status --validate=false --field-manager=runbook
-  { missing; [ ! -s open ] || without status; } >left
+  { missing && { [ ! -s open ] || without status; }; } >left || exit
   [ ! -s left ]
 }
 cut -f 1 "$list" | uniq | while read -r wave; do
@@ -95,5 +95,5 @@ cut -f 1 "$list" | uniq | while read -r wave; do
 done || exit
 # `create` would write the whole object into kubectl's annotation, and the next `apply` would then remove the fields that
 # its file lacks. A failure here stops no workload, and the verification names it.
-without applied >open
+without applied >open || exit
 send applied done.applied "$@" apply set-last-applied --create-annotation

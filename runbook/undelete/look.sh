@@ -1,5 +1,6 @@
 # Prints the items of one purpose, the UIDs that this run has created, and the objects that the cluster has now.
 # Arguments: the run's directory, the purpose, other scopes than its own, and kubectl with its flags.
+# An object that is not listed counts as gone, so the script fails whenever one of its programs does.
 
 dir=$1 purpose=$2 scopes=$3
 shift 3
@@ -9,20 +10,26 @@ indexed() {
   gzip -dc "$dir/objects.gz" 2>/dev/null | awk -F '\t' -v tag="$1" -v purpose=",$purpose," '
     $0 == "end" { whole = 1; exit }
     $1 == tag && index("," $2 ",", purpose) { print (tag == "item" ? $1 FS $3 : $3 FS $4 FS $5) }
-    END { exit !whole }' || { echo "$dir/objects.gz is missing or damaged" >&2; return 1; }
+    END { if (!whole) exit 9 }' && return
+  [ "$?" != 9 ] || echo "$dir/objects.gz is missing or damaged" >&2
+  return 1
 }
 if [ -n "$dir" ]; then
   [ -n "$scopes" ] || scopes=$(indexed scope) || exit
   [ -n "$scopes" ] || exit 0
   gzip -t "$dir/objects.gz" && indexed item || exit
-  [ ! -f "$dir/created" ] || sed "s/^/created$tab/" "$dir/created"
+  [ ! -f "$dir/created" ] || sed "s/^/created$tab/" "$dir/created" || exit
 fi
-# An aggregated API that is down makes kubectl fail, after it has printed all other kinds.
-served=$("$@" api-resources --no-headers --verbs=list,delete | awk '{
+# An aggregated API that is down makes kubectl fail, after it has printed all other kinds. The core group must be there.
+table=$("$@" api-resources --no-headers --verbs=list,delete) || {
+  code=$?
+  [ "$code" = 1 ] && printf '%s\n' "$table" | grep -q ' v1  *false  *Namespace *$' || exit "$code"
+}
+served=$(printf '%s\n' "$table" | awk 'NF {
   group = $(NF - 2) ~ /\// ? "." $(NF - 2) : ""
   sub(/\/.*/, "", group)
   print "served\t" $NF group "\t" $1 group "\t" $(NF - 2) "\t" $(NF - 1)
-}')
+}') || exit
 [ -n "$served" ] || exit 1
 printf '%s\n' "$served"
 meta='{.apiVersion}{"\t"}{.kind}'
@@ -30,10 +37,10 @@ for field in namespace name uid creationTimestamp deletionTimestamp finalizers o
   meta=$meta'{"\t"}{.metadata.'$field'}'
 done
 printf '%s\n' "$scopes" | while IFS=$tab read -r depth kinds namespace; do
-  resources=$(printf '%s\n' "$served" | awk -v kinds=",$kinds," -v namespace="$namespace" '
-    index(kinds, "," $2 ",") || (index(kinds, ",*,") && $3 !~ /^events($|\.events\.k8s\.io$)/ && (namespace == "" || $5 == "true")) {
+  resources=$(printf '%s\n' "$served" | awk -v kinds=",$kinds," -v within="$namespace" '
+    index(kinds, "," $2 ",") || (index(kinds, ",*,") && $3 !~ /^events($|\.events\.k8s\.io$)/ && (within == "" || $5 == "true")) {
       printf "%s%s", comma, $3 ($3 ~ /\./ ? "" : ".v1."); comma = ","
-    }')
+    }') || exit
   [ -n "$resources" ] || continue
   where=--all-namespaces fields=$meta optional=
   [ "$depth" != optional ] || depth=meta optional=yes
@@ -41,6 +48,6 @@ printf '%s\n' "$scopes" | while IFS=$tab read -r depth kinds namespace; do
   [ "$depth" = meta ] || fields='{@}'
   "$@" get "$resources" "$where" -o "jsonpath={range .items[*]}$depth{\"\\t\"}$fields{\"\\n\"}{end}" </dev/null || {
     code=$?
-    [ -n "$optional" ] || exit "$code"
+    [ -n "$optional" ] && [ "$code" = 1 ] || exit "$code"
   }
 done

@@ -38,6 +38,7 @@ NODES = {
     "find": "findutils",
     "grep": "grep",
     "sed": "sed",
+    "awk": "gawk",
     "getent": "libc-bin (glibc-common on Red Hat)",
     "openssl|sha256sum": "openssl",
     **dict.fromkeys(("ionice", "mountpoint"), "util-linux"),

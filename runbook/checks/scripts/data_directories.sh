@@ -21,7 +21,7 @@ for d in "$@"; do
   inside=$(readlink -f -- "$d")/
   if [ "$n" = 0 ]; then inside=${inside}member/; fi
   n=1
-  INSIDE=$inside awk 'index($5, ENVIRON["INSIDE"]) == 1 { print "inside " $5 }' /proc/self/mountinfo
+  INSIDE=$inside awk 'index($5, ENVIRON["INSIDE"]) == 1 { print "inside " $5 }' /proc/self/mountinfo || exit
   for h in "$d"/.*; do
     if [ -e "$h" ]; then echo "hidden ${h##*/}"; fi
   done

@@ -58,12 +58,12 @@ class Undeletable(Check, id="Undeletable"):
     always_shown = True
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The objects that exist, the versions that are served, and gzip."""
+        """The objects that exist, the versions that are served, and the scripts' programs."""
         if n.name != sight.host_of(n.plan, n.bound).name:
             return ()
         look = sight.look_first(n, parcel.items(n.plan.deleted_objects))
         return [
-            ask("sh", "-c", "command -v gzip"),
+            ask("sh", "-c", "command -v gzip && command -v awk"),
             clients.kubectl(n, "api-versions", timeout=n.plan.timeouts.command),
             look,
         ]
@@ -79,9 +79,10 @@ class Undeletable(Check, id="Undeletable"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only an object that cannot be created at all blocks."""
-        for node, (gzip, versions, listing, *pods) in heard(answers, plan.nodes):
-            if not gzip.ok:
-                yield self.blocks(node.name, "gzip is missing", "install it")
+        for node, (programs, versions, listing, *pods) in heard(answers, plan.nodes):
+            if not programs.ok:
+                yield self.blocks(node.name, f"{'awk' if programs.out else 'gzip'} is missing", "install it")
+                return
             try:
                 seen = replace(sight.parsed(sight.answer(listing)), items=parcel.items(plan.deleted_objects))
             except ParseError as error:

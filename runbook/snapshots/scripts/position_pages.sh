@@ -4,7 +4,7 @@
 set -u
 stat -L -c %s -- "$1" || exit 1
 DATABASE=$1 awk '
-function load(at, count,    command, line, n, i, part, width, hex) {
+function fetch(at, count,    command, line, n, i, part, width, hex) {
   if (++loads > 200) exit 1
   command = sprintf("od -An -v -tu1 -j %.0f -N %d -- \"$DATABASE\"", at, count)
   while ((command | getline line) > 0) {
@@ -23,22 +23,22 @@ function number(piece, at, count,    value) {
   return value
 }
 function page(id,    piece, more) {
-  piece = load(id * size, size)
+  piece = fetch(id * size, size)
   more = number(piece, 12, 4)
-  return more && more < 4 ? load(id * size, (more + 1) * size) : piece
+  return more && more < 4 ? fetch(id * size, (more + 1) * size) : piece
 }
 function newer_meta(    one, other) {
-  one = load(0, 80)
+  one = fetch(0, 80)
   size = number(one, 24, 4)
   if (size < 512 || size > 65536) exit 1
-  other = load(size, 80)
+  other = fetch(size, 80)
   return number(one, 64, 8) > number(other, 64, 8) ? one : other
 }
 function last_key(id,    piece, at) {
-  piece = load(id * size, size)
+  piece = fetch(id * size, size)
   at = 16 * number(piece, 10, 2)
   if (number(piece, 8, 2) == 1) last_key(number(piece, at + 8, 8))
-  else load(id * size + at + number(piece, at + 4, 4), 18)
+  else fetch(id * size + at + number(piece, at + 4, 4), 18)
 }
 function tree(id, of_buckets,    piece, at, key, end, name, root) {
   piece = page(id)

@@ -1,0 +1,51 @@
+"""A look that lists nothing means that the objects are gone. So no script may succeed if one of its programs fails."""
+
+import gzip
+import itertools
+import shutil
+import subprocess
+
+import pytest
+
+from runbook.undelete import sight
+
+CORE, APPS = "namespaces ns v1 false Namespace", "deployments deploy apps/v1 true Deployment"
+
+
+def kubectl(table=CORE, code=0):
+    return "sh", "-c", f'[ "$0" = get ] || {{ echo "{table}"; exit {code}; }}; echo "listed $1"'
+
+
+def run(script, *words):
+    return subprocess.run(["sh", "-c", script, "x", *words], capture_output=True, text=True, check=False)
+
+
+def failing(program, call, counter):
+    """Return a shell function that fails at this call of the program."""
+    return f'{program}() {{ echo >> {counter}; [ $(wc -l < {counter}) != {call} ] && {shutil.which(program)} "$@"; }}'
+
+
+@pytest.mark.parametrize("program", ["awk", "sed", "gzip"])
+def test_a_look_fails_with_each_call_of_a_program(tmp_path, program):
+    (tmp_path / "objects.gz").write_bytes(gzip.compress(b"scope\tp\tmeta\tNamespace\t\nend\n"))
+    (tmp_path / "created").touch()
+    for call in itertools.count(1):
+        counter = tmp_path / str(call)
+        done = run(failing(program, call, counter) + sight.LOOK, tmp_path, "p", "", *kubectl())
+        if len(counter.read_text()) < call:
+            break
+        assert done.returncode, call
+    assert (done.returncode, done.stdout.splitlines()[-1]) == (0, "listed namespaces.v1.")
+
+
+@pytest.mark.parametrize(("table", "code", "ends"), [(CORE, 1, 0), (APPS, 1, 1), (CORE, 137, 137), ("", 0, 1)])
+def test_a_partial_list_of_kinds_needs_the_core_group(table, code, ends):
+    assert run(sight.LOOK, "", "", "meta\tNamespace\t", *kubectl(table, code)).returncode == ends
+
+
+def test_changes_fail_with_awk(tmp_path):
+    (work := tmp_path / "list").write_text("delete\t/path\t{}\n")
+    broken = "awk() { false; }"
+    assert run(broken + sight.CHANGE, work, "true").returncode
+    assert run(broken + sight.CREATE, tmp_path, work, "0", "true").returncode
+    assert not run(sight.CHANGE, work, "true").returncode
