@@ -10,6 +10,7 @@ HEAD = 512
 READABLE = ("gzip", "zstd", "xz", "bzip2", "tar", "zip")
 """The formats that runbook unpacks."""
 TAR, TAR_AT = b"ustar", 257
+_CHECKSUM = slice(148, 156)
 _STARTS = {
     b"\x1f\x8b": "gzip",
     b"\x28\xb5\x2f\xfd": "zstd",
@@ -25,6 +26,8 @@ _STARTS = {
 
 def packing(head: bytes) -> str:
     """Return the format of a packed file; "" for any other file."""
+    if head.startswith(bytes(8)):  # bbolt's first page begins with its number, and a tar with a name
+        return ""
     if _is_tar_header(head):  # it begins with a name, which may look like another format
         return "tar"
     found = next((name for start, name in _STARTS.items() if head.startswith(start)), "")
@@ -33,6 +36,8 @@ def packing(head: bytes) -> str:
 
 def _is_tar_header(head: bytes) -> bool:
     """Go by the checksum: the header of `tar --label`, and that of the oldest format, lack the magic word."""
+    if not head[_CHECKSUM].strip(b" ")[:1].isdigit():  # tarfile takes an empty field for 0, which a signed sum can be
+        return False
     try:
         tarfile.TarInfo.frombuf(head[:HEAD], "utf-8", "replace")
     except tarfile.HeaderError:
