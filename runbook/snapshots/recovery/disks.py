@@ -40,7 +40,7 @@ from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import opened, readable
 from runbook.snapshots.recovery.stored_values import StoredValues
-from runbook.snapshots.wal import records, remote_reader
+from runbook.snapshots.wal import holes, records, remote_reader
 from runbook.snapshots.wal.entries import Entries
 from runbook.snapshots.wal.reader import Reader
 from runbook.snapshots.wal.remote_database import position_at_once, position_in, remote_database
@@ -94,6 +94,8 @@ class Disk(ABC):
 
     parallel = True
     """Whether it may be read in another thread."""
+    log_is_local = True
+    """Whether the last file of the log can be searched to its end without travelling again."""
     setup = identity.BY_KUBEADM
     peer_urls: frozenset[str] = frozenset()
     """Those of the member that is meant to run on it, if they are known."""
@@ -327,9 +329,9 @@ class Disk(ABC):
         if not log.last_index:
             raise _NoEntries(log.why or "there is no write-ahead log")
         self.shortened = log.tail is not Tail.CORRUPT and (size <= log.end.offset or size < self._end_of_torn(log))
-        if log.tail is Tail.TORN and self._continues(log):
-            return replace(log, tail=Tail.CORRUPT, why=f"{log.end.file} has a hole at byte {log.end.offset}")
-        return log
+        if log.tail is Tail.WHOLE and not self.log_is_local:
+            return log
+        return holes.judged(log, self._wal(log.end.file))
 
     def _end_of_torn(self, log: Log) -> int:
         """Return where the torn record would end; 0 if there is none."""
@@ -342,16 +344,7 @@ class Disk(ABC):
                 position += len(block)
                 if len(header) == records.HEADER:
                     break
-        size = int.from_bytes(header[:7], "little")
-        return log.end.offset + records.HEADER + size + -size % 8
-
-    def _continues(self, log: Log) -> bool:
-        """Return True if data follows the torn record. Then the record may have been synced, and damaged later."""
-        position, used = 0, 0
-        for block in self._wal(log.end.file):
-            used = position + filled if (filled := len(block.rstrip(b"\0"))) else used
-            position += len(block)
-        return used > self._end_of_torn(log)
+        return holes.end_of_next(log, header)
 
     def close(self) -> None:
         """Remove the copy of the log."""

@@ -26,6 +26,7 @@ _ONE_FILE = 100_000_000
 class KeptDisk(Disk):
     """A directory with ``member``, and one with the log. No etcd runs on them, so they do not change."""
 
+    log_is_local = False
     parallel = False  # the run's sessions belong to the engine's thread
 
     def __init__(self, hosts: Hosts, name: str, directory: str, logs: str, setup: Setup = BY_KUBEADM) -> None:

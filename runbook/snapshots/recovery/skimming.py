@@ -24,6 +24,7 @@ from runbook.snapshots.wal.remote_reader import Unanswered, Unreadable, command,
 from runbook.snapshots.wal.summary import Tail
 
 FIND = load(scripts.__file__, "find_bytes", "skimming.FIND")
+FIND_ZEROS = load(scripts.__file__, "find_zeros", "skimming.FIND_ZEROS")
 _WHOLE_FILE = 600.0
 """Seconds for a search through 8 GB on a slow disk."""
 
@@ -72,8 +73,15 @@ def _read_end(disk: HostDisk, serves: bool) -> bool:
         if log.tail is Tail.CORRUPT:
             return False
         if _last_request(disk, log.last_index) and (serves or log.first_index <= disk.applied + 1):
+            if not serves and _may_have_hole(disk, files[log.end.file].path, log.end.offset):
+                return False
             return disk.take_log(log).tail is not Tail.CORRUPT and disk.position.term <= log.last_term
     return False
+
+
+def _may_have_hole(disk: HostDisk, path: str, length: int) -> bool:
+    """Search the part that was not copied, too. A starting etcd takes any sector of zeros for the end of its log."""
+    return disk.ask(replace(command(FIND_ZEROS, path, str(length)), timeout=_WHOLE_FILE)).out.strip() != "none"
 
 
 def _last_request(disk: HostDisk, upto: int) -> tuple[int, int] | None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterator, Mapping
 
-from runbook.snapshots.wal import records
+from runbook.snapshots.wal import holes, records
 from runbook.snapshots.wal.reader import Reader, Sink
 from runbook.snapshots.wal.summary import Cut, Log
 
@@ -39,7 +39,11 @@ def longer_ends(lengths: Mapping[str, int], read: Callable[[str, int, int], byte
                     reader.begin(following)
                     reader.feed(content)
                 reader.finish()
-                yield reader.log(lengths)
+                log = reader.log(lengths)
+                if log.end.file == name:
+                    yield holes.judged(log, [data], start)
+                else:
+                    yield holes.judged(log, [content for file, content in later if file == log.end.file])
         if start:
             return
         later.insert(0, (name, data))

@@ -23,7 +23,7 @@ from runbook.snapshots.copying import shared_copy
 from runbook.snapshots.objects.nodes import nodes_in
 from runbook.snapshots.recovery import history, log_search, skimming, sources
 from runbook.snapshots.recovery.candidate import Relation, relation
-from runbook.snapshots.recovery.disks import HostDisk
+from runbook.snapshots.recovery.disks import CopiedDisk, HostDisk
 from runbook.snapshots.recovery.election import elect
 from runbook.snapshots.recovery.kept_disk import KeptDisk, read_kept_logs
 from runbook.snapshots.wal import log_end
@@ -65,6 +65,26 @@ def test_each_end_of_a_log_is_an_end_of_the_whole(size):
         assert entries == {index: data for index, data in written.items() if index >= log.first_index}
     last = files.files[files.name]
     assert list(ends(files.files | {files.name: last[:-1000] + b"?" + last[-999:]}))[-1][0].tail is Tail.CORRUPT
+
+
+@pytest.mark.parametrize("zeros", [512, 4096, 70_000, 250_000])
+@pytest.mark.parametrize("between_records", [False, True])
+@pytest.mark.parametrize("is_hole", [False, True])
+def test_the_end_and_the_whole_tell_a_hole_from_a_torn_write(tmp_path, zeros, between_records, is_hole):
+    files, at = wal.begun(), 0
+    for index in range(2, 20):
+        if index == 5:
+            at = wal.read(files.files).end.offset
+        files.entry(index, 2, wal.put(f"/{index}", "v" * 20_000)).state(2, 0, index)
+    at = at if between_records else at // 512 * 512 + 1024
+    data = files.files[files.name]
+    data = (data[:at] + bytes(zeros) + (data[at + zeros :] if is_hole else b"")).ljust(len(data), b"\0")
+    (tmp_path / "wal").mkdir()
+    (tmp_path / "wal" / files.name).write_bytes(data)
+    with contextlib.closing(CopiedDisk(tmp_path)) as whole:
+        whole.read_log()
+    end, _ = list(ends({files.name: data}))[-1]
+    assert (end, end.tail is Tail.CORRUPT) == (whole.log, is_hole)
 
 
 def renew(member, minute: int) -> None:
@@ -137,6 +157,16 @@ def test_position_and_end_cost_little(dead, host):
         whole.read_log()
     assert (position_at_once(disk.ask, disk.database_path), disk.log.end) == (whole.position, whole.log.end)
     assert disk.verify().state == "unknown"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("host", ["bare"], indirect=True)
+def test_a_hole_long_before_the_end_is_a_reason_to_read_all(dead, host, tmp_path):
+    subprocess.run(["cp", "-a", "--sparse=always", dead.data, tmp_path / "holed"], check=True)
+    with next(tmp_path.glob("holed/member/wal/*.wal")).open("r+b") as file:
+        file.seek(1 << 20)
+        file.write(bytes(512))
+    assert not skimming.skim(host.disk(tmp_path / "holed"), serves=False)
 
 
 @pytest.mark.slow
