@@ -7,5 +7,7 @@ copy=$2
 shift 2
 rm -f -- "$copy"
 touch -- "$copy"
-[ "$#" = 0 ] || test "$@" || exit 0
-if [ -e "$file" ]; then cat -- "$file" > "$copy"; fi
+if [ "$#" = 0 ] || test "$@"; then
+  if [ -e "$file" ]; then cat -- "$file" > "$copy"; fi
+fi
+sync -d -- "$copy" "${copy%/*}"

@@ -1,30 +1,42 @@
-# Arguments: a file, its copy from begin_edit.sh, the edited text, where to keep the first version or "". An empty text
-# means that nothing changes. The new file is written under a hidden name, which the kubelet ignores.
+# Arguments: a file, its copy from begin_edit.sh, the edited text, where to keep the first version or "", and the
+# condition of begin_edit.sh. An empty text means that nothing changes, but only if the copy has the file's text.
+# The new file is written under a hidden name, which the kubelet ignores.
 # An undo finds nothing to change if the edit was cut off, and must still remove its partial files.
 
 set -eu
 file=$1
-if [ -L "$1" ] && [ -e "$1" ]; then file=$(readlink -f -- "$1"); fi
+copy=$2
+edited=$3
+first=$4
+shift 4
+if [ -L "$file" ] && [ -e "$file" ]; then file=$(readlink -f -- "$file"); fi
 part=${file%/*}/.${file##*/}.part
 if [ -e "$part" ]; then rm -f -- "$part"; fi
-if [ -n "$4" ]; then rm -f -- "$4.part"; fi
-if [ -s "$3" ]; then
-  now=$(cat -- "$file")
-  before=$(cat -- "$2")
-  [ "$now" = "$before" ] || {
-    echo "$1 was changed while runbook was editing it, so it is left as it is" >&2
-    exit 1
-  }
-  if [ -n "$4" ] && [ ! -e "$4" ]; then
-    cp -a -- "$file" "$4.part"
-    sync -d -- "$4.part"
-    mv -T -- "$4.part" "$4"
-    sync -d -- "${4%/*}"
+if [ -n "$first" ]; then rm -f -- "$first.part"; fi
+now=
+if [ "$#" = 0 ] || test "$@"; then
+  if [ -e "$file" ]; then now=$(cat -- "$file"); fi
+fi
+before=$(cat -- "$copy")
+if [ -n "$now" ] && [ -z "$before" ] || [ ! -e "$edited" ]; then
+  echo "the host has lost runbook's working copy of $file, perhaps in a power cut, so the file is not edited yet" >&2
+  exit 1
+fi
+[ "$now" = "$before" ] || {
+  echo "$file was changed while runbook was editing it, so it is left as it is" >&2
+  exit 1
+}
+if [ -s "$edited" ]; then
+  if [ -n "$first" ] && [ ! -e "$first" ]; then
+    cp -a -- "$file" "$first.part"
+    sync -d -- "$first.part"
+    mv -T -- "$first.part" "$first"
+    sync -d -- "${first%/*}"
   fi
   cp -a -- "$file" "$part"
-  cat -- "$3" > "$part"
+  cat -- "$edited" > "$part"
   sync -d -- "$part"
   mv -T -- "$part" "$file"
   sync -d -- "${file%/*}"
 fi
-rm -f -- "$2" "$3" "$3.proven"
+rm -f -- "$copy" "$edited" "$edited.proven"

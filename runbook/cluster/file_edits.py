@@ -11,6 +11,7 @@ from runbook.model.step import Action, Command, Target, Upload
 
 BEGIN_EDIT = load(__file__, "BEGIN_EDIT")
 END_EDIT = load(__file__, "END_EDIT")
+IF_THERE = load(__file__, "IF_THERE")
 REPLACE_FILE = load(__file__, "replace_file")
 """Shell functions for scripts that replace several files."""
 
@@ -40,5 +41,20 @@ def edit_file(
     return [
         script(BEGIN_EDIT, path, old, *only_if, timeout=wait),
         Upload(new, "", f"{path} {how}", timeout=wait, printed_by=shown, through=through),
-        script(END_EDIT, path, old, new, keep, timeout=wait),
+        script(END_EDIT, path, old, new, keep, *only_if, timeout=wait),
     ]
+
+
+def edit_and_check(n: Target, path: str, how: str, change: Callable[[str], str], *, keep: str = "") -> list[Action]:
+    """Like :func:`edit_file`, and then read the file again. For a step that starts a service before its own probe."""
+
+    def check(text: str) -> str:
+        if text and change(text) != text:
+            raise ParseError("the edit is not in the file, so nothing is started with it")
+        return ""
+
+    wait = n.plan.timeouts.command
+    shown = script(IF_THERE, path, timeout=wait, changes=False)
+    mark = f"the mark that {path} is {how}"
+    checked = Upload(in_run(n, "edit.checked"), "", mark, timeout=wait, printed_by=shown, through=check)
+    return [*edit_file(n, path, how, change, keep=keep), checked]

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from runbook.cluster import clients
 from runbook.cluster.commands import in_run, script
+from runbook.cluster.file_edits import IF_THERE
 from runbook.model.step import Action, Command, Target, Upload
-from runbook.supervisors.kubeadm import kubelet, scripts
+from runbook.supervisors.kubeadm import kubelet
 from runbook.supervisors.kubeadm.capture import ASKING
 from runbook.supervisors.static_pods import blank_host
 
@@ -36,7 +37,7 @@ def _setting(n: Target, path: str, *keys: str) -> Upload:
     return Upload(
         *(in_run(n, keys[-1]), "", f"{keys[-1]} of {path}"),
         timeout=wait,
-        printed_by=script(scripts.IF_THERE, path, timeout=wait, changes=False),
+        printed_by=script(IF_THERE, path, timeout=wait, changes=False),
         through=lambda text: kubelet.setting(text, *keys),
     )
 

@@ -10,7 +10,7 @@ from runbook.base import untrusted
 from runbook.base.untrusted import whole
 from runbook.cluster import etcd_config, ports, repair_files
 from runbook.cluster.commands import guarded, in_run, look, script, silent, yes
-from runbook.cluster.file_edits import edit_file
+from runbook.cluster.file_edits import edit_and_check, edit_file
 from runbook.cluster.host_config import HostConfig
 from runbook.cluster.tools import with_crictl
 from runbook.model import data_places
@@ -286,7 +286,9 @@ class StaticPods(Mover):
         saved, config = self._places[1], repair_files.config_file(self.n.plan, self.n.name)
         first = f"{saved}/config.before" if config else f"{saved}/etcd.yaml.before"
         change = partial(edits.mended, members=members, is_config=bool(config))
-        actions = edit_file(self.n, config or f"{saved}/etcd.yaml", etcd_config.mending(members), change, keep=first)
+        actions = edit_and_check(
+            self.n, config or f"{saved}/etcd.yaml", etcd_config.mending(members), change, keep=first
+        )
         return [guarded(one, repair_scripts.IF_SAVED, saved) for one in actions] if config else actions
 
     def etcd_mended(self, members: str = "") -> Probe:

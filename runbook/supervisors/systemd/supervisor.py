@@ -11,7 +11,7 @@ from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd_config, repair_files
 from runbook.cluster.clients import peer_port
 from runbook.cluster.commands import in_run, script, yes
-from runbook.cluster.file_edits import edit_file
+from runbook.cluster.file_edits import edit_and_check
 from runbook.cluster.host_config import HostConfig
 from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD
 from runbook.model.step import NOTHING, Action, Command, Probe, Result, probe
@@ -231,7 +231,7 @@ class Units(Editor):
         change = partial(etcd_config.mended, members=members)
         return [
             self._script(scripts.LINK_CONFIG, *words, link),
-            *edit_file(self.n, link, etcd_config.mending(members), change, keep=f"{self._saved}/config.before"),
+            *edit_and_check(self.n, link, etcd_config.mending(members), change, keep=f"{self._saved}/config.before"),
             self._script(scripts.EDIT, *words, members),
         ]
 

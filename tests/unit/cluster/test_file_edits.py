@@ -6,10 +6,12 @@ from pathlib import Path
 import pytest
 
 from runbook.base.untrusted import from_yaml
-from runbook.cluster.file_edits import END_EDIT, edit_file
+from runbook.cluster.commands import script
+from runbook.cluster.file_edits import BEGIN_EDIT, END_EDIT, edit_and_check, edit_file
 from runbook.model.step import RunInputs, Target
+from runbook.procedures.etcd.moving.actions import FETCH_CONFIG_MAPS
 from tests.fake.sessions import plan
-from tests.support.acting import act
+from tests.support.acting import act, run
 
 
 @pytest.fixture
@@ -58,3 +60,27 @@ def test_the_undo_of_an_edit_that_was_cut_off_leaves_no_partial_file(n, tmp_path
     assert act([*before, cut]).code == 9
     assert act(edit_file(n, str(file), "", str.lower, keep=first, only_if=("-e", first))).ok
     assert (file.read_text(), list(tmp_path.rglob("*.part"))) == ("a", [])
+
+
+@pytest.mark.parametrize(
+    ("after", "name", "left"),
+    [(1, "old", b""), (1, "old", bytes(3)), (1, "old", b"A"), (1, "old", None), (2, "new", b""), (2, "new", None)],
+)
+def test_a_working_file_that_a_power_cut_has_lost_fails_the_step(n, tmp_path, after, name, left):
+    (file := tmp_path / "file").write_text("Abc")
+    actions = edit_and_check(n, str(file), "", str.upper)
+    assert act(actions[:after]).ok
+    (lost := Path(n.run_dir, f"edit.{name}")).unlink()
+    if left is not None:
+        lost.write_bytes(left)
+    assert not act(actions[after : after + 2]).ok
+    assert (act(actions).ok, file.read_text()) == (True, "ABC")
+
+
+def test_working_copies_are_synced_with_their_text(tmp_path):
+    (file := tmp_path / "file").write_text("text\n")
+    sync = 'sync() { shift 2; for one; do cat "$one" || echo "$one"; done; }'
+    copied = run(script(sync + BEGIN_EDIT, str(file), f"{tmp_path}/copy", timeout=9))
+    assert copied.out.split() == ["text", str(tmp_path)]
+    fetched = run(script(sync + FETCH_CONFIG_MAPS, "0", f"{tmp_path}/maps", "a/b", "sh", "-c", "echo map", timeout=9))
+    assert fetched.out.split() == ["map", f"{tmp_path}/maps", str(tmp_path)]

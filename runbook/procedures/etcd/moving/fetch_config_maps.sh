@@ -5,5 +5,7 @@ into=$1 maps=$2
 shift 2
 mkdir -p -- "$into" || exit 1
 for map in $maps; do
-  patiently "$@" get configmap "${map#*/}" -n "${map%/*}" --ignore-not-found -o json > "$into/${map#*/}"
+  patiently "$@" get configmap "${map#*/}" -n "${map%/*}" --ignore-not-found -o json > "$into/${map#*/}" || exit 1
+  sync -d -- "$into/${map#*/}" || exit 1
 done
+sync -d -- "$into" "${into%/*}"

@@ -11,7 +11,7 @@ from runbook.base.shell import load
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd_config
 from runbook.cluster.commands import guarded, in_run, look, script, silent
-from runbook.cluster.file_edits import edit_file
+from runbook.cluster.file_edits import edit_and_check
 from runbook.cluster.tools import with_crictl
 from runbook.model.repairs import RevertManifests
 from runbook.model.services import COMPONENTS
@@ -83,7 +83,7 @@ def start_replaced(n: Target) -> list[Action]:
     def mended(text: str) -> str:
         return edits.mended(text) if Manifest(text).pod else text
 
-    edit = edit_file(n, in_run(n, f"{REPLACED}/etcd.yaml"), etcd_config.mending(""), mended)
+    edit = edit_and_check(n, in_run(n, f"{REPLACED}/etcd.yaml"), etcd_config.mending(""), mended)
     return [*edit, _put_in_place(n, REPLACED)]
 
 
