@@ -151,7 +151,7 @@ class Alarm:
     kind: str
 
 
-_ALARMS = {0: "NONE", 1: "NOSPACE", 2: "CORRUPT"}  # etcdserverpb.AlarmType
+ALARMS = {0: "NONE", 1: "NOSPACE", 2: "CORRUPT"}  # etcdserverpb.AlarmType
 
 
 def alarms(text: str) -> tuple[Alarm, ...]:
@@ -161,7 +161,7 @@ def alarms(text: str) -> tuple[Alarm, ...]:
     found = []
     for a in top.children("alarms"):
         try:
-            kind = _ALARMS.get(a.number("alarm", 0), f"alarm {a.number('alarm', 0)}")
+            kind = ALARMS.get(a.number("alarm", 0), f"alarm {a.number('alarm', 0)}")
         except ParseError:
             kind = a.text("alarm")
         found.append(Alarm(a.number("memberID", 0), kind))

@@ -15,7 +15,7 @@ from runbook.checks.runner import inspect
 from runbook.engine import newer_writes, workers
 from runbook.engine.context import Review, RunContext
 from runbook.engine.probing import ask_before, ask_once, ask_until
-from runbook.guidance import explanation, run_commands
+from runbook.guidance import before_the_run, explanation, run_commands
 from runbook.guidance.findings import decisive, telling
 from runbook.guidance.host_facts import together
 from runbook.model.absent import may_be_absent
@@ -188,7 +188,7 @@ class Executor:
 
     def _check(self, step: CheckStep) -> list[Finding]:
         before = replace(workers.before(self.context.past), required=step.phase is Phase.VERIFY)
-        bound = replace(self.bound, workers=before)
+        bound = replace(self.bound, workers=before, alarms=before_the_run.alarms(self.context.past))
         found = inspect(step.checks, self.plan, bound, self.hosts, self._checked(step), self.clock)
         return decisive(found)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from runbook.checks.repair.alarms import noted
 from runbook.checks.repair.newer_data import NewerData
 from runbook.checks.repair.quorum import Quorum
 from runbook.model.events import Event
@@ -22,6 +23,11 @@ class Voters:
 
 def _findings(past: RunState) -> list[Finding]:
     return [Finding.of_line(line) for line in past.lines if line["event"] == Event.FINDING]
+
+
+def alarms(past: RunState) -> frozenset[str] | None:
+    """Return etcd's alarms before a repair; None if the run has not noted them."""
+    return noted(_findings(past))
 
 
 def had_no_data(past: RunState) -> bool:

@@ -141,6 +141,11 @@ class Repair:
         return self.leaves or self.joins
 
     @property
+    def disarms(self) -> str:
+        """The alarm that must be off afterwards; "" for none."""
+        return ""
+
+    @property
     def discards_history(self) -> bool:
         """True if a person has chosen to give up the writes that only the target has."""
         return False

@@ -138,6 +138,10 @@ class ClearAlarm(Repair):
     def defragments(self) -> bool:
         return self.target == NOSPACE
 
+    @property
+    def disarms(self) -> str:
+        return self.target
+
     def notices(self, plan: ItsPlan) -> Iterator[str]:
         yield "each member pauses while it defragments; writes fail until the alarm is disarmed"
 

@@ -284,6 +284,8 @@ class RunInputs:
     """The run has etcdctl and etcdutl in its own directory. Runs of 0.2.0 have only uploaded tools there."""
     workers: WorkersBefore = field(default_factory=WorkersBefore)
     """Filled in only for the checks."""
+    alarms: frozenset[str] | None = None
+    """Likewise: etcd's alarms before a repair. None in a run of 0.4.0 or earlier, which has not noted them."""
 
     @property
     def known(self) -> bool:

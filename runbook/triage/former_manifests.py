@@ -74,10 +74,11 @@ class FormerManifests:
         }
         if not targets:
             return s
+        statuses = [one.member.status for one in s.facts.hosts if one.member and one.member.status]
         tell("former manifests")
         with contextlib.closing(connect(list(targets.values()), Claim(0))) as hosts:
             found = tuple(
-                replace(one, former=self._on(Host.among(hosts, targets[one.name]), s, one, version))
+                replace(one, former=self._on(Host.among(hosts, targets[one.name], statuses), s, one, version))
                 if one.name in targets
                 else one
                 for one in s.facts.hosts

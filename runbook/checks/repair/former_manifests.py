@@ -56,11 +56,14 @@ class FormerManifests(Check, id="FormerManifests"):
         targets = repair_order.subjects(plan.repair)
         configs = {name: config_of(plan, plan.node(name), asked[name][0]) for name in asked if name not in targets}
         others = {name: config.api for name, config in configs.items() if config.api}
+        said = [
+            one for _, (_, own, _, every) in heard(answers, plan.members) for one in statuses(own) + statuses(every)
+        ]
         found: list[Finding] = []
         for at, name in enumerate(targets):
             if name not in asked:
                 continue
-            host = Host.among(hosts, Target(plan, bound, plan.node(name)))
+            host = Host.among(hosts, Target(plan, bound, plan.node(name)), said)
             try:
                 changes, objections = _judged(host, others)
             except ParseError as error:

@@ -30,6 +30,10 @@ class EtcdHealthy(Check, id="EtcdHealthy"):
         """The members were healthy before the API servers started, so the time for a quorum is enough."""
         return plan.timeouts.quorum
 
+    def afterwards(self) -> Check:
+        """Etcd raises NOSPACE only at a write, which may come while the other checks wait."""
+        return _StillNoAlarm()
+
     def asks(self, n: Target) -> Sequence[Command]:
         """Each member's view of the cluster; one of them also gets the hashes of all members."""
         if not is_member(n):
@@ -55,6 +59,20 @@ class EtcdHealthy(Check, id="EtcdHealthy"):
                     node.name,
                     f"{plural(len(n.present), 'etcd member')} in one cluster, with the same data and no alarm",
                 )
+
+
+class _StillNoAlarm(Check, id="EtcdHealthy"):
+    """Etcd has no alarm after all other checks."""
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        return [etcdctl(n, "alarm", "list", "-w", "json")] if is_member(n) else ()
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """The list goes through Raft, so one member's answer is enough."""
+        asked = [(node, result) for node, (result,) in heard(answers, plan.members)]
+        for node, result in [(node, result) for node, result in asked if result.ok] or asked:
+            if saw := str(total(member_view.alarms, Target(plan, bound, node))(result)):
+                yield self.blocks(node.name, saw, "type `runbook triage`")
 
 
 def _hashes_of_all(n: Target) -> Command:

@@ -142,6 +142,8 @@ ControlPlaneNodes:
   rollback: Members, Peers and ApiServersListed find a control plane that has joined since.
 Quorum SameData NewcomerFits BlankHosts:
   restores: All members begin anew from one snapshot, and none joins.
+AlarmsBefore:
+  restores: Any alarm fails the verification of a restore.
 SameData:
   restart renewCertificates prepareRestore fence: It copies no member's data, and disarms no alarm.
 NewcomerFits BlankHosts:

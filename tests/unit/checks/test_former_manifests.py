@@ -10,6 +10,7 @@ from functools import cache
 
 import pytest
 
+from runbook.checks.preflight.members import statuses
 from runbook.checks.repair.former_manifests import FormerManifests
 from runbook.lab.layout import make_hosts
 from runbook.lab.manifests import manifests
@@ -37,6 +38,7 @@ def flag(text):
 
 
 KEYS = flag("--encryption-provider-config=/etc/kubernetes/pki/keys.yaml")
+SMALL_QUOTA = flag("--quota-backend-bytes=8192")
 
 
 @cache
@@ -49,7 +51,7 @@ class Machine:
     """Scripts that only read files run here. What they would ask of services is answered from the attributes."""
 
     kubelet, encrypted, keys_differ, api_ready = "v1.30.14", False, False, False
-    nodes = 1
+    nodes, statuses = 1, Result(1)
 
     def __init__(self, root):
         self.root = root
@@ -101,7 +103,7 @@ class Machine:
 
     def findings(self, more=""):
         n, check = self.target(more), FormerManifests()
-        examined = check.examine(n.plan, n.bound, {"m1": (Result(1),) * 4}, self)
+        examined = check.examine(n.plan, n.bound, {"m1": (*[Result(1)] * 3, self.statuses)}, self)
         return list(check.judge(n.plan, n.bound, {"": examined}))
 
     def blocking(self, more=""):
@@ -109,7 +111,7 @@ class Machine:
 
     def chosen(self, failing, *texts):
         copies = [questions.Copy(str(age), text, age, age) for age, text in enumerate(texts)]
-        search = Search(questions.Host(self.target(), self.answer), copies, failing)
+        search = Search(questions.Host(self.target(), self.answer, statuses(self.statuses)), copies, failing)
         return {change.name: copy.current_ago for change, copy in search.chosen().items()}
 
 
@@ -132,6 +134,11 @@ BY_VARIABLE = ("    image:", "    env: [{name: ETCD_FORCE_NEW_CLUSTER, value: 't
         ("etcd", [], [("3.6.4", "3.7.1")], "etcd-version"),
         ("etcd", [], [("3.6.4-0", "old")], "etcd-version"),
         ("etcd", [], [flag("--force-new-cluster")], "destroys-data"),
+        ("etcd", [TYPO], [SMALL_QUOTA], "quota"),
+        ("etcd", [], [BY_VARIABLE, ("FORCE_NEW_CLUSTER, value: 'true'", "QUOTA_BACKEND_BYTES, value: '9'")], "quota"),
+        ("etcd", [SMALL_QUOTA, TYPO], [SMALL_QUOTA], ""),
+        ("etcd", [], [flag("--quota-backend-bytes=-1")], ""),
+        ("etcd", [], [flag("--quota-backend-bytes=8000000")], ""),
         ("etcd", [], [BY_VARIABLE], "destroys-data"),
         ("etcd", [], [("--data-dir=/var/lib/etcd", "--data-dir=/data")], "destroys-data"),
         ("etcd", [], [("10.0.1.10", "10.0.1.11")], "other-host"),
@@ -156,6 +163,25 @@ def test_one_manifest(machine, name, now, former, reference):
     machine.edit("now", name, *now)
     machine.edit("former", name, *former)
     assert list(machine.blocking())[:1] == ([f"revert-{reference}"] if reference else [])
+
+
+def test_the_default_quota_is_too_small_beside_peers_that_have_outgrown_it(machine):
+    machine.edit("now", "etcd", TYPO)
+    peer = {"header": {"cluster_id": 1, "member_id": 2}, "leader": 2, "dbSize": 3 << 30}
+    machine.statuses = Result(0, json.dumps([{"Endpoint": "m2", "Status": peer}]))
+    assert list(machine.blocking()) == ["revert-quota"]
+    small, raised = (
+        machine.edit("former", "etcd"),
+        machine.edit("former", "etcd", flag(f"--quota-backend-bytes={8 << 30}")),
+    )
+    assert not machine.blocking()
+    assert machine.chosen({"etcd": ""}, small, raised) == {"etcd": 1}
+
+
+@pytest.mark.parametrize("name", ["authorization-mode", "service-account-issuer", "service-cluster-ip-range"])
+def test_another_setting_for_access_warns(machine, name):
+    machine.edit("former", API, flag(f"--{name}=other"))
+    assert [one.severity for one in machine.findings() if name in one.saw] == [Severity.WARNS]
 
 
 def test_a_finished_upgrade_goes_back_whole_by_one_version_and_after_its_kubelet(machine):

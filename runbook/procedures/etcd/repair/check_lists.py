@@ -18,6 +18,7 @@ from runbook.checks.preflight.services_start import ServicesStart
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.preflight.workspace_programs import WorkspacePrograms
+from runbook.checks.repair.alarms import AlarmsBefore, NoNewAlarm
 from runbook.checks.repair.blank_hosts import BlankHosts
 from runbook.checks.repair.certificates import MemberCertificates
 from runbook.checks.repair.fences import FencedAddress, FenceSafe, StaysFenced
@@ -63,6 +64,7 @@ REPAIR = CheckList(
         FenceSafe(),
         StaysFenced(),
         Quorum(),
+        AlarmsBefore(),
         SameData(),
         NewerData(),
         Renewal(),
@@ -85,6 +87,7 @@ REPAIRED = CheckList(
     (
         StillReachable(),
         Repaired(),
+        NoNewAlarm(),
         Moved(),
         WorkersFollow(),
         FencedAddress(),
@@ -101,12 +104,14 @@ REVERT = CheckList(
     (
         *(Reachable(), Locks(), Clocks(), OtherJobs(), OtherManifests(), DisksWork(), StaysFenced(), FormerManifests()),
         *(OwnData(), Quorum(), DataDisk(), WorkspaceOwner(), WorkspacePrograms(), Webhooks(), NewerVersions()),
+        AlarmsBefore(),
     ),
 )
 """Before manifests are reverted. The other checks of a repair would judge the faulty manifests that it replaces."""
 
-UNDELETE = CheckList("undelete", (Reachable(), Locks(), Undeletable(), WorkspaceOwner(), Webhooks()))
+UNDELETE = CheckList("undelete", (Reachable(), Locks(), Undeletable(), AlarmsBefore(), WorkspaceOwner(), Webhooks()))
 UNDELETED = CheckList(
-    "undeleted", (StillReachable(), Undeleted(), UndeletedWork(), Secrets(), Rbac(), OwnChecks(), HeldBack())
+    "undeleted",
+    (StillReachable(), Undeleted(), UndeletedWork(), NoNewAlarm(), Secrets(), Rbac(), OwnChecks(), HeldBack()),
 )
 """The same two for a repair that changes no host."""

@@ -12,6 +12,7 @@ from functools import cache, cached_property
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError, whole
 from runbook.cluster import clients
+from runbook.cluster.etcd import EndpointStatus
 from runbook.hosts.commands import ask, script
 from runbook.model.sequels import ask_one
 from runbook.model.services import COMPONENTS
@@ -96,15 +97,18 @@ def _logs(directory: str) -> Command:
 
 
 class Host:
-    """Asks only what a rule needs, and each question once. Everything raises ParseError if the host does not answer."""
+    """Asks only what a rule needs, and each question once. Everything raises ParseError if the host does not answer.
 
-    def __init__(self, n: Target, asked: Callable[[Command], Result]) -> None:
-        self.n, self._asked = n, cache(asked)
+    ``statuses`` are those of all members that answer.
+    """
+
+    def __init__(self, n: Target, asked: Callable[[Command], Result], statuses: Sequence[EndpointStatus] = ()) -> None:
+        self.n, self._asked, self.statuses = n, cache(asked), statuses
 
     @classmethod
-    def among(cls, hosts: Hosts, n: Target) -> Host:
+    def among(cls, hosts: Hosts, n: Target, statuses: Sequence[EndpointStatus]) -> Host:
         """Return one of the connected hosts."""
-        return cls(n, lambda command: hosts.ask({n.name: [command]})[n.name][0])
+        return cls(n, lambda command: hosts.ask({n.name: [command]})[n.name][0], statuses)
 
     def _ask(self, command: Command) -> Result:
         if (answer := ask_one(self._asked, command)).unknown:
@@ -193,6 +197,13 @@ class Host:
     def newer_databases(self, data_dir: str, others: Sequence[str]) -> list[str]:
         """Return the directories with a database that was written later than this one."""
         return self._ask(script(NEWER_DATABASES, data_dir, *(one for one in others if not host_path(one)))).out.split()
+
+    def database_size(self, data_dir: str) -> int:
+        """Return the bytes that etcd compares with its quota; 0 if there is no readable database."""
+        try:
+            return remote_database.remote_database(self._ask, f"{data_dir}/member/snap/db").meta.size
+        except (NotBolt, remote_reader.Unreadable):
+            return 0
 
     def position(self, data_dir: str) -> Position | None:
         """Return how far the database in this directory is; None if there is no readable one."""

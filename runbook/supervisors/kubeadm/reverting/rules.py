@@ -4,19 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from runbook.base.text import listed
+from runbook.base.text import listed, size
 from runbook.cluster.tested_versions import Series, series
 from runbook.hosts.commands import ssh_command
 from runbook.model.network_address import host_and_port
 from runbook.model.services import API_SERVER, CLIENTS, CONTROLLERS, ETCD, KUBE_SYSTEM
 from runbook.supervisors.kubeadm.reverting.change import Change, Manifest, Objection
 from runbook.supervisors.kubeadm.reverting.host import Host
-from runbook.supervisors.static_pods import etcd_pod
+from runbook.supervisors.static_pods import etcd_pod, host_config
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 UNUSABLE, OTHER_HOST, NO_IMAGE = "revert-unusable", "revert-other-host", "revert-image-missing"
 ENCRYPTION, DESTROYS, OTHER_DATA = "revert-drops-encryption", "revert-destroys-data", "revert-other-data"
 SKEW, ETCD_VERSION = "revert-version-skew", "revert-etcd-version"
+QUOTA = "revert-quota"
 MEANINGS = {
     DESTROYS: (
         "With this manifest, etcd would drop the other members, discard data, or start an empty cluster.",
@@ -42,6 +43,10 @@ MEANINGS = {
         "A former manifest has the address or the name of another host.",
         "Use a copy of this host's own manifest.",
     ),
+    QUOTA: (
+        "The database has outgrown the quota of the former etcd, or nearly so. One such member stops all writes.",
+        "Raise `--quota-backend-bytes` in the copy, or correct the present manifest by hand.",
+    ),
     UNUSABLE: (
         "A former manifest is invalid, or needs a file that is gone.",
         "Correct the copy, name another one, or leave it out with `components`.",
@@ -53,7 +58,13 @@ MEANINGS = {
 }
 """The cause and the remedy of each reference, for the manual."""
 KEYS = "encryption-provider-config"
+_QUOTA_FLAG = "quota-backend-bytes"
 _ANOTHER = "correct that copy, name another one as `from`, or leave it out with `components`"
+_ACCESS = {
+    "authorization-mode": "other requests may be allowed or refused",
+    "service-account-issuer": "the pods' tokens may be refused",
+    "service-cluster-ip-range": "the Services' addresses may be out of range",
+}
 _IN_IMAGES = ("/etc/ssl/", "/usr/")
 """Where an image may have a file of its own."""
 
@@ -94,6 +105,7 @@ def of_one(host: Host, change: Change) -> list[Objection]:
             *_has_data(host, str(change), pod),
             *_etcd_version(host, change, pod),
             *_among_peers(host, change, pod),
+            *_quota(host, change, pod),
         ]
     if change.name == API_SERVER:
         found += _api_server(host, change, pod)
@@ -166,6 +178,25 @@ def _api_server(host: Host, change: Change, pod: StaticPod) -> Iterator[Objectio
         if present.pod and pod.flag(flag) != present.flag(flag):
             saw = f"{change} sets --{flag} to {pod.flag(flag) or 'its default'}, so it may serve other data"
             yield Objection(OTHER_DATA, saw, "make sure that the cluster's data is there", blocks=False)
+    for flag, danger in _ACCESS.items():
+        if (present.pod or present.flag(flag)) and pod.flag(flag) != present.flag(flag):
+            saw = f"{change} changes --{flag} to {pod.flag(flag) or 'its default'}, so {danger}"
+            yield Objection("", saw, "make sure that the cluster has last worked with that value", blocks=False)
+
+
+def _quota(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
+    """One member above its quota raises NOSPACE for all. A member that is behind grows to the size of its peers."""
+    if not (quota := host_config.member(pod, host.n.node.paths.manifests).quota):
+        return
+    writing = [one.db_size for one in host.statuses if one.leader and not one.alarms]
+    database = max(host.database_size(pod.data_dir) if pod.data_dir else 0, min(writing, default=0))
+    stays = bool(change.present.text) and pod.flag(_QUOTA_FLAG) == change.present.flag(_QUOTA_FLAG)
+    saw = f"{change} gives etcd a quota of {size(quota)}, and the database has {size(database)}"
+    do = f"raise --{_QUOTA_FLAG} in that copy, or correct the present manifest"
+    if database >= quota:  # a cluster that is full with either manifest must start before it can be compacted
+        yield Objection(QUOTA, f"{saw}: all writes would fail", do, blocks=bool(writing) or not stays)
+    elif database >= 0.8 * quota and not stays:
+        yield Objection(QUOTA, f"{saw}: writes may soon fail", do, blocks=False)
 
 
 def _has_data(host: Host, what: str, pod: StaticPod) -> Iterator[Objection]:

@@ -1,0 +1,76 @@
+"""An alarm that arises during a run fails its verification, also if it arises while other checks wait."""
+
+import json
+import time
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from runbook.checks.repair.alarms import AlarmsBefore, NoNewAlarm, noted
+from runbook.checks.runner import inspect
+from runbook.checks.verify.etcd import EtcdHealthy
+from runbook.model.check import CheckList
+from runbook.model.finding import Severity
+from runbook.model.step import Result, RunInputs, Target
+from runbook.procedures.etcd.repair.sequence import OWN_CHECKS, CheckRepair, VerifyRepair
+from tests.fake import sessions
+from tests.support.acting import run
+from tests.support.repair_plans import plan
+from tests.support.snapshot_file import keyspace
+from tests.unit.checks.test_repair_quorum import status
+
+WELL, SILENT = status(1), Result(1)
+FULL, CORRUPT = (status(1, errors=(f"memberID:1 alarm:{kind} ",)) for kind in ("NOSPACE", "CORRUPT"))
+
+
+def findings(check, made, *said, alarms=None):
+    """Etcdctl gives these answers in turn."""
+    left, bound = list(said), RunInputs(run="r", alarms=alarms)
+    n = Target(made, bound, made.nodes[0])
+    hosts = SimpleNamespace(
+        ask=lambda asks: {"m1": [left.pop(0) if c in check.asks(n) else run(c) for c in asks["m1"]]}
+    )
+    return inspect(CheckList("", (check,)), made, bound, hosts, [n], time)
+
+
+@pytest.mark.parametrize(
+    ("entry", "before", "after", "severity"),
+    [
+        ("restart: m1", WELL, (WELL, WELL), Severity.OK),
+        ("restart: m1", WELL, (FULL,), Severity.BLOCKS),
+        ("restart: m1", WELL, (WELL, FULL), Severity.BLOCKS),
+        ("restart: m1", FULL, (FULL, FULL), Severity.OK),
+        ("restart: m1", FULL, (CORRUPT,), Severity.BLOCKS),
+        ("restart: m1", WELL, (SILENT, SILENT), Severity.WARNS),
+        ("restart: m1", None, (FULL, FULL), Severity.WARNS),
+        ("clearAlarm: NOSPACE", FULL, (FULL,), Severity.BLOCKS),
+        ("replace: m3", CORRUPT, (CORRUPT,), Severity.BLOCKS),
+    ],
+)
+def test_a_repair(entry, before, after, severity):
+    made = plan(entry, 3)
+    alarms = noted(findings(AlarmsBefore(), made, before) if before else ())
+    assert [one.severity for one in findings(NoNewAlarm(), made, *after, alarms=alarms)] == [severity]
+
+
+def test_a_stopped_member_has_its_alarm_on_disk(tmp_path):
+    (node,) = (made := plan("restart: m1", 1)).nodes
+    made = replace(made, nodes=(replace(node, paths=replace(node.paths, data_dir=str(tmp_path))),))
+    assert noted(findings(AlarmsBefore(), made, SILENT)) == set()
+    (tmp_path / "member/snap").mkdir(parents=True)
+    (tmp_path / "member/snap/db").write_bytes(keyspace([(2, b"k", b"v")], alarm={b"\x08\x07\x10\x01": b""}))
+    assert noted(findings(AlarmsBefore(), made, SILENT)) == {"NOSPACE"}
+
+
+def test_every_repair_looks_before_and_after():
+    for first, last in ((CheckRepair, VerifyRepair), *OWN_CHECKS.values()):
+        assert AlarmsBefore in map(type, first.checks)
+        assert NoNewAlarm in map(type, last.checks)
+
+
+@pytest.mark.parametrize("alarms", [[], [{"memberID": 1, "alarm": 1}]])
+def test_a_restore_looks_again_at_the_end(alarms):
+    said = Result(0, json.dumps({"header": {"cluster_id": 1, "member_id": 1}, "alarms": alarms}))
+    found = findings(EtcdHealthy().afterwards(), sessions.plan(), said)
+    assert [(one.check, one.severity) for one in found] == [("EtcdHealthy", Severity.BLOCKS) for _ in alarms]
