@@ -81,6 +81,8 @@ class HostSurvey:
     secrets: Mapping[str, int] = field(default_factory=dict)
     kubeadm: Mapping[str, str] = field(default_factory=dict)
     backups: tuple[Backup, ...] = ()
+    exposed_backups: tuple[Backup, ...] = ()
+    """Those that an unprivileged account could have written. They are named, but never chosen or suggested."""
     broken_links: tuple[str, ...] = ()
     """Those in the usual directories for backups."""
     backup_disks: tuple[Mount, ...] = ()
@@ -394,7 +396,7 @@ def round_three(
             mine["snapshot"] = asks.snapshot_status(n, snapshot[1], 30)
         # Last, also among the parallel questions: a dead mount may hang.
         mine["backups"] = replace(
-            script(asks.BACKUPS, *asks.DIRECTORIES, timeout=asks.QUICK), parallel=True, large=True
+            script(asks.BACKUPS, s.paths.data_dir, *asks.DIRECTORIES, timeout=asks.QUICK), parallel=True, large=True
         )
     return found
 
@@ -429,9 +431,11 @@ def third(seen: HostSurvey, answers: Mapping[str, Result], snapshot: str = "") -
     if config := answers.get("kubeadm"):
         seen = replace(seen, kubeadm=_kubeadm(config))
     if lying := answers.get("backups"):
+        files = asks.backups(lying)
         seen = replace(
             seen,
-            backups=tuple(asks.backups(lying)),
+            backups=tuple(one for one in files if not one.exposed),
+            exposed_backups=tuple(one for one in files if one.exposed),
             broken_links=tuple(asks.broken_links(lying)),
             backup_disks=mounts.unmounted(lying),
             backups_unlisted=not lying.ok,

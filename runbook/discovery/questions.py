@@ -17,7 +17,17 @@ from runbook.base.shell import Script, load
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, Untrusted, from_yaml, whole
 from runbook.checks.preflight import host_locks
-from runbook.cluster import clients, distributions, etcd, k3s_server, kubelet_settings, mounts, node_listing, tools
+from runbook.cluster import (
+    clients,
+    distributions,
+    etcd,
+    k3s_server,
+    kubelet_settings,
+    mounts,
+    node_listing,
+    tools,
+    writers,
+)
 from runbook.cluster.host_config import HostConfig
 from runbook.discovery import units
 from runbook.hosts.commands import script
@@ -67,7 +77,7 @@ f=$1
 {file_kind.LOOK}"""
 """Argument: path of the snapshot. Prints the kind of file."""
 
-BACKUPS = Script("questions.BACKUPS", mounts.FUNCTIONS + load(__file__, "newest_snapshots"))
+BACKUPS = Script("questions.BACKUPS", mounts.FUNCTIONS + writers.FUNCTIONS + load(__file__, "newest_snapshots"))
 
 
 def first() -> list[Command]:
@@ -223,6 +233,8 @@ class Backup:
     path: str
     size: int
     at: int
+    exposed: str = ""
+    """Why an unprivileged account could have written it."""
 
     @property
     def entry(self) -> Entry:
@@ -244,17 +256,17 @@ def broken_links(result: Result) -> list[str]:
         parent, name = posixpath.split(path)
         return "." not in name and (path in DIRECTORIES or parent in DIRECTORIES or bool(NUMBERED.search(name)))
 
-    links = filter(backup_names.may_be_backup, re.findall(r"^broken (/.*)", result.out, re.MULTILINE))
+    links = filter(backup_names.may_be_backup, re.findall(r"(?:^|\t)broken (/.*)", result.out, re.MULTILINE))
     return sorted({path for path in links if backup_names.suggests_cluster(path) or may_be_searched_folder(path)})
 
 
 def _files(result: Result) -> Iterator[Backup]:
-    for line in result.out.splitlines():
-        first, _, rest = line.partition(" ")
+    for line in writers.lines(result.out):
+        first, _, rest = line.text.partition(" ")
         second, _, path = rest.partition(" ")
         at, size = whole(first, 11), whole(second)  # eleven digits of seconds are some three thousand years
-        if at is not None and size is not None and path.startswith("/") and path.isprintable():
-            yield Backup(path, size, at)
+        if at is not None and size is not None and path.startswith("/"):
+            yield Backup(path, size, at, line.exposed)
 
 
 def etcdctl(n: Target, *words: str, timeout: float = QUICK, form: str = "json") -> Command:

@@ -32,7 +32,7 @@ RAW = "has no checksum at its end: `run` refuses it unless spec.snapshot.allowMi
 @contextlib.contextmanager
 def store_at(url: str, seen: Sequence[HostSurvey]) -> Iterator[Store]:
     """Yield a store, with this machine's credentials or the login of a member's host. Raises StoreTrouble."""
-    nodes = tuple(replace(s.place, name=s.name) for s in seen if s.name)
+    nodes = tuple(replace(s.place, name=s.name, paths=s.paths) for s in seen if s.name)
     store = open_store(StoreLocation(url), Plan("init", nodes) if nodes else None)
     store.plan = ""
     with contextlib.closing(store) if isinstance(store, HostFiles) else contextlib.nullcontext():
@@ -76,7 +76,10 @@ def _of_store(url: str, store: Store, reference: Reference) -> Source:
     times = [*(one.taken for one in good), *(entry.at for one in good for entry in listed.logs.get(one.name, ())[-1:])]
     state = StoreState(store.url, max(times, default=None), failed=_failed(listed))
     try:
-        found = Source(url) if good and parse_recovery(url) else _of_file(url, store, reference, listed)
+        if good and parse_recovery(url):
+            found = Source(url, damage=_strange_owner(store, max(good, key=lambda one: one.taken).name))
+        else:
+            found = _of_file(url, store, reference, listed)
     except StoreTrouble as error:
         found = Source(url, damage=f"{url} was not checked: {error}", absent=not good)
     return replace(_with_missing_disks(found, store) if good else found, store=state)
@@ -84,6 +87,10 @@ def _of_store(url: str, store: Store, reference: Reference) -> Source:
 
 def _with_missing_disks(source: Source, store: Store) -> Source:
     return replace(source, damage="; ".join(filter(None, (source.damage, *store.missing_disks()))))
+
+
+def _strange_owner(store: Store, name: str) -> str:
+    return "; ".join(one.saw for one in choice.strange_owner(store, name))
 
 
 def _failed(listed: catalogue.Catalogue) -> str:
@@ -104,7 +111,10 @@ def _of_file(url: str, store: Store, reference: Reference, listed: catalogue.Cat
         hints.append(f"encrypted for {', '.join(keys)}: to decrypt it, set identityFile or RUNBOOK_AGE_IDENTITY")
     sha256 = found.sha256 if reference.name else ""  # the latest snapshot changes, so the plan must not pin it
     empty = found.sidecar.suspect in (EMPTY, NOT_KUBERNETES)
-    return Source(url, sha256, found.sidecar.revision, hints=tuple(hints), marked_empty=empty, size=found.plain_size)
+    doubt = "" if reference.name else _strange_owner(store, found.name)
+    return Source(
+        url, sha256, found.sidecar.revision, damage=doubt, hints=tuple(hints), marked_empty=empty, size=found.plain_size
+    )
 
 
 def read(source: Source, seen: Sequence[HostSurvey]) -> Source:

@@ -185,7 +185,8 @@ def _accepted(drill: Drill, store: Store, name: str, record: Record) -> Found:
     if drill.signed_by and not is_signed(found.sidecar, drill.signed_by):
         raise Refused(f"{found.name} is not signed by a key in signedBy", reference="snapshot-not-signed")
     for warning in found.chosen.warnings() if found.chosen else ():
-        record.note("newer", "warned" if drill.at or warning.id == choice.UNSEARCHED else "failed", warning.saw)
+        only_warns = drill.at or warning.id in (choice.UNSEARCHED, choice.STRANGE_OWNER)
+        record.note("newer", "warned" if only_warns else "failed", warning.saw)
     if sidecar := found.sidecar:
         record.cluster = drill.name or sidecar.cluster
         record.snapshot |= {

@@ -45,13 +45,16 @@ def quote(words: Sequence[str]) -> bytes:
     return b" ".join(shlex.quote(word).encode("utf-8", "surrogateescape") for word in words)
 
 
-CLEAN = 'exec /usr/bin/env -i PATH="$PATH" HOME="${HOME:-/}" LC_ALL=C KUBERC=off KUBECTL_KUBERC=false /bin/sh "$@"'
+CLEAN = (
+    'exec /usr/bin/env -i PATH="$PATH" HOME="${HOME:-/}" LC_ALL=C KUBERC=off KUBECTL_KUBERC=false '
+    '${SUDO_UID:+"LOGIN_UID=$SUDO_UID"} /bin/sh "$@"'
+)
 """Start a shell with a clean environment, so that no variable of the login reaches a tool.
 
 bash reads ~/.bashrc for every command that sshd starts, PAM reads /etc/environment, and sudo may keep variables. PATH
 is kept, because the tools may be in directories that only the login knows; ``PRELUDE`` removes relative directories.
 HOME is kept for the plan's own checks. The two KUBERC variables keep kubectl from reading ~/.kube/kuberc, which may add
-flags to every command.
+flags to every command. LOGIN_UID tells whose files count as privileged.
 """
 
 

@@ -307,7 +307,9 @@ def _from_store(
         try:
             chosen = replace(plan.snapshot, base=replace(source, name=name))
             built = _built(replace(plan, snapshot=chosen), how, held, stream, log)
-            return replace(built, snapshot=replace(built.snapshot, base=source, warnings=base.warnings))
+            with _building():
+                warnings = tuple(dict.fromkeys((*base.warnings, *choice.strange_owner(store, name))))
+            return replace(built, snapshot=replace(built.snapshot, base=source, warnings=warnings))
         except SnapshotUnavailable as error:
             failures.append(error)
             if error.reference not in restoring.TOO_NEW:

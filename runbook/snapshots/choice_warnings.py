@@ -13,7 +13,7 @@ from runbook.model.snapshot_url import Reference
 from runbook.snapshots.catalogue import Catalogue
 from runbook.snapshots.followed import segment
 from runbook.snapshots.followed.restoring import LATER, Base, not_good, not_read
-from runbook.snapshots.foreign.choice import missing_disks
+from runbook.snapshots.foreign.choice import missing_disks, strange_owner
 from runbook.snapshots.recovery.moment import rfc3339
 from runbook.snapshots.selection import Found
 from runbook.snapshots.sidecar import Sidecar
@@ -33,6 +33,7 @@ def about(store: Store, reference: Reference, found: Found) -> Iterator[ChoiceWa
     if not chosen or not listed:
         return
     yield from missing_disks(store)
+    yield from strange_owner(store, chosen.name)
     moment = reference.moment
     if later := [one for one in listed.suspects(chosen.cluster, chosen.taken) if not moment or one.taken <= moment]:
         yield passed_over(later)

@@ -143,7 +143,10 @@ def newest_good(
         what = f"{store.url} has no usable backup{f' taken up to {utc(until)}' if until else ''}"
         what = f"{what}: {found.passed_over()}" if found.skipped else what
         raise NoneFits("; ".join((what, *(one.saw for one in disks))), "look for backups in another place")
-    return found.chosen, replace(found, unsearched=choice.unsearched(store, backups), missing_disks=disks)
+    owner = choice.strange_owner(store, found.chosen.backup.entry.name)
+    return found.chosen, replace(
+        found, strange_owner=owner, unsearched=choice.unsearched(store, backups), missing_disks=disks
+    )
 
 
 def _of_another_tool(entry: Entry, chosen: Choice | None = None) -> Found:

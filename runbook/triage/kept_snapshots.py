@@ -10,6 +10,7 @@ from pathlib import Path
 
 from runbook.base.errors import Refused, RunbookError
 from runbook.base.state_directory import state_path
+from runbook.cluster import writers
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Node
 from runbook.model.step import Result
@@ -70,10 +71,10 @@ def _verified(cluster: Cluster, disks: Sequence[HostDisk], found: Mapping[str, R
     """Yield those that are whole, and not of an empty cluster. A restore has staged the same file on every host."""
     read, bare = set(), {m.name for m in cluster.members if m.bare}
     for disk in sorted(disks, key=lambda disk: disk.name in bare):
-        for line in found[disk.name].out.splitlines():
-            word, _, path = line.partition(" ")
+        for line in writers.lines(found[disk.name].out):
+            word, _, path = line.text.partition(" ")
             url = f"host://{disk.name}{path}"
-            if word != "kept" or path in read or snapshot_url(url):
+            if word != "kept" or line.exposed or path in read or snapshot_url(url):
                 continue
             try:
                 with scratch.room(0) as copy, scratch.room(0) as spool, readable():

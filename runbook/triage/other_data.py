@@ -10,7 +10,8 @@ from typing import IO
 from urllib.parse import quote, unquote, urlsplit
 
 from runbook.base.errors import Refused
-from runbook.base.shell import load
+from runbook.base.shell import Script, load
+from runbook.cluster import writers
 from runbook.cluster.identity import Marks
 from runbook.hosts.commands import script
 from runbook.hosts.upload import SourceTrouble
@@ -36,7 +37,7 @@ from runbook.triage.deletions import deletions
 from runbook.triage.member_data import NO_LOG_LOSES, members_in
 from runbook.triage.ways.restoring import with_option
 
-FIND = load(__file__, "set_aside", "triage.SET_ASIDE")
+FIND = Script("triage.SET_ASIDE", writers.FUNCTIONS + load(__file__, "set_aside"))
 _DISCARDED = ".discarded/member"
 """The end of a directory whose data a person has rolled back. It is listed, but never chosen."""
 VERIFIED = 6
@@ -68,18 +69,43 @@ def search(
         return cluster
     if cluster.viable and (cluster.quorum or cluster.survivor) and not cluster.unconfigured:
         return cluster
+    directories = [
+        (n, line)
+        for n in nodes
+        for line in writers.lines(found[n.name].out)
+        if line.text.startswith("/") and ".." not in line.text.split("/")
+    ]
     with contextlib.ExitStack() as held:
         places = {
-            held.enter_context(contextlib.closing(HostDisk(n, member_dir=path))): SetAside(n.name, path)
-            for n in nodes
-            for path in found[n.name].out.splitlines()
-            if path.startswith("/") and path.isprintable() and ".." not in path.split("/")
+            held.enter_context(contextlib.closing(HostDisk(n, member_dir=line.text))): SetAside(n.name, line.text)
+            for n, line in directories
+            if not line.exposed
         }
         cluster = _with_set_aside(cluster, places, disks, since)
+    exposed = (
+        SetAside(n.name, line.text, why=f"{writers.NOT_CHOSEN}: {line.exposed}")
+        for n, line in directories
+        if line.exposed
+    )
+    cluster = replace(cluster, set_aside=(*cluster.set_aside, *exposed))
     if cluster.survivor and not cluster.began_empty:
         return cluster
-    cluster = kept_snapshots.offered(cluster, disks, found)
+    cluster = kept_snapshots.offered(_naming_exposed(cluster, found), disks, found)
     return cluster if cluster.survivor else replace(cluster, replay=_replay(cluster, disks))
+
+
+def _naming_exposed(cluster: Cluster, found: Mapping[str, Result]) -> Cluster:
+    """Add a warning about the directories and kept snapshots that strangers could have written."""
+    exposed = [
+        f"{line.text.removeprefix('kept ')} on {name} ({line.exposed})"
+        for name, answer in found.items()
+        for line in writers.lines(answer.out)
+        if line.exposed
+    ]
+    if not exposed:
+        return cluster
+    doubts = (cluster.snapshot.damage, f"this data is {writers.NOT_CHOSEN}: {choice.some(exposed)}")
+    return replace(cluster, snapshot=replace(cluster.snapshot, damage="; ".join(filter(None, doubts))))
 
 
 def _with_set_aside(

@@ -33,6 +33,7 @@ from runbook.snapshots.stores.base import Entry, NotThere, Store
 
 EMPTY = "it is of an empty cluster"
 UNSEARCHED = "folders-unsearched"
+STRANGE_OWNER = "strange-owner"
 NAME_ONE = "if one has this cluster's backups, name it instead; for a link, name its target, and mount that if need be"
 _NAMED = 5
 """How many skipped files a message names."""
@@ -94,6 +95,7 @@ class Choice:
     skipped: tuple[Skipped, ...] = ()
     unsearched: tuple[str, ...] = ()
     missing_disks: tuple[ChoiceWarning, ...] = ()
+    strange_owner: tuple[ChoiceWarning, ...] = ()
 
     def passed_over(self) -> str:
         """Name the skipped files with their faults."""
@@ -109,7 +111,7 @@ class Choice:
         if self.unsearched:
             saw = f"these folders or links were not searched, and may have newer backups: {some(self.unsearched)}"
             found.append(ChoiceWarning(UNSEARCHED, saw, NAME_ONE))
-        return (*found, *self.missing_disks)
+        return (*found, *self.missing_disks, *self.strange_owner)
 
 
 def some(words: Sequence[str]) -> str:
@@ -167,6 +169,15 @@ def missing_disks(store: Store) -> tuple[ChoiceWarning, ...]:
     """Return the warnings about a store's disks that are not mounted, whoever wrote it. Raises StoreTrouble."""
     do = "note the date of the newest backup there, mount the disk, and compare"
     return tuple(ChoiceWarning(UNSEARCHED, saw, do) for saw in store.missing_disks())
+
+
+def strange_owner(store: Store, name: str) -> tuple[ChoiceWarning, ...]:
+    """Return a warning if somebody else has put this file into a store that the user has named. Raises StoreTrouble."""
+    if not (owner := store.strange_owner(name)):
+        return ()
+    saw = f"{store.url}/{name} is owned by the user {owner}, who is not root, the login, "
+    saw += "or the owner of that directory or of etcd's data"
+    return (ChoiceWarning(STRANGE_OWNER, saw, "if you do not trust that account with the cluster, name another file"),)
 
 
 def choose(backups: Iterable[Backup], objection: Callable[[Content], str] = lambda _: "") -> Choice:

@@ -104,6 +104,10 @@ class Store(ABC):
         """Return the paths of the symbolic links behind which :meth:`tree` misses files."""
         return []
 
+    def strange_owner(self, name: str) -> str:
+        """Return the user ID of a file's owner, unless that account is privileged or owns the store; else ""."""
+        return ""
+
     def missing_disks(self) -> list[str]:
         """Return a warning for each disk that would hold the store or a folder of it, and is not mounted."""
         return [mounts.hidden_backups(mount, self.machine) for mount in self._unmounted(mounts.AROUND)]

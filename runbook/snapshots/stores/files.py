@@ -19,6 +19,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from runbook.cluster import mounts
+from runbook.model.plan import Paths
 from runbook.snapshots.stores.base import (
     NO_DIRECTORY,
     NUMBERED,
@@ -86,6 +87,14 @@ class Files(Store):
                 links = [one for one in every if one.is_symlink()]
             found += [f"{prefix}{one.name}" for one in links if Path(os.path.realpath(one)) not in searched]
         return found
+
+    def strange_owner(self, name: str) -> str:
+        """See :class:`Store`. This machine may be a member's host."""
+        with self._translated(f"read the owner of {name} in"):
+            owner, usual = (self.path / below(name)).stat().st_uid, {0, os.geteuid(), self.path.stat().st_uid}
+        with contextlib.suppress(OSError):
+            usual.add(Path(Paths().data_dir).stat().st_uid)
+        return "" if owner in usual or str(owner) == os.environ.get("SUDO_UID") else str(owner)
 
     def _walk(self, prefix: str = "", depth: int = 3) -> Iterator[tuple[str, Files]]:
         """Yield this directory and the folders below it that may be dated, each after the prefix of its files."""

@@ -12,10 +12,10 @@ from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 from typing import IO
 
-from runbook.base.shell import load
+from runbook.base.shell import Script, load
 from runbook.base.untrusted import whole
 from runbook.base.waits import WAITS
-from runbook.cluster import mounts
+from runbook.cluster import mounts, writers
 from runbook.hosts import remote_command, remote_script
 from runbook.hosts.address import Address
 from runbook.hosts.commands import ssh_command
@@ -43,6 +43,7 @@ ENTRIES = load(scripts.__file__, "list_store", "host.ENTRIES")
 TREE = load(scripts.__file__, "list_tree", "host.TREE")
 FOLDERS = load(scripts.__file__, "list_folders", "host.FOLDERS")
 BROKEN_LINKS = load(scripts.__file__, "list_broken_links", "host.BROKEN_LINKS")
+STRANGE_OWNER = Script("host.STRANGE_OWNER", writers.FUNCTIONS + load(scripts.__file__, "strange_owner"))
 RECEIVE = load(scripts.__file__, "receive_file", "host.RECEIVE")
 NAME = load(scripts.__file__, "name_file", "host.NAME")
 """Arguments: directory, name, nonce of the receiving script, SHA-256, and "" unless a file may be overwritten.
@@ -64,6 +65,7 @@ class HostFiles(Store):
         place = plan.node(node)
         self.url, self._dir = f"host://{node}{directory}", directory.rstrip("/")
         self.plan, self.machine = str(plan.file), place.name
+        self._data_dir = place.paths.data_dir
         self._listing = ssh_command(place, "ls", "-l", directory)
         self._link = Link(Address.to(place.name, place.host, place.ssh))
         self._mutex = threading.Lock()
@@ -87,6 +89,10 @@ class HostFiles(Store):
     def unfollowed_links(self) -> list[str]:
         """See :class:`Store`. These are the broken ones, such as those to a disk that is not mounted."""
         return self._ask("list", BROKEN_LINKS).out.splitlines()
+
+    def strange_owner(self, name: str) -> str:
+        """See :class:`Store`."""
+        return self._ask(f"read the owner of {name} in", STRANGE_OWNER, below(name), self._data_dir).out.strip()
 
     def typed(self, verb: str, name: str = "", plan: str = "") -> str:
         """See :class:`Store`. `snapshot list` would need a backup plan for this very directory."""

@@ -761,7 +761,18 @@ def test_nothing_of_the_login_environment_is_left_but_path_and_home(login: str, 
     argv = [login, *(["sh"] if login.endswith("busybox") else []), "-c", line]
     done = subprocess.run(argv, input=script, capture_output=True, env=env, check=True)
     found = dict(x.partition("=")[::2] for x in done.stdout.decode().splitlines() if "=" in x)
-    assert set(found) <= {"PATH", "HOME", "LC_ALL", "KUBERC", "KUBECTL_KUBERC", "PWD", "OLDPWD", "SHLVL", "_"}
+    assert set(found) <= {
+        "PATH",
+        "HOME",
+        "LC_ALL",
+        "KUBERC",
+        "KUBECTL_KUBERC",
+        "LOGIN_UID",
+        "PWD",
+        "OLDPWD",
+        "SHLVL",
+        "_",
+    }
     assert found["HOME"] == "/root"
     assert found["LC_ALL"] == "C"
     assert all(part.startswith("/") for part in found["PATH"].split(":"))

@@ -1,0 +1,128 @@
+"""Data that an unprivileged account could have written is named, but not chosen. The files are real ones."""
+
+import os
+import struct
+import subprocess
+
+import pytest
+
+from runbook.cluster import writers
+from runbook.discovery import questions
+from runbook.discovery.missed_backups import missed_backups
+from runbook.discovery.observations import HostSurvey, third
+from runbook.hosts.remote_script import CLEAN
+from runbook.model.step import Result, RunInputs, Target
+from runbook.snapshots.foreign import choice
+from runbook.snapshots.selection import newest_good
+from runbook.snapshots.stores.files import Files
+from runbook.snapshots.stores.host import STRANGE_OWNER
+from runbook.survey.facts.snapshot import Source
+from runbook.triage import other_data
+from tests.fake.sessions import plan
+from tests.unit.snapshots.test_foreign import GOOD
+from tests.unit.triage.sketches import cluster
+
+LOGIN, ETCD, OTHER = 54321, 54322, 54323
+FILE = "backup/app/etcd.db"
+LINKED = f"mkdir -p far/away; mv {FILE} far/away; ln -s away/ far/hop; ln -s ../../far/hop/etcd.db {FILE}"
+
+
+def as_root(*values):
+    return pytest.param(*values, marks=[pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")])
+
+
+def prepare(root, change):
+    made = f"umask 022; mkdir -p etcd backup/app; touch {FILE}; {change}"
+    subprocess.run(["sh", "-ec", made], cwd=root, check=True)
+
+
+def ask(script, *words):
+    env = {**os.environ, "SUDO_UID": str(LOGIN)}
+    return Result(0, subprocess.check_output(["sh", "-c", CLEAN, "sh", "-c", script, "x", *words], env=env).decode())
+
+
+def search(root):
+    return ask(questions.BACKUPS, root / "etcd", root / "backup")
+
+
+@pytest.mark.parametrize(
+    ("change", "blamed"),
+    [
+        ("", ""),
+        (LINKED, ""),
+        ("chmod 1777 backup/app", ""),
+        (f"chmod o+w {FILE}", FILE),
+        ("chmod o+w backup", "backup"),
+        (f"{LINKED}; chmod o+w far", "far"),
+        (f"{LINKED}; chmod o+w far/away", "away/"),
+        (f"{LINKED}; chmod o+w backup/app", "app"),
+        as_root(f"chown {OTHER} {FILE}", FILE),
+        as_root(f"chown {OTHER} backup/app", "app"),
+        as_root(f"{LINKED}; chmod 1777 far; chown -h {OTHER} far/hop", "hop"),
+        as_root(f"chgrp {OTHER} backup; chmod g+w backup", "backup"),
+        as_root(f"chgrp -R {OTHER} backup", ""),
+        as_root("chmod -R g+w backup", ""),
+        as_root(f"chown -R {LOGIN} backup", ""),
+        as_root(f"chown -R {ETCD} backup etcd", ""),
+    ],
+)
+def test_the_file_its_folders_and_its_links_count(tmp_path, monkeypatch, change, blamed):
+    prepare(tmp_path, change)
+    monkeypatch.setattr(HostSurvey, "name", "m1")
+    seen = third(HostSurvey(plan().nodes[0]), {"backups": search(tmp_path)})
+    assert [one.path for one in seen.backups] == ([] if blamed else [f"{tmp_path}/{FILE}"])
+    if blamed:
+        assert f"{blamed} " in seen.exposed_backups[0].exposed
+        assert f"host://m1{tmp_path}/{FILE}" in next(missed_backups([seen]))
+
+
+def test_an_acl_counts(tmp_path):
+    prepare(tmp_path, "")
+    entries = ((0x01, 6, -1), (0x02, 6, OTHER), (0x04, 4, -1), (0x10, 6, -1), (0x20, 4, -1))  # setfacl -m u:OTHER:rw
+    try:
+        acl = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
+        os.setxattr(tmp_path / FILE, "system.posix_acl_access", acl)
+    except OSError:
+        pytest.skip("this file system has no ACLs")
+    assert questions.backups(search(tmp_path))[0].exposed
+
+
+@pytest.mark.parametrize("separator", ["\n", "\r", "\t", "\u2028"])
+def test_a_name_is_not_taken_for_two_lines(tmp_path, separator):
+    prepare(tmp_path, "chmod o+w backup")
+    (folder := tmp_path / f"backup/a{separator}1 1 ").mkdir()
+    (folder / "etcd.db").touch()
+    assert [one.path for one in questions.backups(search(tmp_path))] == [f"{tmp_path}/{FILE}"]
+
+
+@pytest.mark.parametrize("part", ["", "snap/db", "wal", "wal/0.wal"])
+def test_copied_directories_and_kept_snapshots_too(tmp_path, part):
+    prepare(tmp_path, "mkdir -m 777 runs; touch runs/snapshot.db")
+    prepare(tmp_path, f"mkdir etcd/old; cd etcd/old; mkdir snap wal; touch snap/db wal/0.wal; chmod o+w ./{part}")
+    said = ask(other_data.FIND.replace(" /root /tmp /var/tmp /home/*", ""), tmp_path / "etcd", tmp_path / "runs")
+    own = Result(0, "\n".join(line for line in said.out.splitlines() if str(tmp_path) in line))
+    assert [bool(line.exposed) for line in writers.lines(own.out)] == [True, True]
+    nodes = [Target(plan(), RunInputs(), plan().nodes[0])]
+    found = other_data.search(cluster("wiped", survivor="", snapshot=Source()), nodes, [], {"m1": own}, 0)
+    assert ([one.directory for one in found.set_aside], found.other_source) == ([f"{tmp_path}/etcd/old"], None)
+    assert f"{tmp_path}/runs/snapshot.db" in found.snapshot.damage
+
+
+@pytest.mark.parametrize(
+    ("change", "warns"),
+    [
+        ("chmod -R o+w backup", False),
+        as_root(f"chown -R {OTHER} backup", False),
+        as_root(f"chown {LOGIN} {FILE}", False),
+        as_root(f"chown {OTHER} {FILE}", True),
+    ],
+)
+def test_in_a_named_place_only_a_strange_owner_warns(tmp_path, monkeypatch, change, warns):
+    prepare(tmp_path, change)
+    (tmp_path / FILE).write_bytes(GOOD)
+    monkeypatch.setenv("SUDO_UID", str(LOGIN))
+    store = Files(tmp_path / "backup/app")
+    _, chosen = newest_good(store, choice.listed(store), None)
+    choice.release()
+    assert [one.id for one in chosen.warnings()] == (["strange-owner"] if warns else [])
+    assert ask(STRANGE_OWNER, store.path, "etcd.db", tmp_path / "etcd").out == (f"{OTHER}\n" if warns else "")
