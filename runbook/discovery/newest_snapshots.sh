@@ -4,7 +4,7 @@
 # and the disks that are not mounted there; see mounts.sh.
 
 export LC_ALL=C
-data=$1
+data=$1 unprintable='*[[:cntrl:]]*'
 shift
 search() {
   for top in "$@"; do
@@ -14,7 +14,7 @@ search() {
     done
     set -- "$@" "$top"/*/*[0-9][0-9]*/*[0-9][0-9]*/ # such as etcd/2026/04/
   done
-  find -L "$@" -maxdepth 3 \( -name member -o -path '*[[:cntrl:]]*' \) -prune -o -type l -exec stat -c 'broken %n' {} + \
+  find -L "$@" -maxdepth 3 \( -name member -o -path "$unprintable" \) -prune -o -type l -exec stat -c 'broken %n' {} + \
     -o -type f ! -name '*.log' ! -name '*.json' -exec stat -L -c '%Y %s %n' {} + 2> /dev/null |
     sort -rn | awk '$1 == "broken" ? links++ < 2000 : files++ < 2000'
 }
