@@ -20,7 +20,7 @@ import threading
 import time
 from typing import Any
 
-from runbook.lab.guest import kernel, kubeobjects
+from runbook.lab.guest import bodies, kernel, kubeobjects
 from runbook.lab.guest.apiwatch import Selector, watch
 from runbook.lab.guest.etcdkv import Etcd, b64
 from runbook.lab.guest.jsonhttp import Answer, Client, Request, client_context, serve
@@ -180,7 +180,7 @@ class ApiServer:
     def write(self, target: kubeobjects.Target, request: Request) -> tuple[int, Json]:
         """Create or replace an object; if it names a version, replace only that version."""
         try:
-            body: Json = json.loads(request.body)
+            body = bodies.parse(request.body)
             meta = body.setdefault("metadata", {})
             name = target.name or meta["name"]
         except (ValueError, KeyError, TypeError) as error:
