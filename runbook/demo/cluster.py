@@ -19,7 +19,9 @@ from runbook.base.sshsig import new_key
 from runbook.demo import hosts, machine, programs
 from runbook.demo.desk import Desk, Failed, python_environment
 from runbook.demo.hosts import API, CLIENTS, SSH, PlainHost, write
+from runbook.demo.keeper import UNSTARTED
 from runbook.lab import stand_ins
+from runbook.lab.errors import Missing
 from runbook.lab.fill import base_objects
 from runbook.lab.guest.jsonhttp import Client, client_context
 from runbook.lab.guest.kubeapi import Api
@@ -56,8 +58,9 @@ class Cluster:
 @contextlib.contextmanager
 def running() -> Iterator[Cluster]:
     """Yield a healthy cluster, of which nothing is left afterwards. Raises Missing if this machine cannot have one."""
-    here, found = machine.examine(), programs.provide()
+    here = machine.examine()
     with _kept(here.parent) as (top, keeper), hosts.reserved(top / "hosts") as reserved:
+        found = programs.provide(spare=top / "cache")
         with _private_files():
             (top / "desk").mkdir()
             # Its commands hold the keeper's input open, so none of them writes into a directory that is being removed.
@@ -149,6 +152,8 @@ def _settle(cluster: Cluster, top: Path) -> None:
     etcd = Client(cluster.hosts[0].url(CLIENTS), tls, 30)
     try:
         while not _serves(cluster.hosts, etcd, api):
+            if (top / UNSTARTED).exists():
+                raise Missing(f"this machine does not let the hosts start: {(top / UNSTARTED).read_text()}")
             if time.monotonic() > limit:
                 logs = [top / "keeper.log", *cluster.hosts[0].path("/var/log").rglob("*.log")]
                 ends = [line for log in logs for line in log.read_text(errors="replace").splitlines()[-2:]]

@@ -18,6 +18,15 @@ from runbook.lab.guest import kernel
 RUNBOOK = (sys.executable, "-m", "runbook")
 PATIENCE = 300
 """Seconds for a command that takes one or two."""
+SSH_CONFIG = """\
+Hostname %h
+ProxyCommand none
+IdentityAgent none
+IdentitiesOnly yes
+IdentityFile ~/.ssh/id_ed25519
+UserKnownHostsFile ~/.ssh/known_hosts
+"""
+"""The first value of a keyword wins, so the system's configuration cannot send the demo anywhere else."""
 
 
 class Failed(RunbookError):
@@ -40,8 +49,7 @@ class Desk:
     def __init__(self, home: Path, held: Sequence[int] = ()) -> None:
         self.home, self._held = home, held
         (home / ".ssh").mkdir()
-        # The first value of a keyword wins, so the system's configuration cannot send the demo anywhere else.
-        (home / ".ssh/config").write_text("Hostname %h\nProxyCommand none\nIdentityAgent none\nIdentitiesOnly yes\n")
+        (home / ".ssh/config").write_text(SSH_CONFIG)
         self._env = python_environment() | {"USER": "demo"} | dict.fromkeys(("HOME", "TMPDIR", "PATH"), str(home))
 
     @contextlib.contextmanager

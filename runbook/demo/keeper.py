@@ -18,6 +18,9 @@ from pathlib import Path
 
 from runbook.lab.guest import kernel
 
+UNSTARTED = "unstarted"
+"""This file of the directory says why a process could not be started."""
+
 
 def _children() -> list[int]:
     found = []
@@ -59,6 +62,11 @@ def main(directory: str) -> None:
         kernel.prctl(kernel.PR_SET_NO_NEW_PRIVS, 1)
         for line in sys.stdin:
             subprocess.Popen(**json.loads(line), stdin=subprocess.DEVNULL, start_new_session=True, umask=0o022)
+    except OSError as error:
+        reason = Path(directory, "reason")
+        reason.write_text(str(error))
+        reason.rename(reason.with_name(UNSTARTED))
+        sys.stdin.read()
     finally:
         _end_descendants()
         shutil.rmtree(directory)

@@ -20,7 +20,7 @@ from runbook.demo.desk import python_environment
 from runbook.lab import stand_ins
 from runbook.lab.errors import Missing
 from runbook.lab.privileges import Capability, lacking
-from runbook.lab.programs import SBIN, cache_dir
+from runbook.lab.programs import SBIN
 from runbook.model.transport import LOCK
 from runbook.planfile.rules import VOLATILE
 
@@ -97,7 +97,7 @@ def _require_programs() -> None:
 
 def _parent() -> Path:
     """Return a directory for the hosts. It cannot be /tmp, where no plan may have its workspace."""
-    candidates = ("/var/tmp", os.environ.get("TMPDIR"), cache_dir(), os.environ.get("HOME"))  # noqa: S108 - for mkdtemp
+    candidates = ("/var/tmp", os.environ.get("TMPDIR"), os.environ.get("HOME"))  # noqa: S108 - for mkdtemp
     for path in (Path(os.path.realpath(one)) for one in candidates if one):
         is_allowed = PLAIN_PATH.fullmatch(str(path)) and not any(map(path.is_relative_to, VOLATILE))
         if is_allowed and os.access(path, os.W_OK | os.X_OK):

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import os
 import shlex
+import shutil
 import textwrap
 from collections.abc import Sequence
 from typing import TextIO
 
-WIDTH = 80
+from runbook.base.text import clipped
+
+WIDTH, WIDEST = 80, 120
 
 
 class Narrator:
@@ -16,22 +19,26 @@ class Narrator:
 
     def __init__(self, out: TextIO) -> None:
         self._out = out
+        self._width = max(WIDTH, shutil.get_terminal_size().columns) if out.isatty() else WIDEST
 
     def heading(self, text: str) -> None:
         """Begin a part."""
         is_bold = self._out.isatty() and not os.environ.get("NO_COLOR")
-        self.lines(["", f"\033[1m{text}\033[0m" if is_bold else text])
+        self._print(["", f"\033[1m{text}\033[0m" if is_bold else text])
 
     def say(self, text: str) -> None:
         """Print a paragraph."""
-        self.lines(textwrap.wrap(text, WIDTH, break_long_words=False, break_on_hyphens=False))
+        self._print(textwrap.wrap(text, WIDTH, break_long_words=False, break_on_hyphens=False))
 
     def types(self, *words: str) -> None:
         """Print a command as a person would type it."""
         self.lines([f"$ {shlex.join(words)}"])
 
     def lines(self, lines: Sequence[str], most: int | None = None) -> None:
-        """Print lines as they are. An ellipsis stands for those beyond ``most``."""
+        """Print output. An ellipsis stands for what is beyond the right edge, or beyond ``most`` lines."""
         if most is not None and len(lines) > most:
             lines = [*lines[: most - 1], "…"]
+        self._print([clipped(line, self._width) for line in lines])
+
+    def _print(self, lines: Sequence[str]) -> None:
         print(*lines, sep="\n", file=self._out, flush=True)

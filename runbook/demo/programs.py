@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import http.client
+import os
 import platform
 import shutil
 import sys
@@ -58,15 +59,24 @@ KUBECTL = Release(
 )
 
 
-def provide() -> dict[str, Path]:
-    """Return etcd's three programs and kubectl, by name. Raises Missing."""
+def provide(spare: Path) -> dict[str, Path]:
+    """Return etcd's three programs and kubectl, by name. ``spare`` stands in for an unusable cache. Raises Missing."""
     found = {name: path for name in toolchain.ETCD if (path := _itself(name, on_path(name)))}
     if not toolchain.is_good_etcd(found):
-        found = obtain(ETCD, lambda: toolchain.cached_etcd("3.5"))
+        found = obtain(ETCD, lambda cache: toolchain.cached_etcd("3.5", cache), spare)
     kubectl = _itself("kubectl", toolchain.kubectl_on_path())
     if kubectl and toolchain.is_good_kubectl(kubectl):
         return found | {"kubectl": kubectl}
-    return found | obtain(KUBECTL, lambda: toolchain.cached_kubectl().parent)
+    return found | obtain(KUBECTL, lambda cache: toolchain.cached_kubectl(cache).parent, spare)
+
+
+def _usable_cache() -> Path | None:
+    """Return the cache if it can hold programs. A container's user often has no home."""
+    try:
+        with locked(cache := cache_dir()):
+            return None if os.statvfs(cache).f_flag & getattr(os, "ST_NOEXEC", 0) else cache
+    except (Missing, RuntimeError):
+        return None
 
 
 def _itself(name: str, path: Path | None) -> Path | None:
@@ -80,14 +90,15 @@ def _itself(name: str, path: Path | None) -> Path | None:
         return None
 
 
-def obtain(release: Release, from_debian: Callable[[], Path]) -> dict[str, Path]:
+def obtain(release: Release, from_debian: Callable[[Path], Path], spare: Path) -> dict[str, Path]:
     """Return the programs from the cache, into which they are downloaded once. Raises Missing."""
-    folder = cache_dir() / f"{release.name}-{platform.machine()}"
+    cache = _usable_cache() or spare
+    folder = cache / f"{release.name}-{platform.machine()}"
     if not all(shutil.which(name, path=folder) for name in release.programs):
         try:
-            folder = from_debian()
-        except Missing:
-            with locked(folder.parent):
+            folder = from_debian(cache)
+        except (Missing, OSError):
+            with locked(cache):
                 _download(release, folder)
     return {name: folder / name for name in release.programs}
 

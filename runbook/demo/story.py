@@ -9,11 +9,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from runbook.base.text import clipped, listed
+from runbook.base.text import listed
 from runbook.demo.cluster import Cluster
 from runbook.demo.desk import RUNBOOK, Failed
 from runbook.demo.hosts import API, CLIENTS, PEERS, SSH, PlainHost
-from runbook.demo.narrator import WIDTH, Narrator
+from runbook.demo.narrator import Narrator
 from runbook.lab.errors import Missing
 from runbook.model.plan import Paths
 
@@ -145,7 +145,7 @@ class Story:
         (self._desk.home / "plan.yaml").write_text(text)
         narrator.heading("3. The plan. With kubeadm's defaults, a node needs only its first three lines")
         narrator.types("cat", "plan.yaml")
-        narrator.lines([clipped(line, WIDTH) for line in text.splitlines()])
+        narrator.lines(text.splitlines())
         narrator.types("runbook", "validate", "plan.yaml")
         narrator.lines(self._desk.runbook("validate", "plan.yaml"))
         narrator.types("runbook", "preview", "plan.yaml")

@@ -18,8 +18,8 @@ SBIN = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "
 def cache_dir() -> Path:
     """Return the project's cache directory."""
     if own := os.environ.get("RUNBOOK_CACHE_DIR"):
-        return Path(own)
-    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "runbook"
+        return Path(own).absolute()
+    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute() / "runbook"
 
 
 def on_path(name: str) -> Path | None:

@@ -106,16 +106,16 @@ def ensure(etcd: str = "") -> Toolchain:
     return Toolchain(programs, layer)
 
 
-def cached_etcd(series: str) -> Path:
+def cached_etcd(series: str, cache: Path | None = None) -> Path:
     """Return the directory with the lab's own etcd 3.5 to 3.7, which is downloaded or built once. Raises Missing."""
-    cache = cache_dir()
+    cache = cache or cache_dir()
     with locked(cache):
         return (etcdbuild.ensure(cache, series) if series in etcdbuild.SERIES else _ensure_etcd(cache))["etcd"].parent
 
 
-def cached_kubectl() -> Path:
+def cached_kubectl(cache: Path | None = None) -> Path:
     """Return the lab's own kubectl, which is downloaded once. Raises Missing."""
-    cache = cache_dir()
+    cache = cache or cache_dir()
     with locked(cache):
         return _ensure_kubectl(cache)
 

@@ -25,7 +25,7 @@ FILES = {
     "/var/log/pods/kube-system_etcd-m1_0/etcd/0.log": "panic: the decoy's last words",
     "/etc/fstab": "/dev/decoy /var/lib/etcd ext4 defaults 0 0\n",
     "/var/home/.ssh/config": "ProxyJump 127.0.0.1\n",
-    "/etc/ssh/ssh_config": "Hostname 127.0.0.1\nProxyJump 127.0.0.1\n",
+    "/etc/ssh/ssh_config": "Hostname 127.0.0.1\nProxyJump 127.0.0.1\nIdentityFile /x\nUserKnownHostsFile /dev/null\n",
 }
 SETTINGS = {
     "HOME": "/var/home",
@@ -43,7 +43,7 @@ def in_private(test):
 
     @functools.wraps(test)
     def outside(**parameters):
-        programs.provide()  # there is no network inside
+        programs.provide(spare=toolchain.cache_dir())  # there is no network inside
         ip = str(toolchain.ensure().programs["ip"])
         code = (
             f"import {test.__module__} as it; it.decoys.enter({ip!r}); it.{test.__name__}.__wrapped__(**{parameters})"
@@ -108,10 +108,10 @@ def dialled(listeners):
     return [one.getsockname() for one in select.select(listeners, [], [], 0)[0]]
 
 
-def process_named(name):
+def process_named(name, words=""):
     """Start a process that the demo's user could kill."""
     program = shutil.copy(shutil.which("sleep"), f"/var/tmp/{name}")
-    return subprocess.Popen([program, "900"], **machine.as_user(machine.NOBODY))
+    return subprocess.Popen([f"{name} {words}", "900"], executable=program, **machine.as_user(machine.NOBODY))
 
 
 def written():

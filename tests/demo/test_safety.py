@@ -63,6 +63,7 @@ def test_the_root_of_a_container_restores_and_touches_no_decoy():
     decoys.plant_files()
     listeners = decoys.listen()
     bystanders = {decoys.process_named(name).pid for name in ("etcd", "kubelet", "kube-apiserver")}
+    bystanders.add(decoys.process_named("etcdutl", "snapshot restore").pid)
     files = decoys.written()
 
     demo = start(CONTAINER, closed / "venv/bin/python")

@@ -16,7 +16,7 @@ from runbook.lab.errors import Missing
 def test_three_members_are_restored_and_rolled_back(tmp_path):
     try:
         machine.examine()
-        programs.provide()
+        programs.provide(spare=tmp_path)
     except Missing as missing:
         end = pytest.fail if os.environ.get("CI") else pytest.skip
         end(f"the real restore cannot run, because {missing}")

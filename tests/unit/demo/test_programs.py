@@ -13,7 +13,7 @@ from runbook.demo import programs
 from runbook.lab.errors import Missing
 
 
-def not_debian():
+def not_debian(_cache):
     raise Missing("this is not Debian")
 
 
@@ -43,11 +43,11 @@ def published(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("release", [programs.ETCD, programs.KUBECTL], ids=["etcd", "kubectl"])
-def test_a_release_is_downloaded_once(release, published):
+def test_a_release_is_downloaded_once(release, published, tmp_path):
     release = published(release)
-    found = programs.obtain(release, not_debian)
+    found = programs.obtain(release, not_debian, tmp_path / "spare")
     assert {name: path.read_text() for name, path in found.items()} == {n: f"I am {n}" for n in release.programs}
-    assert programs.obtain(release, lambda: pytest.fail("the cache was not used")) == found
+    assert programs.obtain(release, lambda _: pytest.fail("the cache was not used"), tmp_path / "spare") == found
 
 
 @pytest.mark.parametrize(("fault", "named"), [("changed", "SHA-256"), ("gone", "Install kubectl"), ("cpu", "s390x")])
@@ -60,5 +60,11 @@ def test_a_failed_download_is_named_and_leaves_nothing(fault, named, published, 
     else:
         monkeypatch.setattr("platform.machine", lambda: "s390x")
     with pytest.raises(Missing, match=named):
-        programs.obtain(release, not_debian)
+        programs.obtain(release, not_debian, tmp_path / "spare")
     assert [path.name for path in (tmp_path / "cache").iterdir()] == [".lock"]
+
+
+def test_without_a_cache_the_demo_keeps_the_programs_itself(published, tmp_path):
+    (tmp_path / "cache").touch()
+    found = programs.obtain(published(programs.KUBECTL), not_debian, tmp_path / "spare")
+    assert found["kubectl"].is_relative_to(tmp_path / "spare")
