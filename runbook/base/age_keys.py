@@ -8,6 +8,7 @@ import getpass
 import os
 import shlex
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -105,6 +106,17 @@ def _passphrase(path: Path, removal: str) -> str:
         with contextlib.suppress(EOFError):
             return getpass.getpass(f"Passphrase of {path}: ")
     raise NoKey(f"{path} has a passphrase, which can only be typed on a terminal; or use a copy without one: {removal}")
+
+
+def missing_from_environment(recipients: Sequence[str]) -> str:
+    """Return why :data:`IDENTITY` decrypts for none of these recipients; "" if it may. An SSH key is not compared."""
+    try:
+        identities = of_environment()
+    except (NoKey, OSError) as error:
+        return str(error)
+    if any(not isinstance(one, pyrage.x25519.Identity) or str(one.to_public()) in recipients for one in identities):
+        return ""
+    return f"{os.environ[IDENTITY]} has another key" if identities else "no key was given"
 
 
 def of_environment() -> list[Any]:

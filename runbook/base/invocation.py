@@ -48,6 +48,21 @@ def has_sudo() -> bool:
     return _start.startswith("sudo ")
 
 
+def sudo_user() -> str:
+    """Return who has become root with sudo, also in a shell; "" if nobody has. Root has other keys and other runs."""
+    user = os.environ.get("SUDO_USER", "")
+    return user if os.geteuid() == 0 and user != "root" else ""
+
+
+def without_sudo(command: str) -> str:
+    """Return a `runbook` command for that user. It has the program's path, so :func:`typed` leaves it alone."""
+    words = _program()
+    if words == [NAME]:
+        found = shutil.which(NAME)
+        words = [found] if found else [sys.executable, "-m", NAME]
+    return shlex.join(words) + command.removeprefix(NAME)
+
+
 def typed(command: str) -> str:
     """Return a command as this user has to type it."""
     program = command.partition(" ")[0]

@@ -34,6 +34,9 @@ _OPTIONS = (
     click.option(
         "--inventory", type=_FILE, metavar="FILE", help="The control planes and etcd hosts in this Ansible inventory."
     ),
+    click.option(
+        "--inventory-group", metavar="NAME", help="The inventory's group of control planes. Default: the usual names."
+    ),
     click.option("--kubeconfig", type=_FILE, metavar="FILE", help="The control planes of this cluster."),
     click.option("--identity-file", type=_FILE, help="SSH key."),
     click.option("--known-hosts-file", type=_FILE, help="Known host keys."),
@@ -59,6 +62,8 @@ def names_hosts(about: str, *, required: bool = True, etcd_first: bool = False) 
         def with_hosts(*args: Any, **more: Any) -> object:
             login = LoginOptions(**{field.name: more.pop(field.name) for field in fields(LoginOptions)})
             named = Named(**{field.name: more.pop(field.name) for field in fields(Named)})
+            if named.inventory_group is not None and not named.inventory:
+                raise click.UsageError("--inventory-group names a group of an Ansible inventory: add --inventory FILE")
             hosts = resolved(named, login, _tell, etcd_first=etcd_first)
             if required and not hosts:
                 raise no_hosts()

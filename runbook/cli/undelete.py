@@ -103,7 +103,9 @@ def _corrected(asked: Request, error: NotFound) -> Iterator[NextStep]:
     if error.nearest and error.wanted in asked.arguments:
         words = tuple(error.nearest[0] if word == error.wanted else word for word in asked.arguments)
         yield NextStep(replace(asked, arguments=words).typed(), "if you meant this name")
-    yield NextStep(replace(asked, snapshot="URL").typed(), "if the name is right; URL: a backup that has the object")
+    yield NextStep(
+        replace(asked, snapshot="URL").typed(), "if the name is right: replace URL with a backup that has the object"
+    )
 
 
 def _entries(names: tuple[str, ...], namespace: str, like: Undelete) -> list[Undelete]:

@@ -57,7 +57,7 @@ def left_out(protection: Protection, draft: Draft, seen: Sequence[HostSurvey]) -
     if not is_stacked(seen):
         why["bundle"] = "only kubeadm's stacked control plane has one, so back up the CAs yourself"
     if not all(node.has_tls for node in draft.nodes):
-        why["follow"] = "the follower needs an etcd with TLS"
+        why["follow"] = "log shipping needs an etcd with TLS"
     if not protection.key:
         why["drill"] = "a drill needs a private key on this machine (--key)"
     if protection.store.url.startswith("host://"):

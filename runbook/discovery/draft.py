@@ -132,7 +132,7 @@ def run_command(draft: Draft, seen: Sequence[HostSurvey], file: str) -> str:
     """Return the command that runs the plan, without the silent hosts if a run can continue without them."""
     spare = _spare(draft, seen)
     if not spare and {s.place.host for s in seen if s.silent} & {n.host for n in draft.nodes}:
-        return NextStep(f"runbook run {file}", "only once most hosts answer; otherwise the preview prints the way out")
+        return NextStep(f"runbook run {file}", "only once most hosts answer; otherwise the preview says how to recover")
     return NextStep(f"runbook run {file}{_without(spare)}", f"if {listed(spare)} stays down" if spare else "")
 
 
@@ -219,7 +219,7 @@ def add_nodes(draft: Draft, seen: Sequence[HostSurvey], resolved: Mapping[str, I
         silent, left = [], []
     for s in silent:
         why = f"--host {s.word} is not in this plan: {s.silent}; no other host knows which member runs there"
-        draft.warn("nodes", f"{why}. Start the host and run init again, or add the node by hand")
+        draft.warn("nodes", f"{why}. Start the host and run init again, or add it to spec.nodes")
     for m in left:
         _stranger(draft, m)
     names = {n.name for n in draft.nodes}

@@ -1,19 +1,48 @@
-"""The error if no host could be read. It tells hosts that are silent from hosts that did not let us in."""
+"""Tell hosts that are silent from hosts that did not let us in, and say how to get in."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from runbook.base import invocation
 from runbook.base.errors import Again, NextStep, Refused
 from runbook.base.text import listed, printable
 from runbook.discovery.observations import HostSurvey
 from runbook.discovery.output_file import NO_PLAN
 from runbook.hosts import this_machine
 from runbook.hosts.commands import ssh_command
-from runbook.model.trouble import CONSOLE, Cause, nobody_read
+from runbook.model.trouble import CONSOLE, MEANINGS, Cause, is_failed_login, nobody_read
+from runbook.survey.facts.etcd import Advice
 from runbook.view.preview.quoting import grouped
 
 NEW_MACHINES = "`runbook init --fresh-hosts` restores on new machines"
+
+
+def lacks_users_keys(s: HostSurvey) -> bool:
+    """Return True if the login has failed with root's ~/.ssh, which sudo has put in the place of the user's."""
+    if not (s.trouble and invocation.sudo_user()) or s.place.ssh.identity_file:
+        return False
+    return s.trouble.cause in (Cause.LOGIN_REFUSED, Cause.KEY_UNKNOWN)
+
+
+def as_user(command: str) -> NextStep:
+    """Return a command for the user who has typed sudo."""
+    return NextStep(invocation.without_sudo(command), f"as {invocation.sudo_user()}, without sudo: uses your SSH keys")
+
+
+def advice(s: HostSurvey) -> Advice | None:
+    """Return what to do about a failed login; None if the host was read, or is silent."""
+    if not ((trouble := s.trouble) and is_failed_login(trouble)):
+        return None
+    id_, says = trouble.cause.reference, printable(trouble.text)
+    if lacks_users_keys(s):
+        return Advice(id_, says, "leave out sudo, under which SSH has root's keys; runbook calls sudo itself")
+    if trouble.cause is Cause.LOGIN_REFUSED:
+        remedy = "name the right user with --host USER@HOST, or the right key with --identity-file"
+        return Advice(id_, says, remedy, ssh_command(s.place, "true"), "tries the same login")
+    if trouble.cause is Cause.KEY_UNKNOWN:
+        return Advice(id_, says, "run triage on a terminal, which shows each host's fingerprint, and asks")
+    return Advice(id_, s.silent, MEANINGS[trouble.cause][1])
 
 
 def refusal(seen: Sequence[HostSurvey], again: str) -> Refused:
@@ -37,6 +66,8 @@ def refusal(seen: Sequence[HostSurvey], again: str) -> Refused:
 
 
 def _steps(seen: Sequence[HostSurvey], cause: Cause, again: str) -> Iterator[NextStep]:
+    if any(map(lacks_users_keys, seen)):
+        yield as_user(again)
     untrusted = [s.trouble for s in seen if s.trouble and s.trouble.compare]
     if cause is Cause.KEY_UNKNOWN:
         yield Again(again, "on a terminal, this shows each fingerprint, and asks")

@@ -317,7 +317,8 @@ def _backup(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made:
     next_ = [
         NextStep(f"runbook snapshot save {name}", "takes, verifies and stores a snapshot"),
         NextStep(
-            f"runbook snapshot schedule {name} --systemd -o units", "writes the units, and says how to start them"
+            f"runbook snapshot schedule {name} --systemd -o units",
+            "writes systemd unit files, and says how to start them",
         ),
     ]
     if protection := asked.protection:

@@ -20,6 +20,7 @@ from runbook.planfile.locations import jump as jump_fault
 from runbook.planfile.rules import MOST_NODES
 
 OPTION = "--inventory"
+GROUP_OPTION = "--inventory-group"
 ETCD = ("etcd",)
 CONTROL_PLANE = ("kube_control_plane", "kube_master", "control_plane", "controlplane", "masters", "master")
 """Kubespray's group, its earlier name that kubeasz also uses, and the usual names in hand-written inventories."""
@@ -31,11 +32,15 @@ _JUMP = re.compile(r"""(?:(?<!\S)-J\s*|ProxyJump[= ])['"]?([^\s'"]+)""")
 _PROXY = re.compile(r"""ProxyCommand[= ]['"]?ssh ([^'"]*)-W ?\[?%h\]?:%p([^'"]*)""")
 
 
-def hosts_in(path: Path, groups: Sequence[str]) -> list[HostWord]:
-    """Return the hosts of these groups, in that order; all hosts if there are no groups. Raises UsageError."""
+def hosts_in(path: Path, group: str | None, *, etcd_first: bool = False) -> list[HostWord]:
+    """Return the control planes and the hosts of etcd; all hosts if there are no groups. Raises UsageError.
+
+    ``group`` has the control planes, in the place of the usual groups.
+    """
+    typed = (OPTION, str(path), GROUP_OPTION, group) if group else (OPTION, str(path))
     try:
         inventory = _read(path.expanduser().absolute())
-        return [_word(inventory, name, path) for name in _names(inventory, groups)]
+        return [_word(inventory, name, typed) for name in _names(inventory, group, etcd_first)]
     except Unusable as error:
         raise UsageError(
             printable(f"--inventory {path}: {error}"),
@@ -52,25 +57,34 @@ def worker_in(words: Sequence[str], host: str) -> HostWord | None:
             inventory = _read(path.expanduser().absolute())
             for name, own in inventory.hosts.items():
                 if host in (name, *map(own.get, ("ansible_host", "ansible_ssh_host", "ip", "access_ip"))):
-                    return _word(inventory, name, path)
+                    return _word(inventory, name, (OPTION, str(path)))
     return None
 
 
-def _names(inventory: Inventory, wanted: Sequence[str]) -> list[str]:
+def _names(inventory: Inventory, given: str | None, etcd_first: bool) -> list[str]:
     groups = [name for name in inventory.groups if name not in ("all", "ungrouped", BASTION)]
-    chosen = [group for name in wanted for group in groups if group.lower().replace("-", "_") == name]
-    names = list(dict.fromkeys(host for group in chosen for host in inventory.members(group)))
-    if not groups:
-        names = [host for host in inventory.hosts if host != BASTION]
+    everyone = [host for host in inventory.hosts if host != BASTION]
+
+    def hosts_of(usual: Sequence[str]) -> list[str]:
+        chosen = [group for name in usual for group in groups if group.lower().replace("-", "_") == name]
+        return [host for group in chosen for host in inventory.members(group)]
+
+    if given is None:
+        control_planes = hosts_of(CONTROL_PLANE) if groups else everyone
+    elif given == "all":
+        control_planes = everyone
+    elif given not in inventory.groups or not (control_planes := list(inventory.members(given))):
+        raise Unusable(f"it has no host in the group {given!r}; its groups are {listed(groups or ['all'])}")
+    names = list(dict.fromkeys(hosts_of(ETCD) + control_planes if etcd_first else control_planes + hosts_of(ETCD)))
     if not names:
-        others = f"; its groups are {listed(groups)}" if groups else ""
+        others = f"; name the control planes' group with {GROUP_OPTION}: {listed(groups)}" if groups else ""
         raise Unusable(f"it has no host in the groups {', '.join((*CONTROL_PLANE, *ETCD))}{others}")
     if len(names) > MOST_NODES:
         raise Unusable(f"it has {len(names)} control planes; allowed: at most {MOST_NODES}")
     return names
 
 
-def _word(inventory: Inventory, name: str, path: Path) -> HostWord:
+def _word(inventory: Inventory, name: str, typed: tuple[str, ...]) -> HostWord:
     variables = _variables(inventory, name)
     if _value(variables, "ansible_connection") == "local":
         return local_word()
@@ -82,7 +96,7 @@ def _word(inventory: Inventory, name: str, path: Path) -> HostWord:
     if fault := jump_fault(jump):
         raise Unusable(f"{name}: the jump host {jump!r} {fault}")
     login = LoginOptions(identity_file=Path(key) if key else None, jump=jump or None)
-    return HostWord(_destination(variables), (OPTION, str(path)), login)
+    return HostWord(_destination(variables), typed, login)
 
 
 def _jump(arguments: str) -> str:

@@ -82,7 +82,8 @@ def _current(path: Path) -> Context:
     """Read the file. No error quotes it, because it holds a key."""
     try:
         with path.open("rb") as file:
-            document = yaml.safe_load(decoded(file.read(LARGEST), "replace"))
+            text = decoded(file.read(LARGEST), "replace")
+        document = yaml.safe_load(text)
         contexts, clusters, users = (
             {entry["name"]: dict(entry.get(kind) or {}) for entry in document.get(f"{kind}s") or ()}
             for kind in ("context", "cluster", "user")
@@ -99,8 +100,20 @@ def _current(path: Path) -> Context:
         return Context(path, url.hostname, cluster, users.get(contexts[name].get("user"), {}))
     except OSError as error:
         raise _unusable(path, error.strerror or str(error)) from error
+    except yaml.MarkedYAMLError as error:
+        raise _unusable(path, _syntax_error(text, error)) from None
     except (yaml.YAMLError, RecursionError, ValueError, KeyError, TypeError, AttributeError):
         raise _unusable(path, "this is not a kubeconfig whose context names a cluster with a server") from None
+
+
+def _syntax_error(text: str, error: yaml.MarkedYAMLError) -> str:
+    """Say where it is. PyYAML's own words would quote the line."""
+    if not (mark := error.problem_mark):
+        return "it is not valid YAML"
+    place = f"line {mark.line + 1}, column {mark.column + 1}"
+    if text.startswith("\t", mark.index):
+        return f"{place} has a tab: replace it with spaces"
+    return f"it is not valid YAML at {place}"
 
 
 def _listing(context: Context) -> str:

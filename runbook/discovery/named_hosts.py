@@ -19,12 +19,13 @@ from runbook.model.plan import Ssh
 
 @dataclass(frozen=True)
 class Named:
-    """The four options, as typed."""
+    """The options, as typed."""
 
     hosts: tuple[str, ...] = ()
     local: bool = False
     inventory: Path | None = None
     kubeconfig: Path | None = None
+    inventory_group: str | None = None
 
 
 def resolved(
@@ -33,8 +34,7 @@ def resolved(
     """Return the hosts as words. A file adds only the machines that are not named yet. Raises UsageError."""
     words = [local_word(), *named.hosts] if named.local else [*named.hosts]
     if named.inventory:
-        groups = inventory.ETCD + inventory.CONTROL_PLANE if etcd_first else inventory.CONTROL_PLANE + inventory.ETCD
-        words += _new(inventory.hosts_in(named.inventory, groups), words)
+        words += _new(inventory.hosts_in(named.inventory, named.inventory_group, etcd_first=etcd_first), words)
     if named.kubeconfig:
         enter_lab_of(login.ssh().known_hosts_file)
         user = next((word.rpartition("@")[0] for word in words if "@" in word), "")

@@ -197,7 +197,7 @@ def _snapshot(
             ),
         ]
     unknown = (
-        "from the snapshot's sidecar file"
+        "from the snapshot's metadata file"
         if is_reference(source.url) and not source.unread
         else "computed when the file is first read"
     )

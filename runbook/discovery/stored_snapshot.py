@@ -77,7 +77,8 @@ def _of_store(url: str, store: Store, reference: Reference) -> Source:
     state = StoreState(store.url, max(times, default=None), failed=_failed(listed))
     try:
         if good and parse_recovery(url):
-            found = Source(url, damage=_strange_owner(store, max(good, key=lambda one: one.taken).name))
+            last = max(good, key=lambda one: one.taken)
+            found = Source(url, damage=_strange_owner(store, last.name), recipients=last.stored.recipients)
         else:
             found = _of_file(url, store, reference, listed)
     except StoreTrouble as error:
@@ -104,7 +105,7 @@ def _failed(listed: catalogue.Catalogue) -> str:
 def _of_file(url: str, store: Store, reference: Reference, listed: catalogue.Catalogue | None = None) -> Source:
     found = find(store, reference, datetime.now(UTC), listed=listed)
     if found.sidecar is None:
-        unknown = f"{url} has no sidecar file (.json), so its revision is unknown until it is downloaded"
+        unknown = f"{url} has no metadata file (.json), so its revision is unknown until it is downloaded"
         return Source(url, damage=unknown, unread=True)
     hints = [] if reference.name else [f"currently this is {found.name}, of the cluster {found.sidecar.cluster}"]
     if keys := found.sidecar.stored.recipients:
@@ -113,7 +114,14 @@ def _of_file(url: str, store: Store, reference: Reference, listed: catalogue.Cat
     empty = found.sidecar.suspect in (EMPTY, NOT_KUBERNETES)
     doubt = "" if reference.name else _strange_owner(store, found.name)
     return Source(
-        url, sha256, found.sidecar.revision, damage=doubt, hints=tuple(hints), marked_empty=empty, size=found.plain_size
+        url,
+        sha256,
+        found.sidecar.revision,
+        damage=doubt,
+        hints=tuple(hints),
+        marked_empty=empty,
+        size=found.plain_size,
+        recipients=keys,
     )
 
 

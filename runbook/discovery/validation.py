@@ -97,7 +97,7 @@ def _supervisors(made: Draft, seen: Sequence[HostSurvey]) -> None:
             + "; ".join(f"{listed(words)}: {way}" for words, way in grouped(ways)),
             reference="layout-mixed",
             true=NO_PLAN,
-            means="a plan has one way for etcd and one for the API servers, which are units only if etcd is",
+            means="all hosts must run etcd alike, and the API servers too; systemd may run these only if it runs etcd",
             next=("check that all hosts belong to one cluster, and that none has lost a manifest",),
         )
     made.runs_as = RunsAs(SYSTEMD if unit else STATIC_POD, SYSTEMD if as_units else STATIC_POD, unit)
@@ -162,10 +162,10 @@ def _unusable_units(heard: Sequence[HostSurvey]) -> None:
     found = [(s, *one) for s in suspects for one in units.obstacles(s.looked.units).items()]
     if found:
         raise Refused(
-            "etcd's unit cannot be used: " + "; ".join(f"{s.word}: {why}" for s, _, why in found),
+            "etcd's systemd service cannot be used: " + "; ".join(f"{s.word}: {why}" for s, _, why in found),
             reference="etcd-unit-unusable",
             true=NO_PLAN,
-            means="runbook knows etcd as the process of a unit, and reads its settings from that unit's files",
+            means="runbook knows etcd as the process of a systemd service, and reads its settings from the unit files",
             next=(ssh_command(found[0][0].place, "systemctl", "cat", "--", found[0][1]),),
         )
 
@@ -258,7 +258,7 @@ def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> Non
             f"this is {names}, not a kubeadm control plane: {'; '.join(instead)}",
             reference="distribution-unsupported",
             true=NO_PLAN,
-            means=means or "runbook restores only etcd that is a static pod of kubeadm, or the process of a unit",
+            means=means or "runbook restores only etcd that is a static pod of kubeadm, or a systemd service",
             next=(NextStep("follow that distribution's own recovery manual", distributions.LAST_RESORT),),
         )
     raise Refused(

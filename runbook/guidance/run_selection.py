@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import re
+import shlex
 import sys
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from runbook.base import invocation
 from runbook.base.errors import NextStep, RunbookError, UsageError
+from runbook.base.state_directory import usual_state_path
 from runbook.base.text import columns, stamp, visible
 from runbook.guidance import run_commands
 from runbook.procedures.replay import replay_run
@@ -21,6 +24,7 @@ ENDED = ("complete", "rolled-back")
 
 _WHOLE = re.compile(r".+-\d{8}t\d{6}z-[0-9a-f]{4}")
 """A complete run ID."""
+_PER_USER = "runs are stored per user, on the machine that started them; one that was started with sudo is root's"
 SHOWN = 5
 """Maximum candidates to list, newest first: at three in the morning, a responder means one of these."""
 
@@ -87,6 +91,8 @@ def find(name: str | None, verb: str) -> Run:
         return part_way[0].run
     if verb in ("status", "serve") and every:
         return (part_way or open_ or every)[0].run
+    if not open_:
+        _refuse_other_account("", verb)
     if not every:
         raise _none(verb)
     if not open_:
@@ -132,6 +138,8 @@ def _named(name: str, verb: str) -> Run:
     fits = [r for r in every if r.id == name] or [r for r in every if r.id.startswith(name)]
     if len(fits) == 1:
         return fits[0]
+    if not fits:
+        _refuse_other_account(name, verb)
     if not every:
         raise _none(verb)
     if fits:
@@ -147,7 +155,7 @@ def _named(name: str, verb: str) -> Run:
             f"run {name} not found on this machine, in {runs.state_dir()}",
             reference="run-unknown",
             true="nothing was changed",
-            means="runs are stored per user, on the machine that started them",
+            means=_PER_USER,
             next=(
                 NextStep(f"runbook adopt --host [user@]HOST --run {name}", "HOST: any host of that run"),
                 NextStep("runbook runs", "lists the runs on this machine"),
@@ -155,6 +163,26 @@ def _named(name: str, verb: str) -> Run:
         )
     able = _able(known(), verb)
     raise _which(f"no run begins with {name!r}; these runs are known", able or known(), verb if able else "status")
+
+
+def _refuse_other_account(name: str, verb: str) -> None:
+    """Raise UsageError if the user who has typed sudo has such a run. Root does not open that user's files."""
+    if not (user := invocation.sudo_user()):
+        return
+    try:
+        home = usual_state_path(user)
+        has_run = any(path.name.startswith(name) for path in (home / "runs").iterdir())
+    except (KeyError, OSError):
+        return
+    if has_run and home != runs.state_dir():
+        again = invocation.without_sudo(shlex.join(["runbook", verb, name] if name else ["runbook", verb]))
+        raise UsageError(
+            f"root has no {'such' if name else 'open'} run, but {user} has runs in {home}",
+            reference="no-run-known",
+            true="nothing was changed",
+            means="runs are stored per user, and under sudo you see root's",
+            next=(NextStep(again, f"as {user}, without sudo"), NextStep("runbook runs", "lists root's runs")),
+        )
 
 
 def _none(verb: str) -> UsageError:
@@ -167,7 +195,7 @@ def _none(verb: str) -> UsageError:
         f"no run found on this machine, in {runs.state_dir()}",
         reference="no-run-known",
         true="nothing was changed",
-        means="runs are stored per user, on the machine that started them",
+        means=_PER_USER,
         next=(
             *own,
             NextStep("runbook adopt --host [user@]HOST", "takes over a run that was started on another machine"),

@@ -126,6 +126,11 @@ _HEADLINES = {
 """The causes that do not mean that a host is silent, the most urgent first."""
 
 
+def is_failed_login(trouble: Trouble) -> bool:
+    """Return True if the trouble lies in keys, accounts or SSH's settings, and not in a host that is down."""
+    return trouble.cause in _HEADLINES and trouble.cause is not Cause.SSH_UNAVAILABLE
+
+
 def nobody_read(troubles: Iterable[Trouble | None]) -> tuple[str, Cause | None]:
     """Return the headline if no host could be read, and its cause; None if all of them were silent."""
     causes = {trouble.cause for trouble in troubles if trouble}

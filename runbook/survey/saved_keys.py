@@ -45,7 +45,7 @@ FORMS: Forms = {
         "members voters snapshot survivor complete alarms compacted logged deletions found roster unconfigured "
         "began_empty log_lacks_writes setup dispute histories rivals compared set_aside kept other_source replay "
         "voters_at_start unnamed empty_snapshot saved_since stacked clients silent_hosts not_checked no_plan notes "
-        "passed_over"
+        "passed_over failed_logins"
     ),
     etcd.Member: Form(
         "node data why id revision has_database has_workloads answers serves bare refusal own_writes blamed "
@@ -91,7 +91,7 @@ FORMS: Forms = {
     ),
     services.Logged: Form("service line goes_on"),
     snapshot.Source: Form(
-        "url sha256 revision raw members damage hints marked_empty unread absent searched store size"
+        "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients"
     ),
     snapshot.StoreState: Form("url newest trouble failed listed"),
     EndpointStatus: Form(

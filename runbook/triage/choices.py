@@ -146,4 +146,4 @@ def _afterwards(disputed: Cluster, c: Cluster) -> Iterator[str]:
     unread = {*disputed.silent_hosts, *(one.host for one in disputed.unnamed)}
     unread |= {m.node.host for m in disputed.members if m.silent}
     if outside := unread - {m.node.host for m in (*c.members, *c.clients)}:
-        yield f"make sure that no etcd and no API server runs on {listed(sorted(outside))}, which the plan leaves out"
+        yield f"power off {listed(sorted(outside))}, or stop etcd and the API server there: the plan leaves that out"

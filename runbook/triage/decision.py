@@ -69,7 +69,7 @@ def _judged(way: WayOut, s: Situation) -> Way:
     if s.cluster.no_plan and way.needs_members:
         return way.closed("etcd's members and their data could not be examined")
     if s.cluster.dispute and way.chooses_data:
-        return way.closed("a person must first choose between the histories")
+        return way.closed("a person must first choose a side of the split brain")
     return way.judge(s)
 
 

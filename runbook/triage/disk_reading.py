@@ -123,7 +123,7 @@ def _judged(unjudged: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Clust
     if c.began_empty and backups.are_needed(c):  # a backup can show whether the cluster is empty
         c = judged(replace(unjudged, snapshot=backups.chosen(c, visit.seen, visit.hosts, visit.nodes, disks)))
     if c.dispute and not any(disk.skimmed for disk in disks):
-        visit.tell("the objects of each history")
+        visit.tell("the objects on each side of the split brain")
         rivals = history_contents.compared(c, disks, visit.prefix)
         c = replace(c, rivals=tuple(replace(one, if_chosen=_if_chosen(c, one, visit)) for one in rivals))
     live = _member_list([visit.answers[m.name] for m in c.members if m.data not in _APART])

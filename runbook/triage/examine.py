@@ -12,7 +12,7 @@ from runbook.base.text import listed, printable
 from runbook.cluster import data_location
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import setup_of
-from runbook.discovery import questions, units
+from runbook.discovery import failed_logins, questions, units
 from runbook.discovery.draft import Draft
 from runbook.discovery.observations import HostSurvey, target
 from runbook.guidance import foreign_lock
@@ -83,6 +83,7 @@ def examine(plan: Plan, draft: Draft, seen: Sequence[HostSurvey], options: Optio
             members=tuple(replace(m, has_database=_has_database(hosts_of[m.name], m.node)) for m in cluster.members),
             clients=(*cluster.clients, *(Member(node, why=s.silent) for node, s in apart.items() if s.silent)),
             silent_hosts=tuple(s.place.host for s in seen if s.silent),
+            failed_logins=tuple((s.place.host, advice) for s in seen if (advice := failed_logins.advice(s))),
             snapshot=draft.source,
             found=tuple(url for _, url in sorted(lying, reverse=True)[:3]),
             stacked=plan.is_stacked,

@@ -25,7 +25,7 @@ def details(c: Cluster, history: History) -> dict[str, str]:
     if history.newest_object:
         lines["Age:"] += f"; its newest object was created at {history.newest_object}"
     if history.only:
-        lines["Only:"] = _some(history.only, "that no other history has")
+        lines["Only:"] = _some(history.only, "that no other side has")
     if history.different and history.different.count:
         lines["Differs:"] = _some(history.different, "with another content in the others")
     if unread := [name for one in c.rivals if one.unread for name in one.hosts]:

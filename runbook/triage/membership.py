@@ -73,7 +73,11 @@ def completed(
         node = _node(plan, entry.name or f"{entry.id:x}", entry.peer_urls)
         if given := next((s for s in seen if node.host in s.called), None):
             node = replace(node, host=given.place.host, ssh=given.place.ssh)
-        why = (given.silent or "the host answers, but has no manifest or unit for etcd") if given else NOT_NAMED
+        why = (
+            (given.silent or "the host answers, but has no manifest or systemd service for etcd")
+            if given
+            else NOT_NAMED
+        )
         members.append(_listed(Member(node, why=why, absent=True), entry, seen, cluster, certain))
     return replace(cluster, members=tuple(members), roster=roster, voters=voters or len(members))
 

@@ -53,7 +53,9 @@ def _own(moved: Sequence[MovedHost]) -> set[str]:
 
 
 def _first(facts: Facts, moved: Sequence[MovedHost]) -> Iterator[NextStep]:
-    yield by_hand(f"make sure that the hosts keep {listed(one.new for one in moved)} after a reboot")
+    yield by_hand(
+        f"make {listed(one.new for one in moved)} static, or reserve it in DHCP, so that it outlasts a reboot"
+    )
     for one in (one for one in moved if one.others):
         yield by_hand(f"{one.name} also has {listed(one.others[:4])}; if that is the right one, correct the plan")
     direct = {"", *_own(moved), *(m.node.address for m in (facts.etcd.members if facts.etcd else ()))}

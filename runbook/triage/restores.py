@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from runbook.base import age_keys, invocation
 from runbook.base.errors import NextStep, RunbookError
 from runbook.base.text import listed
 from runbook.checks import old_etcd
@@ -23,6 +24,7 @@ from runbook.model.plan import BY_TRIAGE
 from runbook.snapshots.recovery import early_copy
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Data, names
+from runbook.survey.facts.snapshot import Source
 from runbook.triage.deletions import to_undo
 from runbook.triage.repair_plans import Writer, own_directory
 from runbook.triage.situation import Situation
@@ -41,9 +43,11 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
         found = f"; files on the hosts: {listed(cluster.found)}" if cluster.found else ""
         unusable = (f"{data.directory} on {data.member} ({data.why})" for data in cluster.set_aside if data.why)
         found += f"; data that was set aside, but is not usable: {said}" if (said := listed(unusable)) else ""
-        find = by_hand(f"find the newest snapshot from before the incident, and run triage with --snapshot{found}")
+        find = by_hand(f"fetch the newest backup from before the incident, and run triage with --snapshot FILE{found}")
         others = by_hand("if the cluster has other control planes, first name them with --host: they may have the data")
         return replace(way, steps=(find,) if cluster.roster or cluster.members[1:] else (others, find))
+    if key := _key_to_fetch(cluster.snapshot, way):  # without it, the other members may be unknown too
+        return replace(way, steps=(key,))
     if upgrade := list(_upgrade(seen)):
         return replace(way, steps=(*dict.fromkeys(upgrade), by_hand("run triage again: it then writes the plan")))
     try:
@@ -87,7 +91,7 @@ def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey
         return replace(init, out=other).typed().removesuffix(" --force")
 
     steps = (
-        [by_hand(f"keep {names(silent)} powered off, or wipe etcd's data there: it must never start again")]
+        [by_hand(f"keep {names(silent)} powered off until reinstalled: the old etcd must never start again")]
         if left_out
         else []
     )
@@ -103,7 +107,7 @@ def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey
     is_written = bool(out) and not room and restoring.preparation(situation, starts_kubelets=starts) == Work()
     if is_written:
         write(file, made.text, False, again)
-    if made.draft.workers or situation.facts.nodes.workers:
+    if made.draft.workers or made.draft.notes("workers"):  # a note says that they are unknown
         steps += _shield_workers(situation)
     way = replace(way, plan=str(file) if is_written else "", steps=tuple(steps))
     if extracts:
@@ -131,8 +135,21 @@ def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey
     if unfit := gone - {m.node.host for m in cluster.members if situation.process(m).was_reset}:
         steps.append(by_hand(f"{listed(sorted(unfit))} can only join again after {RESET}"))
     if left_out or gone:
-        steps.append(by_hand("to grow the cluster again, run the repair plan that the result names, or else triage"))
+        steps.append(by_hand("to add members again, run the repair plan that the restore names, or triage again"))
     return replace(way, steps=tuple(steps))
+
+
+def _key_to_fetch(snapshot: Source, way: Way) -> NextStep | None:
+    """Return the step for a source that this machine cannot decrypt."""
+    if not (snapshot.recipients and way.source.startswith(snapshot.url)):
+        return None
+    if not (why := age_keys.missing_from_environment(snapshot.recipients)):
+        return None
+    how = f"type `export {age_keys.IDENTITY}=FILE`, and run triage again"
+    if invocation.has_sudo():
+        how = f"and run triage again with `{age_keys.IDENTITY}=FILE` after sudo"
+    said = f"the snapshot is encrypted for {listed(snapshot.recipients)}, but {why}"
+    return by_hand(f"{said}: fetch the private key, {how}; it then writes the plan")
 
 
 def _shield_workers(s: Situation) -> Iterator[NextStep]:

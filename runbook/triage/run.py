@@ -6,12 +6,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from runbook.base import invocation
 from runbook.base.errors import Again, HostLocked, NextStep, Refused, RunbookError
 from runbook.cluster.tested_versions import untested
-from runbook.discovery import api_hosts
+from runbook.discovery import api_hosts, failed_logins
 from runbook.discovery.draft import Draft
 from runbook.discovery.init import Request, ask_hosts, plan_from
 from runbook.discovery.observations import HostSurvey
+from runbook.model.login_options import HostWord
 from runbook.planfile import load as planfile
 from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts
@@ -45,6 +47,8 @@ def run(
     former = FormerManifests(asked, seen, snapshot.url)
     s = former.added_to(s, draft, tell)
     writer, again = Writer(s, draft, out, digest), _again(asked, s.cluster, draft.ssh.user)
+    if any(map(failed_logins.lacks_users_keys, seen)):
+        again = _without_sudo(asked, seen)
 
     def with_steps(way: Way) -> Way:
         if not way.open or way.id is Cure.NOTHING:
@@ -90,7 +94,7 @@ def run(
 def replay(facts: Facts, file: Path) -> Report:
     """Decide from saved facts. No plan is written, because the hosts may have changed since."""
     s = Situation.of(facts)
-    live = by_hand("for a plan, run triage with the hosts: saved facts may be out of date")
+    live = by_hand("for a plan, run triage with --host instead of --facts")
 
     def with_steps(way: Way) -> Way:
         if not way.open or way.id is Cure.NOTHING:
@@ -163,6 +167,16 @@ def _investigating(way: Way, writer: Writer, again: NextStep) -> Way:
     way = replace(way, steps=tuple(dict.fromkeys(investigation(s))))
     way = writer.with_run(way, afterwards(s), "after-investigation", "after that: starts the pods without the back-off")
     return replace(way, plan="", steps=(*way.steps, again))
+
+
+def _without_sudo(asked: Request, seen: Sequence[HostSurvey]) -> NextStep:
+    """Return the next triage for the user who has typed sudo. It omits ``-o``, whose files are now root's."""
+    hosts = list(asked.hosts)
+    if any(s.place.ssh.is_local for s in seen):  # the other hosts have got this machine's user, which was root
+        for at, (word, s) in enumerate(zip(asked.hosts, seen, strict=True)):
+            if failed_logins.lacks_users_keys(s) and word.startswith("root@") and not isinstance(word, HostWord):
+                hosts[at] = invocation.sudo_user() + word.removeprefix("root")
+    return failed_logins.as_user(replace(asked, plans=None).to(hosts))
 
 
 def _again(asked: Request, cluster: Cluster, user: str) -> NextStep:

@@ -133,6 +133,7 @@ class Answer:
         s = self.s
         said = [*(one.evidence for one in s.analysis.roots), *(gap.why for gap in s.analysis.not_checked)]
         left = [m for m in s.hosts if m.why not in ("", NOT_NAMED) and not any(m.why in text for text in said)]
+        left = [m for m in left if not s.cluster.failed_login(m)]
         with_cause = {one.host for one in s.faults}
         if self.saving >= Saving.LOGS:
             left = [m for m in left if m.name not in with_cause]
@@ -288,4 +289,6 @@ def _lost_quorum(c: Cluster) -> str:
     unseen = [m for m in c.voting if m.silent and m.started]
     if c.quorum or c.voters < 2 or c.runs_elsewhere or c.dispute or c.no_plan or len(unseen) >= c.majority:
         return ""
+    if not c.roster:  # a manifest names only the members that joined before its own
+        return "none of these members has a quorum, and their member list is unreadable"
     return f"the cluster has no quorum, which needs {c.majority} of its {c.voters} members"

@@ -31,7 +31,7 @@ PREPARES = (
     (UNPLANNED_NODE, "delete_node"),
 )
 STOP_FIRST = "stop etcd on {}: with new certificates"
-START_THEN = "the unit is stopped, so start it once that is corrected"
+START_THEN = "the systemd service is stopped, so start it once that is corrected"
 SECOND_LOOK = 12.0
 """Seconds before triage is asked again about something that may only be starting: longer than the first back-off."""
 

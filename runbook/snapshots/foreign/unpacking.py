@@ -150,7 +150,11 @@ class _Search:
         if not found and self._too_deep:
             raise self._too_large(f"it has more than {_LAYERS} layers of archives and compression, which is the limit")
         if not found:
-            raise NoSnapshot(self._name, f"this {kind} file has no etcd snapshot in it", reference="snapshot-invalid")
+            said = f"this {kind} file has no etcd snapshot in it"
+            if self._others:
+                largest = printable(max(self._others, key=self._others.__getitem__)[-80:])
+                said += f"; its largest file is {largest}: if that is encrypted, unpack and decrypt it first"
+            raise NoSnapshot(self._name, said, reference="snapshot-invalid")
         if len(found) > 1:
             some = listed(printable(name[-80:]) for name in found[:3])
             said = f"it has {len(found)} databases ({some}), so take the right one out yourself"

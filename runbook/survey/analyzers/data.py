@@ -34,6 +34,10 @@ def unusable_data(facts: Facts) -> Iterator[Problem]:
     if not (c := facts.etcd):
         return
     remedy = "replace that member while the others serve" if c.viable else "restore the best data that is left"
+    if c.viable and not c.quorum:
+        remedy = "replace that member once the others serve; restore only if their data is lost too"
+    elif not c.viable and any(m.silent and not m.broken for m in c.members):
+        remedy = "first let triage read the other hosts; then restore the best data that is left"
     for m in c.broken:
         cause, says = _unusable(m, process_of(facts, m.name))
         yield cause.seen(m.name, says, service=ETCD, remedy=remedy)
@@ -46,7 +50,7 @@ def _unusable(m: Member, process: Process) -> tuple[Cause, str]:
         return causes.NEVER_STARTED, says
     if process.lacks_settings and m.data is Data.MISSING:
         lost = "all files of kubeadm, as after `kubeadm reset`," if process.was_reset else "its manifests"
-        lost = "a unit that can start," if process.unit else lost
+        lost = "a systemd service that can start," if process.unit else lost
         return causes.HOST_RESET, f"{m.name} answers, but has lost {lost} and its data"
     if m.fault == COPIED:
         return causes.COPY, f"etcd on {m.name} can only start under another member's ID: {m.why}"
@@ -110,7 +114,9 @@ def doubts(facts: Facts) -> Iterator[Problem]:
     if c.dispute:
         rivals = " or that of ".join(listed(history) for history in c.histories)
         remedy = f"do not start or replace any member; decide which data is right: that of {rivals}"
-        yield causes.HISTORIES_COMPETE.seen("", f"{c.dispute}; nothing shows which data is right", remedy=remedy)
+        yield causes.HISTORIES_COMPETE.seen(
+            "", f"split brain: {c.dispute}; nothing shows which data is right", remedy=remedy
+        )
     elif why := _may_be_empty(c):
         compare = "add --snapshot with any backup of this cluster: it shows whether this is the same cluster"
         says = f"the cluster may have started empty: {why}"

@@ -25,13 +25,19 @@ def silent_hosts(facts: Facts) -> Iterator[Problem | NotChecked]:
         return
     for m in (m for m in (*c.members, *c.clients) if m.silent and m.started):
         remedy, why = f"bring {m.name} back: check the power, the network and sshd", m.why or "no answer"
-        if m.why == NOT_NAMED:
+        if login := c.failed_login(m):
+            remedy, why = login.remedy, login.says
+        elif m.why == NOT_NAMED:
             remedy = f"let triage log in to {m.name} too, with --host"
         if not m.node.is_member:
-            says = f"the API server's host {m.name} did not answer: {why}"
+            says = f"the API server's host {m.name} could not be read: {why}"
             yield causes.API_HOST_SILENT.seen(m.name, says, remedy=remedy)
         elif m.serves or m.broken:
-            yield NotChecked("host", m.name, f"the host of {m.name}: {why}")
+            yield NotChecked("host", m.name, f"the host of {m.name}: {why}" + (f"; {remedy}" if login else ""))
+        elif login:
+            says = f"triage could not log in to {m.name}, where etcd and its data may be well: {why}"
+            steps = (Look(login.command, login.does),) if login.command else ()
+            yield causes.LOGIN_REFUSED.seen(m.name, says, remedy=remedy, steps=steps)
         else:
             says = f"the data of {m.name} could not be read, and may be intact: {why}"
             yield causes.HOST_SILENT.seen(m.name, says, remedy=remedy)
@@ -92,7 +98,10 @@ def quorum(facts: Facts) -> Iterator[Problem]:
         left = names([m for m in c.voting if not m.broken])
         says = f"{left} stopped before the removal of a member was on record, so a quorum needs {c.majority} votes"
         yield causes.REMOVAL_UNRECORDED.seen("", says)
-    if not c.quorum:
+    has_read_all = c.roster and not (c.runs_elsewhere or any(m.silent and m.started for m in c.voting))
+    if not (c.quorum or has_read_all):
+        yield causes.NO_QUORUM.seen("", "no member serves on the hosts that were read")
+    elif not c.quorum:
         yield causes.NO_QUORUM.seen("", f"no member serves; a quorum needs {c.majority} of {c.voters}")
     elif c.voters == 2:
         yield causes.TWO_VOTERS.seen("", "the cluster has two voters, and stops if either fails")

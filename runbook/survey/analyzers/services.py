@@ -100,10 +100,10 @@ def _not_started(view: ServiceView) -> Problem | None:
     if kubelet and (error := logs.decisive(kubelet.current, Weight.PLAIN)):
         says += f"; the kubelet logs: {error}"
     if kubelet and kubelet.daemon.age is not None and kubelet.daemon.age < _KUBELET_WAITS:
-        remedy = f"ask again in a minute or two: the kubelet on {view.host.name} has only just started"
+        remedy = f"run triage again in a minute or two: the kubelet on {view.host.name} has only just started"
     if own.name == ETCD and API_SERVER not in view.all.stopped and view.facts.works(view.host, API_SERVER) is False:
         remedy = (
-            f"ask again in three minutes, or end the container of {API_SERVER} on {view.host.name}: while that runs "
+            f"wait three minutes, or end the container of {API_SERVER} on {view.host.name}: while that runs "
             "without etcd, each of the kubelet's requests must time out first"
         )
     return view.fault(causes.NO_CONTAINER, says, remedy, in_kubelet_log=True)
@@ -173,7 +173,7 @@ def _with_errors(view: ServiceView) -> Problem | None:
         says = (
             f"{API_SERVER} on {view.host.name} is not ready yet: its etcd started again only {duration(etcd.age)} ago"
         )
-        return view.fault(of_exits.LOGS_ERRORS, says, "ask again in a minute, when it has connected again")
+        return view.fault(of_exits.LOGS_ERRORS, says, "run triage again in a minute, when it has connected again")
     how = f"is not ready: {view.host.api.said}" if own.name == API_SERVER and view.host.api else "renews no Lease"
     says = f"{own.name} runs on {view.host.name}, but {how}; it logs: {error}"
     return view.fault(of_exits.LOGS_ERRORS, says)
@@ -197,7 +197,7 @@ def _failed(view: ServiceView, failure: Match) -> Problem:
     if re.search(of_exits.OF_FIRST_START, failure.line):  # with data, it starts as it is
         return replace(found, prevents=frozenset())
     if view.is_left_alone:
-        start = "the unit is stopped, so start it once that is corrected, and ask again"
+        start = "the systemd service is stopped, so start it once that is corrected, and run triage again"
         found = replace(found, remedy=f"{found.remedy}; {start}")
     is_expiry = cause is of_exits.CERTIFICATE_UNUSABLE and "expired" in failure.line
     return replace(found, prevents=frozenset()) if view.is_left_alone or is_expiry else found

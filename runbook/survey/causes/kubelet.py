@@ -21,8 +21,8 @@ SERVICE_STOPPED = Cause(
 SERVICE_UNUSABLE = Cause(
     id="service-unusable",
     layer=Layer.KUBELET,
-    title="The unit of the kubelet or the runtime is masked, missing or invalid",
-    remedy="type `systemctl unmask` for a masked unit, or else install its package again; then start it",
+    title="The systemd service of the kubelet or the runtime is masked, missing or invalid",
+    remedy="type `systemctl unmask` for a masked service, or else install its package again; then start it",
     prevents=TO_START,
     explains=OF_KUBELET,
     symptoms=("Unit kubelet.service is masked",),
@@ -30,7 +30,7 @@ SERVICE_UNUSABLE = Cause(
 SERVICE_DISABLED = Cause(
     id="service-disabled",
     layer=Layer.KUBELET,
-    title="A unit does not start at boot",
+    title="A systemd service does not start at boot",
     remedy="enable it with `systemctl enable`",
     severity=Severity.RISK,
 )
@@ -97,7 +97,7 @@ KUBELET_FLAG = Cause(
     layer=Layer.KUBELET,
     title="The kubelet has a flag that its version does not accept",
     remedy="remove or correct that flag in /var/lib/kubelet/kubeadm-flags.env, /etc/default/kubelet, or the "
-    "kubelet's unit",
+    "kubelet's unit file",
     prevents=TO_START,
     explains=OF_KUBELET,
     pattern="failed to parse kubelet flag|failed to validate kubelet flags|unknown flag|initial flags-based config",
@@ -191,7 +191,7 @@ RUNTIME_UNREACHABLE = Cause(
 PROGRAM_MISSING = Cause(
     id="program-missing",
     layer=Layer.KUBELET,
-    title="The program of a unit or a container cannot be started",
+    title="The program of a systemd service or a container cannot be started",
     remedy="correct the program's name, or install it again",
     prevents=TO_START,
     pattern="executable file not found|exec format error|status=203/EXEC|binary not installed"

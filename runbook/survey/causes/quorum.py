@@ -40,11 +40,19 @@ HOST_SILENT = Cause(
     id="host-silent",
     layer=Layer.HOST,
     title="A control plane does not answer",
-    remedy="bring the host back: check its power, its network and the login, and name it with --host",
+    remedy="bring the host back: check the power, the network and sshd, and name it with --host",
     cured_by=(Cure.RESTART,),
     prevents=frozenset({Need.START_ETCD, Need.STOP_SERVICES}),
     explains=("node-not-ready", "nodes-not-ready", "peer-unreachable"),
     symptoms=("prober detected unhealthy status",),
+)
+LOGIN_REFUSED = Cause(
+    id="login-refused",
+    layer=Layer.HOST,
+    title="Triage cannot log in to a control plane, and does not see its etcd serve",
+    remedy="correct the user, the key or known_hosts; under sudo, SSH has root's keys and not yours",
+    explains=(*HOST_SILENT.explains, "no-leader"),
+    symptoms=("Permission denied (publickey)",),
 )
 API_HOST_SILENT = Cause(
     id="api-host-silent",

@@ -8,7 +8,7 @@ from runbook.survey.causes.consequences import OF_ETCD
 MANIFEST_MISSING = Cause(
     id="manifest-missing",
     layer=Layer.PODS,
-    title="A service has no manifest, or no usable unit",
+    title="A service has no manifest, or no usable unit file",
     remedy="put the manifest back, from a backup or from /etc/kubernetes/tmp, or let kubeadm write it again",
     cured_by=(Cure.RESTART,),
     prevents=TO_START,
@@ -16,7 +16,7 @@ MANIFEST_MISSING = Cause(
 MANIFEST_REFUSED = Cause(
     id="manifest-refused",
     layer=Layer.PODS,
-    title="A manifest or a unit is invalid",
+    title="A manifest or a unit file is invalid",
     remedy="correct what the message names",
     prevents=TO_START,
     pattern="couldn't parse as pod|static pods may not|invalid pod: |Could not process manifest file",

@@ -149,7 +149,7 @@ def _collect(visit: Visit) -> Collecting[Certificates]:
     trial = (yield {"renewal": script(repair_files.RENEWAL_LACKS, *words, timeout=repair_files.SIGNING)})["renewal"]
     reasons = tuple(map(printable, trial.out.splitlines()))
     if not (reasons or trial.ok):
-        reasons = ("the host did not say whether runbook can renew them; ask again",)
+        reasons = ("the host did not say whether runbook can renew them; run triage again",)
     return replace(found, not_renewable=reasons)
 
 

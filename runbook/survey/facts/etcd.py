@@ -311,6 +311,12 @@ class Cluster:
     """Warnings from the hosts' first answers, each with its ID."""
     passed_over: PassedOver = field(default_factory=PassedOver)
     """What a restore of the ``survivor`` may leave behind on other disks."""
+    failed_logins: tuple[tuple[str, Advice], ...] = ()
+    """Those of the ``silent_hosts`` that did not let triage in, each with the reason."""
+
+    def failed_login(self, m: Member) -> Advice | None:
+        """Return why the login to a member's host has failed; None if it has not, or if the host is down."""
+        return dict(self.failed_logins).get(m.node.host)
 
     @property
     def runs_elsewhere(self) -> list[Unnamed]:

@@ -47,3 +47,5 @@ class Source:
     store: StoreState | None = None
     size: int = field(default=0, compare=False)
     """In bytes; 0 if unknown."""
+    recipients: tuple[str, ...] = ()
+    """The public keys for which it is encrypted."""

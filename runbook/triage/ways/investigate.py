@@ -23,13 +23,13 @@ class Investigate(WayOut):
     """Show the evidence and the remedies. The loop of triage ends here."""
 
     id, title = Cure.INVESTIGATE, "investigate"
-    open_if = "only a person can correct a fault, such as a wrong flag, or the evidence supports no other way"
+    open_if = "only a person can correct a fault, such as a wrong flag, or the evidence supports no other option"
     chooses_data = needs_members = False
 
     def judge(self, s: Situation) -> Way:
         c = s.cluster
         if not (found := for_a_person(s)):
-            return self.closed("no fault was found that the other ways leave open")
+            return self.closed("no fault was found that the other options leave open")
         if c.disputed:
             return self._because(c, Rank.NEEDED_FIRST, said(found))
         return self._because(
@@ -65,6 +65,8 @@ def _comes_first(s: Situation, problem: Problem) -> bool:
     """
     if Need.TRUST_DATA in problem.prevents or problem in blockers(s):
         return True
+    if any(m.name == problem.host and s.cluster.failed_login(m) for m in s.cluster.members):
+        return True  # that host may have the newest data
     is_inside = problem.cause.layer < Layer.CLIENT or problem.service in COMPONENTS
     return s.cluster.viable and problem.is_fault and is_inside and not s.facts.is_worker(problem.host)
 

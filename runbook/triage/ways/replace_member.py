@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
@@ -175,4 +176,4 @@ def _successor(s: Situation, m: Member) -> str:
         return f"install etcd and its certificates on a host in the place of {host}, and write a repair with `add`"
     if s.process(m).lacks_settings or not m.started:
         return f"triage or {JOIN} can make {host} a control plane again after {RESET}"
-    return f"delete the node {m.name}, and add a new host with {JOIN}"
+    return f"type `kubectl delete node {shlex.quote(m.name)}`, and add a new host with {JOIN}"

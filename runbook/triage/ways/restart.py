@@ -59,7 +59,9 @@ def _stays(problem: Problem) -> bool:
 
 def _to_read(c: Cluster) -> list[Member]:
     """Return the silent members that may have writes which a restore from the other disks would lose."""
-    return [] if c.viable or c.complete else [m for m in c.members if m.silent and not (m.broken or m.serves)]
+    if c.viable or c.complete:
+        return []
+    return [m for m in c.members if m.silent and not (m.broken or m.serves or c.failed_login(m))]
 
 
 def _reasons(s: Situation, m: Member) -> list[Problem]:

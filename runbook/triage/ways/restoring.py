@@ -200,10 +200,10 @@ def _to_take_part(s: Situation) -> Iterator[str]:
 
 def _without_a_start(s: Situation, down: list[Member]) -> Iterator[str]:
     """Yield a person's work in the place of the repair that prepares these hosts."""
-    yield f"there is no plan yet, because a repair that prepares {names(down)} could start a rival cluster"
+    yield f"there is no plan yet, because a repair that prepares {names(down)} could start a second cluster"
     for m in down:
         process = s.process(m)
-        yield f"make sure that the kubelet on {m.name} is stopped, and leave it so: the restore starts it"
+        yield f"on {m.name}, type `systemctl stop kubelet`, and leave it stopped: the restore starts it"
         if RUNTIME in process.stopped_daemons:
             yield f"start the {RUNTIME} on {m.name}"
         if process.moved_manifest:

@@ -39,6 +39,8 @@ class SalvageDisk(Restore):
 def is_all_that_is_left(s: Situation) -> bool:
     """Return True if a salvage is possible, and no other source is known."""
     c = s.cluster
+    if any(map(c.failed_login, c.members)):
+        return False
     return (
         not (c.survivor or c.other_source or c.snapshot.url or c.dispute or c.no_plan) and SalvageDisk().judge(s).open
     )

@@ -147,3 +147,18 @@ def test_a_vault_that_stops_ansible_does_not_hide_the_hosts(tmp_path, monkeypatc
     assert hosts(tmp_path, {"hosts": KUBESPRAY, "group_vars/all/vault.yml": "$ANSIBLE_VAULT;1.1;AES256\n61"}) == THREE
     with pytest.raises(UsageError, match="no vault secrets"):
         hosts(tmp_path, {"cloud.yml": "plugin: cloud"})
+
+
+OWN_GROUPS = {"hosts": "[k8s_masters]\na\n[masters]\nsalt\n[etcd]\ne\n[empty]\n"}
+
+
+def test_a_named_group_takes_the_place_of_the_usual_ones_also_in_the_next_command(tmp_path):
+    words = hosts(tmp_path, OWN_GROUPS, inventory_group="k8s_masters")
+    assert words == ("a", "e")
+    assert host_options(words) == ["--inventory", str(tmp_path / "hosts"), "--inventory-group", "k8s_masters"]
+
+
+@pytest.mark.parametrize("group", ["k8s_master", "empty", ""])
+def test_a_group_without_hosts_is_refused_with_the_list_of_groups(tmp_path, group):
+    with pytest.raises(UsageError, match="k8s_masters"):
+        hosts(tmp_path, OWN_GROUPS, inventory_group=group)

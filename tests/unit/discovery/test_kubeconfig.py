@@ -63,3 +63,9 @@ def test_a_file_that_leads_to_no_host_is_refused_and_not_quoted(options, text):
         options(text)
     assert error.value.reference == "kubeconfig-unusable"
     assert "hunter2" not in str(error.value)
+
+
+def test_a_tab_is_located_and_its_line_is_not_quoted(options):
+    with pytest.raises(UsageError, match="line 2, column 1 has a tab") as error:
+        options("users:\n\ttoken: hunter2\n")
+    assert "hunter2" not in str(error.value)

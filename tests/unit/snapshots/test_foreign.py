@@ -481,3 +481,9 @@ def test_one_certain_date_tells_how_to_read_the_others(newer, older, home):
     write(home / "b", {f"etcd-{newer}-2025.db": GOOD, f"etcd-{older}-2025.db": at_revision(900)})
     os.utime(home / f"b/etcd-{newer}-2025.db", (1e9, 1e9))
     assert supplied("b")[1] == 1000
+
+
+def test_an_archive_with_an_encrypted_snapshot_names_that_file(tmp_path):
+    packed = tar({"README": b"nightly", "etcd.db.enc": b"Salted__" + bytes(range(256))})
+    with (tmp_path / "out").open("w+b") as out, pytest.raises(unpacking.NoSnapshot, match=r"etcd\.db\.enc.*decrypt"):
+        unpacking.unpack([packed], "backup.tar", out, str(tmp_path))

@@ -3,10 +3,13 @@
 from dataclasses import replace
 from pathlib import Path
 
+import pyrage
 import pytest
 from click.testing import CliRunner
 
+from runbook.base.age_keys import IDENTITY
 from runbook.cli.main import cli
+from runbook.discovery import draft as drafting
 from runbook.discovery import init
 from runbook.survey import saved
 from runbook.survey.facts.snapshot import Source
@@ -100,3 +103,23 @@ def test_only_explain_shows_what_was_ruled_out(tmp_path):
     for way in run.replay(facts, file).ways[1:]:
         assert (way.why in short, way.why in long) == (False, True)
     assert long.endswith(short[short.index("Verdict: do nothing") :])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("given", ["none", "missing", "other", "right"])
+def test_an_encrypted_snapshot_gets_a_plan_only_with_its_key(live, given, monkeypatch):
+    keys = {name: pyrage.x25519.Identity.generate() for name in ("other", "right")}
+    for name, key in keys.items():
+        Path(name).write_text(str(key))
+    monkeypatch.setenv(IDENTITY, "" if given == "none" else given)
+    snapshot = replace(BACKUP, recipients=(str(keys["right"].to_public()),))
+    made = live(sketches.facts_of(sketches.cluster("wiped wiped wiped", snapshot=snapshot)))
+    assert bool(list(PLANS.glob("*.yaml"))) == (given == "right")
+    assert (IDENTITY in made.text()) == (given != "right")
+
+
+@pytest.mark.slow
+def test_without_workers_nobody_must_shield_them(live, monkeypatch):
+    monkeypatch.setattr(drafting, "add_workers", lambda *_: None)
+    made = live(sketches.facts_of(sketches.cluster("waits wiped wiped")))
+    assert [step.verb for step in made.ways[0].steps] == ["preview", "run"]

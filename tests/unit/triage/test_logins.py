@@ -1,0 +1,91 @@
+"""A host that refuses the login is not down, and under sudo the user's keys and runs are not root's."""
+
+import os
+import pwd
+import shlex
+from types import SimpleNamespace
+
+import pytest
+
+from runbook.base import invocation
+from runbook.base.errors import UsageError
+from runbook.discovery import failed_logins
+from runbook.discovery.observations import HostSurvey
+from runbook.guidance import run_selection
+from runbook.model.trouble import Cause, Trouble
+from runbook.survey.cause import Cure
+from runbook.survey.facts.etcd import Advice, Data
+from runbook.survey.facts.snapshot import Source
+from tests.unit.triage.sketches import changed, cluster, report
+from tests.unit.triage.test_report import check_report
+
+
+def unread(states, cause=Cause.LOGIN_REFUSED):
+    return [HostSurvey(m.node, silent="no", trouble=Trouble("no", cause)) for m in cluster(states).members if m.silent]
+
+
+def triage(states, cause=Cause.LOGIN_REFUSED):
+    logins = tuple((s.place.host, advice) for s in unread(states, cause) if (advice := failed_logins.advice(s)))
+    return report(cluster(states, failed_logins=logins, snapshot=Source("file:///etcd.db")))
+
+
+@pytest.mark.parametrize("cause", [Cause.LOGIN_REFUSED, Cause.SUDO_REFUSED, Cause.KEY_UNKNOWN])
+@pytest.mark.parametrize("states", ["wiped silent silent", "wiped wiped silent", "waits silent silent", "up up silent"])
+def test_nothing_is_restarted_or_restored_for_a_failed_login(states, cause):
+    made = triage(states, cause)
+    assert {one.id for one in made.situation.faults} - {"data-missing"} == {"login-refused"}
+    assert made.ways[0].id is Cure.INVESTIGATE
+    check_report(made)
+
+
+def test_a_survivor_is_not_restored_past_a_host_that_refuses_the_login():
+    assert triage("waits wiped wiped wiped silent").ways[0].id is Cure.INVESTIGATE
+
+
+def test_a_dead_host_is_no_failed_login():
+    assert [one.id for one in triage("up up silent", Cause.UNREACHABLE).situation.faults] == ["host-silent"]
+
+
+def test_a_member_that_serves_is_no_fault_without_a_login():
+    assert triage("up up no-ssh").ways[0].id is Cure.NOTHING
+
+
+@pytest.mark.parametrize(("more", "is_counted"), [({}, True), ({"roster": ()}, False)])
+def test_a_quorum_is_counted_only_from_a_member_list(more, is_counted):
+    assert ("1 of 1" in report(cluster("bad-flag", **more)).text(explain=True)) == is_counted
+    assert ("2 members" in report(cluster("bad-flag bad-flag", **more)).text()) == is_counted
+
+
+def test_a_failed_login_is_said_once_and_no_salvage_is_offered_past_it():
+    (host,) = unread("wiped silent")
+    c = cluster("wiped silent", failed_logins=((host.place.host, Advice("login-refused", "no key", "name one")),))
+    text = report(changed(changed(c, data=Data.DAMAGED), 1, why="no key; check the login")).text()
+    assert (text.count("no key"), "salvage" in text) == (1, False)
+
+
+@pytest.fixture
+def _under_sudo(monkeypatch):
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    monkeypatch.setenv("SUDO_USER", "ops")
+    monkeypatch.setattr(invocation, "_start", "sudo runbook")
+    monkeypatch.setattr(invocation, "_is_repeated", True)
+
+
+@pytest.mark.usefixtures("_under_sudo")
+def test_a_login_that_fails_under_sudo_is_tried_without():
+    error = failed_logins.refusal(unread("silent"), "runbook triage --host ops@cp1")
+    words = shlex.split(invocation.typed(error.next[0].command))
+    assert ("sudo" in words, words[-3:]) == (False, ["triage", "--host", "ops@cp1"])
+
+
+@pytest.mark.usefixtures("_under_sudo")
+@pytest.mark.parametrize("name", [None, "prod"])
+def test_under_sudo_the_users_run_is_named_and_no_new_one_is_offered(name, tmp_path, monkeypatch):
+    (tmp_path / "ops/.local/state/runbook/runs/prod-20260409t140000z-1a2b").mkdir(parents=True)
+    monkeypatch.setattr(pwd, "getpwnam", lambda user: SimpleNamespace(pw_dir=tmp_path / user))
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "root"))
+    with pytest.raises(UsageError) as error:
+        run_selection.find(name, "resume")
+    words = shlex.split(invocation.typed(error.value.next[0].command))
+    assert ("sudo" in words, words[-1]) == (False, name or "resume")
+    assert "run" not in [step.verb for step in error.value.next]
