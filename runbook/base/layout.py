@@ -25,7 +25,7 @@ WIDEST = 100
 
 _PROGRAM = (
     r"(?:ssh|sudo|kubectl|kubeadm|etcdctl|etcdutl|crictl|systemctl|journalctl|ssh-keygen|ssh-keyscan|ssh-add"
-    r"|chmod|ls|df|curl|pip|apt-get|k3s|rke2|k0s|talosctl) (?!is |was |has |does |did |cannot |and |or )"
+    r"|cd|chmod|ls|df|curl|pip|apt-get|k3s|rke2|k0s|talosctl) (?!is |was |has |does |did |cannot |and |or )"
     rf"|(?:\S*/|\S+ -m )?runbook (?:{invocation.VERBS})\b"
 )
 _UNIT = r"(?:s|min|h|d|[KMG]iB|UTC)\b"
